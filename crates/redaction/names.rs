@@ -39,6 +39,7 @@ const ENDINGS: &[&str] = &[
     "signingkey",
     "sshkey",
     "privkey",
+    "setcookie",
 ];
 
 /// One of these is in each of the words above: most names have none, and need no closer look.
@@ -57,6 +58,7 @@ pub(super) const STEMS: &[&str] = &[
     "secret",
     "key",
     "encrypt",
+    "etcdctl_user",
 ];
 
 /// Words that end in `pass` and are none.
@@ -87,7 +89,10 @@ pub fn is_secret(name: &str) -> bool {
     is_key
         || (has("pwd") && !is_directory)
         // Consul's key for gossip.
-        || name == "encrypt"
+        || name.trim_start_matches('-') == "encrypt"
+        // A user with a password for etcd, and with its hash for ZooKeeper.
+        || name == "ETCDCTL_USER"
+        || name.ends_with(".superDigest")
         || words.iter().any(|word| {
             SECRET.contains(&word.as_str())
                 || ENDINGS.iter().any(|end| word.ends_with(end))

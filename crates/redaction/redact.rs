@@ -79,9 +79,10 @@ fn secret(here: &Cursor<'_>) -> Option<Range<usize>> {
         b'\'' => sql_value(text, at),
         b'>' => xml_value(text, at),
         b'$' | b'.' => password_hash(text, at),
-        letter if letter.is_ascii_alphabetic() && starts_word(text, at) => {
-            token(text, at).or_else(|| directive(here)).or_else(|| argument(here))
-        }
+        letter if letter.is_ascii_alphabetic() && starts_word(text, at) => token(text, at)
+            .or_else(|| redis_directive(here))
+            .or_else(|| directive(here))
+            .or_else(|| argument(here)),
         _ => None,
     }
 }
@@ -330,7 +331,7 @@ fn assigned(here: &Cursor<'_>) -> Option<Range<usize>> {
     let is_password =
         text[name.clone()].eq_ignore_ascii_case("pwd") && !text[at + 1..].starts_with(['/', '"']);
     let is_pair = || &text[name.clone()] == "value" && attribute(text[..name.start].trim_end()).is_some();
-    if !is_password && !is_secret(&text[name.clone()]) && !is_pair()
+    if !is_password && !is_secret(&text[name.clone()]) && !is_pair() && !is_jaas_user(text, name.clone())
         || text[at + 1..].starts_with("-----BEGIN ")
     {
         return None;
@@ -345,6 +346,26 @@ fn assigned(here: &Cursor<'_>) -> Option<Range<usize>> {
     // Two of them compare.
     let compares = text[at + 1..].starts_with('=');
     (!compares).then(|| value(here, start, |b| b.is_ascii_whitespace()))
+}
+
+/// The text shortly before a place, which tells what a name there means.
+fn context(text: &str, at: usize) -> &str {
+    const REACH: usize = 400;
+    &text[floor(text, at.saturating_sub(REACH))..at]
+}
+
+/// `user_NAME` in a login module of Kafka or ZooKeeper: its value is the password of that user.
+fn is_jaas_user(text: &str, name: Range<usize>) -> bool {
+    text[name.clone()].starts_with("user_") && context(text, name.start).contains("LoginModule")
+}
+
+/// A key of the object `tokens` in the configuration of Consul.
+fn is_consul_token(text: &str, name: Range<usize>) -> bool {
+    const KEYS: [&str; 7] =
+        ["master", "initial_management", "agent", "agent_master", "agent_recovery", "default", "replication"];
+    let is_open = |(_, object): (&str, &str)| !object.contains('}');
+    KEYS.contains(&&text[name.clone()])
+        && context(text, name.start).rsplit_once("\"tokens").is_some_and(is_open)
 }
 
 /// `--password value`, be it in a command, in a list of JSON or YAML.
@@ -400,7 +421,7 @@ fn json_value(text: &str, at: usize) -> Option<Range<usize>> {
         is_value && pair_name(text, opening.start).is_some_and(is_secret)
     };
     let is_password = text[name.clone()].eq_ignore_ascii_case("pwd");
-    if !is_password && !is_secret(&text[name.clone()]) && !is_pair() {
+    if !is_password && !is_secret(&text[name.clone()]) && !is_pair() && !is_consul_token(text, name.clone()) {
         return None;
     }
     let start = run(text, at + 1, |b| b.is_ascii_whitespace());
@@ -513,10 +534,9 @@ fn pgpass(here: &Cursor<'_>) -> Option<Range<usize>> {
 
 /// `password value` as configuration files have it: alone on its line, or behind a user who is named on it.
 ///
-/// That is netrc, redis, keepalived and HAProxy.
+/// That is netrc, keepalived and HAProxy.
 fn directive(here: &Cursor<'_>) -> Option<Range<usize>> {
-    const NAMES: [&str; 6] =
-        ["password ", "insecure-password ", "requirepass ", "masterauth ", "masterpass ", "auth_pass "];
+    const NAMES: [&str; 4] = ["password ", "insecure-password ", "masterpass ", "auth_pass "];
     const REACH: usize = 200;
     let (text, at) = (here.text, here.at);
     let name = NAMES.iter().find(|name| begins(&text[at..], name))?;
@@ -527,6 +547,31 @@ fn directive(here: &Cursor<'_>) -> Option<Range<usize>> {
     let has_user =
         before.ends_with(' ') && (before.contains("login ") || before.trim_start().starts_with("user "));
     (is_alone || has_user).then_some(start..end)
+}
+
+/// A password of Redis or Sentinel: in their files, where they put it in quotes themselves, and in scripts that write them.
+fn redis_directive(here: &Cursor<'_>) -> Option<Range<usize>> {
+    /// The directives, with the number of words before the password.
+    const NAMES: [(&str, usize); 5] = [
+        ("requirepass ", 0),
+        ("masterauth ", 0),
+        ("primaryauth ", 0),
+        ("sentinel-pass ", 0),
+        ("auth-pass ", 1),
+    ];
+    /// What stands before a directive, and not before its name in a sentence.
+    const BEFORE: [&str; 6] = ["\"", "'", "echo ", "sentinel ", "config set ", "CONFIG SET "];
+    let (text, at) = (here.text, here.at);
+    let (name, words) = NAMES.iter().find(|(name, _)| begins(&text[at..], name))?;
+    if !here.is_first_word(at) && !BEFORE.iter().any(|before| text[..at].ends_with(before)) {
+        return None;
+    }
+    let next_word = |from: usize| bare_end(text, from, |b| b != b' ');
+    let mut start = next_word(at + name.len());
+    for _ in 0..*words {
+        start = next_word(bare_end(text, start, |b| b == b' '));
+    }
+    Some(value(here, start, |b| b.is_ascii_whitespace()))
 }
 
 /// `<password>value</password>`, `<property name="password">value</property>`.

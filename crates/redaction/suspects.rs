@@ -28,6 +28,8 @@ const MARKS: &[&str] = &[
     ".atlasv1.",
     // What SQL takes for a password.
     "identified by",
+    // The users of JAAS.
+    "LoginModule",
     // Flags of any program, and what is piped into one.
     "-p",
     "-user",
