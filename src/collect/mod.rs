@@ -5,6 +5,7 @@
 //! A failure is an artifact too: a gap with its reason.
 
 mod apps;
+mod bpf;
 mod clock;
 mod clocks;
 mod disk;

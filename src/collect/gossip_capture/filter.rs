@@ -2,6 +2,7 @@
 //! header.
 
 use super::packet::{ESP, ICMP, ICMP_V6, UDP, UNREACHABLE, UNREACHABLE_V6};
+use crate::collect::bpf::{byte, byte_behind, give, header, high_nibble, when, when_any, word, word_behind};
 use facts::swarm::GOSSIP_PORT;
 use socket2::SockFilter;
 
@@ -49,57 +50,3 @@ pub(super) const PROGRAM: [SockFilter; 30] = [
     give(SNAP),
     give(0),
 ];
-
-const fn step(code: u32, value: u32) -> SockFilter {
-    SockFilter::new(code as u16, 0, 0, value)
-}
-
-/// Loads one byte.
-const fn byte(at: u32) -> SockFilter {
-    step(libc::BPF_LD | libc::BPF_B | libc::BPF_ABS, at)
-}
-
-/// Loads two bytes.
-const fn word(at: u32) -> SockFilter {
-    step(libc::BPF_LD | libc::BPF_H | libc::BPF_ABS, at)
-}
-
-/// Loads one byte after the IPv4 header, whose length is in X.
-const fn byte_behind(at: u32) -> SockFilter {
-    step(libc::BPF_LD | libc::BPF_B | libc::BPF_IND, at)
-}
-
-/// Loads two bytes after the IPv4 header.
-const fn word_behind(at: u32) -> SockFilter {
-    step(libc::BPF_LD | libc::BPF_H | libc::BPF_IND, at)
-}
-
-/// Loads the length of the IPv4 header into X.
-const fn header() -> SockFilter {
-    step(libc::BPF_LDX | libc::BPF_B | libc::BPF_MSH, 0)
-}
-
-/// Masks all but the IP version.
-const fn high_nibble() -> SockFilter {
-    step(libc::BPF_ALU | libc::BPF_AND | libc::BPF_K, 0xf0)
-}
-
-/// Jumps to one instruction if the value equals the loaded one, and to another if not.
-const fn when(here: u8, value: u32, is: u8, is_not: u8) -> SockFilter {
-    jump(libc::BPF_JEQ, here, value, is, is_not)
-}
-
-/// Jumps to one instruction if any of these bits is set, and to another if not.
-const fn when_any(here: u8, bits: u32, is: u8, is_not: u8) -> SockFilter {
-    jump(libc::BPF_JSET, here, bits, is, is_not)
-}
-
-/// A jump has the number of instructions to skip.
-const fn jump(kind: u32, here: u8, value: u32, is: u8, is_not: u8) -> SockFilter {
-    SockFilter::new((libc::BPF_JMP | kind | libc::BPF_K) as u16, is - here - 1, is_not - here - 1, value)
-}
-
-/// Accepts the packet and returns this many bytes.
-const fn give(bytes: u16) -> SockFilter {
-    step(libc::BPF_RET | libc::BPF_K, bytes as u32)
-}

@@ -2,6 +2,7 @@
 //! whether packets of the other node arrive. Incoming packets are captured before the firewall of this node, outgoing
 //! packets after it.
 
+use crate::collect::bpf;
 use crate::collect::ip::{self, word};
 use facts::overlay::Capture as Counts;
 use socket2::{Domain, Protocol, SockFilter, Socket, Type};
@@ -34,7 +35,7 @@ impl Capture {
     /// Starts to capture the packets between this node and these nodes, in the network namespace of this thread.
     pub(super) fn start(nodes: &[Ipv4Addr], encapsulation: Encapsulation) -> io::Result<Self> {
         let socket = Socket::new(Domain::PACKET, Type::DGRAM, Some(Protocol::from(ALL)))?;
-        socket.attach_filter(&program(&nodes[..nodes.len().min(MAX_NODES)], encapsulation))?;
+        socket.attach_filter(&program(nodes, encapsulation))?;
         // UdpSocket is the type of the standard library for datagram sockets.
         let socket = UdpSocket::from(socket);
         socket.set_nonblocking(true)?;
@@ -90,52 +91,33 @@ fn is_reply(content: &[u8], echo: u16) -> bool {
 
 /// The filter as classic BPF. Offset 0 is the IP header.
 fn program(nodes: &[Ipv4Addr], encapsulation: Encapsulation) -> Vec<SockFilter> {
-    /// The condition of an instruction on the loaded value.
-    enum Condition {
-        None,
-        /// Any other value rejects the packet.
+    /// An instruction before the targets of jumps are known.
+    enum Step {
+        Do(SockFilter),
+        /// Any other loaded value rejects the packet.
         Must(u32),
-        /// This value accepts the packet.
+        /// This loaded value accepts the packet.
         May(u32),
     }
-    let step = |code: u32, k: u32| (Condition::None, SockFilter::new(code as u16, 0, 0, k));
-    let load = |kind: u32, at: u32| step(libc::BPF_LD | kind, at);
-    let must = |value: u32| (Condition::Must(value), accept(0));
-    let mut steps = vec![
-        load(libc::BPF_B | libc::BPF_ABS, 0),
-        step(libc::BPF_ALU | libc::BPF_AND | libc::BPF_K, 0xf0),
-        must(0x40),
-        load(libc::BPF_B | libc::BPF_ABS, 9),
-    ];
+    use Step::{Do, May, Must};
+    let mut steps = vec![Do(bpf::byte(0)), Do(bpf::high_nibble()), Must(0x40), Do(bpf::byte(9))];
     match encapsulation {
-        Encapsulation::Esp => steps.push(must(ESP.into())),
-        Encapsulation::Vxlan { port, .. } => steps.extend([
-            must(UDP.into()),
-            step(libc::BPF_LDX | libc::BPF_B | libc::BPF_MSH, 0),
-            load(libc::BPF_H | libc::BPF_IND, 2),
-            must(port.into()),
-        ]),
-    }
-    for addr in [12, 16] {
-        steps.push(load(libc::BPF_W | libc::BPF_ABS, addr));
-        steps.extend(nodes.iter().map(|node| (Condition::May(node.to_bits()), accept(0))));
-    }
-    let end = steps.len();
-    let compare = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K) as u16;
-    let placed = steps.into_iter().enumerate().map(|(at, (condition, step))| {
-        let (no, yes) = (u8::try_from(end - at - 1).unwrap_or(0), u8::try_from(end - at).unwrap_or(0));
-        match condition {
-            Condition::None => step,
-            Condition::Must(value) => SockFilter::new(compare, 0, no, value),
-            Condition::May(value) => SockFilter::new(compare, yes, 0, value),
+        Encapsulation::Esp => steps.push(Must(ESP.into())),
+        Encapsulation::Vxlan { port, .. } => {
+            steps.extend([Must(UDP.into()), Do(bpf::header()), Do(bpf::word_behind(2)), Must(port.into())]);
         }
+    }
+    for at in [12, 16] {
+        steps.push(Do(bpf::address(at)));
+        steps.extend(nodes.iter().take(MAX_NODES).map(|node| May(node.to_bits())));
+    }
+    let no = steps.len() as u8;
+    let placed = steps.into_iter().zip(0..).map(|(step, at)| match step {
+        Do(instruction) => instruction,
+        Must(value) => bpf::when(at, value, at + 1, no),
+        May(value) => bpf::when(at, value, no + 1, at + 1),
     });
-    placed.chain([accept(0), accept(SNAP)]).collect()
-}
-
-/// Accepts this many bytes of the packet; 0 rejects it.
-fn accept(bytes: u16) -> SockFilter {
-    SockFilter::new((libc::BPF_RET | libc::BPF_K) as u16, 0, 0, bytes.into())
+    placed.chain([bpf::give(0), bpf::give(SNAP)]).collect()
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 
 use super::capture::{Capture, Encapsulation};
 use super::tables::Endpoint;
+use crate::collect::bpf;
 use crate::collect::ip::{self, word};
 use facts::overlay::{Echo, Peer, SizedEcho};
 use nix::errno::Errno;
@@ -14,7 +15,7 @@ use nix::sys::socket::{ControlMessageOwned, MsgFlags, recvmsg, setsockopt};
 use nix::sys::time::TimeSpec;
 use nix::unistd::gettid;
 use rustix::net::sockopt::{Ipv4PathMtuDiscovery, set_ip_mtu_discover};
-use socket2::{Domain, Protocol, SockFilter, SockRef, Socket, Type};
+use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
@@ -247,14 +248,13 @@ impl IcmpSocket {
     /// Lets the kernel drop all packets without the identifier of this socket, also ICMP errors. A raw socket gets a copy of
     /// the replies to every other thread, and a buffer that is full of them would look like packet loss.
     pub(super) fn accept_only_own_replies(&self) -> io::Result<()> {
-        let step = |code: u32, skip: u8, value: u32| SockFilter::new(code as u16, 0, skip, value);
         SockRef::from(&self.socket).attach_filter(&[
             // The identifier is 4 bytes behind the IP header.
-            step(libc::BPF_LDX | libc::BPF_B | libc::BPF_MSH, 0, 0),
-            step(libc::BPF_LD | libc::BPF_H | libc::BPF_IND, 0, 4),
-            step(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, 1, self.identifier.into()),
-            step(libc::BPF_RET | libc::BPF_K, 0, u32::MAX),
-            step(libc::BPF_RET | libc::BPF_K, 0, 0),
+            bpf::header(),
+            bpf::word_behind(4),
+            bpf::when(2, self.identifier.into(), 3, 4),
+            bpf::give(u16::MAX),
+            bpf::give(0),
         ])
     }
 

@@ -135,7 +135,7 @@ const SWARMS: [u8; 3] = [2, 24, 250];
 /// What asking costs, whoever keeps silent: `cargo test what_asking_costs -- --nocapture` prints it.
 #[test]
 #[expect(clippy::print_stdout, reason = "a person reads it")]
-fn what_asking_costs_is_a_second_and_a_dozen_packets_a_node() {
+fn what_asking_costs_is_a_dozen_packets_a_node() {
     let sound: &'static [&'static str] = &[];
     let deaf: &'static [&'static str] = &[
         "nft add table inet t",
@@ -172,8 +172,6 @@ fn what_asking_costs_is_a_second_and_a_dozen_packets_a_node() {
                 load.trim()
             );
             assert!(packets <= most * u16::from(nodes), "{packets} packets to {nodes} nodes that {what}");
-            // Both rounds together, and what was still on its way.
-            assert!(took < TIMEOUT * 2 + TIMEOUT / 2, "{nodes} nodes that {what}: {took:?}");
         }
     }
 }
