@@ -395,6 +395,14 @@ const CAUSES: &[LastWords] = &[
         command: None,
     },
     LastWords {
+        patterns: &["Will never receive state. Need to abort"],
+        name: &[],
+        state: "it joins its Galera cluster, and the state transfer from the donor fails",
+        text: "read the lines with WSREP_SST in the log of the donor. The donor must reach this task at its wsrep_node_address on \
+               4444/tcp and 4568/tcp, have the program of its wsrep_sst_method, and have a valid login in wsrep_sst_auth",
+        command: None,
+    },
+    LastWords {
         patterns: &[
             "failed to open gcomm backend connection",
             "failed to reach primary view",
@@ -869,7 +877,7 @@ fn cause<'a>(line: &'a str, mut causes: impl Iterator<Item = &'static LastWords>
 }
 
 /// Whether a line has the parts of a pattern, which `*` separates, in their order.
-fn has(line: &str, pattern: &str) -> bool {
+pub(crate) fn has(line: &str, pattern: &str) -> bool {
     let mut rest = Some(line);
     for part in pattern.split('*') {
         rest = rest.and_then(|rest| Some(rest.split_once(part)?.1));
@@ -1054,6 +1062,10 @@ mod tests {
             (
                 "ERROR ==> It is not safe to bootstrap form this node ('safe_to_bootstrap=0' is set in 'grastate.dat').",
                 "to create its Galera cluster again",
+            ),
+            (
+                "[ERROR] WSREP: ./gcs/src/gcs_group.cpp:gcs_group_handle_join_msg():1225: Will never receive state. Need to abort.",
+                "the state transfer from the donor fails",
             ),
             (
                 "kafka.common.InconsistentBrokerIdException: Configured broker.id 2 doesn't match stored broker.id 1 in \

@@ -1,9 +1,11 @@
 //! Why a node does not get an image from its registry: one row per reason, found by the engine's error.
 
+use crate::model::last_words::has;
+
 /// A known reason for which an image cannot be pulled.
 #[derive(Debug)]
 pub(super) struct PullError {
-    /// Parts of the error; any one of them is enough.
+    /// Parts of the error; any one of them is enough. `*` stands for any text.
     patterns: &'static [&'static str],
     /// The reason, as a clause.
     pub(super) text: &'static str,
@@ -71,7 +73,7 @@ const UNRESOLVED: PullError = PullError {
 
 /// dockerd downloads layers to a directory that it creates only when it starts (moby `distribution/pull_v2.go`).
 const WITHOUT_TMP: PullError = PullError {
-    patterns: &[],
+    patterns: &["/GetImageBlob*: no such file or directory"],
     text: "the tmp directory in the data root there was removed while dockerd runs",
     advice: "create the directory that the error names on that node (`mkdir -m 700`); if more of the data root is missing, check its \
              mount and restart dockerd there",
@@ -249,12 +251,8 @@ const LAST_WORDS: [(&str, &str); 2] = [(": not found", "manifest unknown"), (": 
 
 /// The row that knows an error.
 fn rank(error: &str) -> Option<usize> {
-    // A random number stands between the two parts.
-    if error.contains("/GetImageBlob") && error.contains("no such file or directory") {
-        return PULL_ERRORS.iter().position(|row| row.text == WITHOUT_TMP.text);
-    }
     let row_with = |pattern: &str| PULL_ERRORS.iter().position(|row| row.patterns.contains(&pattern));
-    let known = |row: &PullError| row.patterns.iter().any(|words| error.contains(words));
+    let known = |row: &PullError| row.patterns.iter().any(|pattern| has(error, pattern));
     let by_end = || LAST_WORDS.iter().find(|(end, _)| error.ends_with(end));
     PULL_ERRORS.iter().position(known).or_else(|| row_with(by_end()?.1))
 }

@@ -88,10 +88,11 @@ pub(super) fn last_of(text: &str) -> Vec<String> {
     lines
 }
 
-/// Whether a line is neither blank nor a frame of a Java stack trace, which would take the place of its exception.
+/// Whether a line is neither blank nor a frame of a stack trace (Java, glibc), which would take the place of the error.
 fn says_something(line: &str) -> bool {
     let line = line.trim();
-    let is_frame = line.starts_with("at ") && line.ends_with(')');
+    let is_frame =
+        (line.starts_with("at ") && line.ends_with(')')) || (line.contains(")[0x") && line.ends_with(']'));
     !(line.is_empty() || is_frame || line.starts_with("... "))
 }
 
