@@ -2,6 +2,7 @@ use crate::model::copied_log::{agent_id, is_copy};
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::log::{Line, Log, Program};
 use facts::{Host, Seen, Timestamp};
+use std::cell::LazyCell;
 
 /// How far back in seconds lost sessions are counted; one is lost every few seconds.
 const SECONDS: i64 = 120;
@@ -42,8 +43,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     };
     let now = log.now(view.snapshot.taken);
     let invalid = |error: &str| error.contains("session invalid");
-    let starts: Vec<_> =
-        log.lines.iter().filter(|line| line.is_engine_start()).filter_map(|line| line.at).collect();
+    let starts = LazyCell::new(|| {
+        log.lines.iter().filter(|line| line.is_engine_start()).filter_map(|line| line.at).collect::<Vec<_>>()
+    });
     let recent: Vec<(&Line, &str)> = log
         .lines
         .iter()
