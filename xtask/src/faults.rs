@@ -100,6 +100,9 @@ fn broken(bench: &Bench, faults: Vec<Fault>, json: Option<&Path>) -> Result<Exit
     let (began, count) = (Instant::now(), faults.len());
     let outcomes = bench.run(faults, |outcome| {
         eprintln!("{:5.0} s  {}  {:?}", outcome.seconds, outcome.fault, outcome.verdict);
+        for other in &outcome.others {
+            eprintln!("         from {}: {other}", outcome.from);
+        }
     });
     println!("{}", bench::table(&outcomes, 160));
     if let Some(path) = json {
