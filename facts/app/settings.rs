@@ -142,7 +142,9 @@ impl Settings {
             let name = name.trim();
             if wanted(name) {
                 let line = u32::try_from(index + 1).unwrap_or(u32::MAX);
-                let value = value.trim().trim_matches('"').to_owned();
+                let value = value.trim();
+                // A quote at the end alone belongs to the last of several words.
+                let value = if value.starts_with('"') { value.trim_matches('"') } else { value }.to_owned();
                 let origin = Origin::File { path: path.to_owned(), line };
                 self.entries.push(Setting { name: name.to_owned(), value, origin });
             }

@@ -121,6 +121,19 @@ mod tests {
     }
 
     #[test]
+    fn a_sentinel_announces_its_address_in_a_variable_or_in_its_file() {
+        assert_eq!(advertises(&config("redis", &[("REDIS_SENTINEL_ANNOUNCE_IP", "s1")], &[])), ["s1"]);
+        let redis = Program::named("redis").unwrap();
+        let mut settings = Settings::default();
+        let text = "sentinel announce-ip \"127.0.0.1\"\nsentinel announce-port 5000\n";
+        settings.add_file("/sentinel.conf", text, &|name| redis.wants(name));
+        settings.add_file("/etc/redis/redis.conf", "bind 127.0.0.1\n", &|name| redis.wants(name));
+        let config = (redis.read)(&settings, None);
+        assert!(binds(&config).is_empty(), "{config:?}");
+        assert_eq!((advertises(&config), config.endpoints[0].port), (vec!["127.0.0.1"], Some(5000)));
+    }
+
+    #[test]
     fn an_entry_of_zookeeper_that_is_not_its_own_is_for_others() {
         let list = "server.1=0.0.0.0:2888:3888 server.2=zoo2:2888:3888";
         let config = config("zookeeper", &[("ZOO_SERVERS", list), ("ZOO_MY_ID", "2")], &[]);
