@@ -27,7 +27,8 @@ check! {
         "network/vxlan-blocked", "apps/setting-malformed", "apps/binds-foreign-address", "apps/binds-loopback",
         "apps/advertises-wildcard", "apps/advertises-loopback", "apps/shared-identity",
         "apps/advertises-foreign-address", "apps/ambiguous-address", "apps/peers-behind-vip",
-        "apps/short-hostname", "apps/unshared-peer-address", "service/crash-loop", "service/replicas-missing";
+        "apps/short-hostname", "apps/unshared-peer-address", "apps/binds-unshared-network", "service/crash-loop",
+        "service/replicas-missing";
     for each Cluster: run
 }
 
@@ -99,7 +100,7 @@ const SIGNS: &[Sign] = &[
         contains: "no known peers, aborting election",
         over: &["New leader elected", "new leader elected", "entering leader state"],
         name: ("", ""),
-        story: "has no peers in its saved raft configuration, because their addresses changed",
+        story: "has no peers in its raft configuration: it has not reached the other servers, or their addresses changed",
         fix: "retry_join to tasks.NAME and bootstrap_expect to the number of servers; with old data recover the servers with \
               raft/peers.json",
     },

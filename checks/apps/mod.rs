@@ -7,6 +7,7 @@ mod ambiguous_address;
 mod balancer_address;
 mod binds_foreign_address;
 mod binds_loopback;
+mod binds_unshared_network;
 mod changing_hostname;
 mod cluster_not_formed;
 mod multicast_discovery;
@@ -36,6 +37,7 @@ pub const CHECKS: &[&BuiltIn] = &[
     &setting_malformed::CHECK,
     &binds_foreign_address::CHECK,
     &binds_loopback::CHECK,
+    &binds_unshared_network::CHECK,
     &advertises_wildcard::CHECK,
     &advertises_loopback::CHECK,
     &shared_identity::CHECK,

@@ -5,7 +5,7 @@ use facts::app::App;
 use facts::host::Address;
 use facts::network::Network;
 use facts::service::Task;
-use facts::{Gap, Host, Seen};
+use facts::{Gap, Seen};
 use std::net::IpAddr;
 
 check! {
@@ -30,7 +30,7 @@ check! {
     healthy "clustered applications connect to their peers on networks that they share";
     needs Services, Apps, Tasks, Networks, Info;
     caused_by "apps/binds-foreign-address", "apps/advertises-foreign-address", "apps/ambiguous-address",
-        "apps/setting-malformed";
+        "apps/setting-malformed", "apps/binds-unshared-network";
     for each Cluster: run
 }
 
@@ -97,10 +97,7 @@ fn peer<'a>(member: &Member<'_>, app: &'a App, view: &View<'a>) -> Result<Option
     if failed.is_empty() || !member.is_clustered() {
         return Ok(None);
     }
-    let is_here = |host: &&Host| {
-        host.apps.get().is_ok_and(|apps| apps.apps.iter().any(|other| other.container == app.container))
-    };
-    let Some(host) = view.snapshot.hosts.iter().find(is_here) else { return Ok(None) };
+    let Some(host) = member.host(view) else { return Ok(None) };
     let networks = host.networks.get()?;
     let tasks = view.snapshot.tasks.get();
     let own = |addr: &IpAddr| app.addresses.iter().any(|it| it.addr == *addr);

@@ -6,7 +6,7 @@ use facts::app::{
     version,
 };
 use facts::service::Service;
-use facts::{Fact, Seen, Source};
+use facts::{Fact, Host, Seen, Source};
 
 /// A member, or a whole service where its containers are on other nodes.
 pub(crate) struct Member<'a> {
@@ -40,6 +40,15 @@ impl Member<'_> {
     /// Its container's name, else its service's.
     pub(crate) fn name(&self) -> &str {
         self.app.map_or(self.service, |app| &app.name)
+    }
+
+    /// The host of its container.
+    pub(crate) fn host<'v>(&self, view: &View<'v>) -> Option<&'v Host> {
+        let own = &self.app?.container;
+        let has_it = |host: &&Host| {
+            host.apps.get().is_ok_and(|apps| apps.apps.iter().any(|app| app.container == *own))
+        };
+        view.snapshot.hosts.iter().find(has_it)
     }
 
     /// How many tasks its service has, where that is known. A global service counts as several.

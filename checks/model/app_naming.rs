@@ -1,13 +1,16 @@
 //! A unique name for each task of a clustered application, and the settings that it goes into.
 
 use crate::model::app_member::Member;
+use crate::remedy::shell_quote;
 use crate::service_change::update;
 use crate::{Remedy, Risk, ServiceChange, Step, Target, View};
-use facts::app::{HostSetting, Origin, SERVICE_NAME};
+use facts::app::{Addressing, HostSetting, Origin, SERVICE_NAME};
 
 /// Gives each task a unique hostname and puts it into these settings.
 pub(crate) fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], view: &View<'_>) -> Remedy {
-    if let Some(remedy) = own_entry(member, host_settings, view) {
+    if let Some(remedy) =
+        own_entry(member, host_settings, view).or_else(|| own_address(member, host_settings, view))
+    {
         return remedy;
     }
     let name = name(member);
@@ -33,6 +36,15 @@ pub(crate) fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], view
             _ => manual.push(format!("set {} to {value}", setting.name)),
         }
     }
+    if member.config.is_sentinel && !manual.is_empty() {
+        manual.push("every Sentinel needs the line sentinel resolve-hostnames yes".into());
+    }
+    if name.contains("{{") {
+        let mut notes: Vec<_> =
+            host_settings.iter().filter_map(|it| template_note(&it.setting.origin)).collect();
+        notes.dedup();
+        manual.extend(notes.into_iter().map(str::to_owned));
+    }
     let mut text = format!("set the hostname {name}, and configure it in {}", member.program.title);
     for what in &manual {
         text.push_str("; ");
@@ -53,6 +65,73 @@ pub(crate) fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], view
         risk: Risk::Disruptive,
         impact: "The tasks of the service restart.".into(),
         steps: vec![step],
+    }
+}
+
+/// The remedy for settings in which the program accepts no hostname.
+fn own_address(member: &Member<'_>, host_settings: &[&HostSetting], view: &View<'_>) -> Option<Remedy> {
+    let is_bound = |host: &&HostSetting| member.bound().any(|(_, bound)| bound == *host);
+    let (service, program) = (member.service, member.program.title);
+    let manual = |text| Step::Manual {
+        node: view.manager().map_or(Target::AnyManager, Target::Node),
+        text,
+        commands: vec![format!("docker service inspect --pretty {}", shell_quote(service))],
+    };
+    let (title, step) = match member.config.addressing {
+        Addressing::Addresses(option) => {
+            let old: Vec<_> = host_settings.iter().map(|host| host.setting.to_string()).collect();
+            let text = format!(
+                "remove {}, and set {option}: {program} accepts no hostname there",
+                old.join(" and ")
+            );
+            (format!("Let {service} find its own address"), manual(text))
+        }
+        Addressing::AdvertisedNames if host_settings.iter().all(is_bound) => {
+            let new = || host_settings.iter().map(|host| (host.setting.name.clone(), with_wildcard(host)));
+            let set: Vec<_> = new().map(|(name, value)| format!("{name}={value}")).collect();
+            let text = format!("set {}: {program} listens only at IP addresses", set.join(" and "));
+            let step = if host_settings.iter().all(|host| host.setting.origin == Origin::Environment) {
+                update(
+                    view,
+                    service,
+                    text,
+                    new().map(|(name, value)| ServiceChange::Environment { name, value }).collect(),
+                )
+            } else {
+                manual(text)
+            };
+            (format!("Let {service} listen on all addresses"), step)
+        }
+        Addressing::Names | Addressing::AdvertisedNames => return None,
+    };
+    Some(Remedy {
+        title: title.into(),
+        risk: Risk::Disruptive,
+        impact: "The tasks of the service restart.".into(),
+        steps: vec![step],
+    })
+}
+
+/// A list of URLs with 0.0.0.0 in place of the host, and without other URLs of the same port: their bind would fail.
+pub(crate) fn with_wildcard(host_setting: &HostSetting) -> String {
+    const ALL: &str = "0.0.0.0";
+    let list = with_host(host_setting, ALL);
+    let is_all = |url: &&str| url.contains(ALL);
+    let ports: Vec<_> = list.split(',').filter(is_all).map(|url| url.rsplit(':').next()).collect();
+    let kept = list.split(',').filter(|url| is_all(url) || !ports.contains(&url.rsplit(':').next()));
+    kept.collect::<Vec<_>>().join(",")
+}
+
+/// What a template needs outside the hostname and the environment, where swarm replaces it by itself.
+fn template_note(origin: &Origin) -> Option<&'static str> {
+    match origin {
+        Origin::File { .. } => {
+            Some("swarm replaces the template only in a config with template_driver: golang")
+        }
+        Origin::Argument => Some(
+            "swarm replaces no template in arguments: start the program with sh -c, and write $HOSTNAME there",
+        ),
+        Origin::Environment | Origin::Nested { .. } | Origin::Unset => None,
     }
 }
 
@@ -178,7 +257,15 @@ pub(crate) fn replace_host(text: &str, host: &str, name: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::replace_host;
+    use super::{replace_host, with_wildcard};
+    use facts::app::{HostSetting, Setting};
+
+    #[test]
+    fn a_wildcard_replaces_all_urls_of_its_port() {
+        let value = "http://127.0.0.1:2379,http://etcd:2379,http://127.0.0.1:4001".into();
+        let host = HostSetting::host("etcd", &Setting { value, ..Setting::default() });
+        assert_eq!(with_wildcard(&host), "http://0.0.0.0:2379,http://127.0.0.1:4001");
+    }
 
     #[test]
     fn a_list_keeps_its_other_entries() {

@@ -1,9 +1,9 @@
 use super::requirement::{proposed_hostname, unmet};
 use super::{compose, edit, edit_of, line, subject};
-use crate::model::app_naming::{replace_host, with_host};
+use crate::model::app_naming::{replace_host, with_host, with_wildcard};
 use crate::model::stack_app::{Member, members};
 use crate::{Confidence, Findings, Judged, Severity, View};
-use facts::app::{CONSUL_BIND, HostSetting, Malformed, Setting};
+use facts::app::{Addressing, HostSetting, Malformed, Setting, version};
 use facts::stack::Compose;
 
 check! {
@@ -154,18 +154,20 @@ fn addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
         finding.remedy(edit_of(&file, format!("Let {name} listen on all addresses for its peers"), text));
         return;
     }
-    if member.program.name == "etcd" && bound.clone().any(|it| it.setting == host.setting) {
+    if member.config.addressing == Addressing::AdvertisedNames
+        && bound.clone().any(|it| it.setting == host.setting)
+    {
         let text = format!(
-            "set {}={}, and the client URLs likewise: etcd listens only at IP addresses; the advertised URLs keep the name",
+            "set {}={}, and the client URLs likewise: {} listens only at IP addresses; the advertised URLs keep the name",
             host.setting.name,
-            replace_host(&host.setting.value, &host.host, "0.0.0.0")
+            with_wildcard(host),
+            member.program.title
         );
         finding.remedy(edit_of(&file, format!("Let {name} listen on all addresses"), text));
         return;
     }
-    if member.program.name == "consul" {
-        let text =
-            format!("set {CONSUL_BIND}; remove the old address, and join by the names of the services");
+    if let Some(option) = member.config.addressing.option() {
+        let text = format!("set {option}; remove the old address, and join by the names of the services");
         finding.remedy(edit_of(&file, format!("Let {name} find its own address"), text));
         return;
     }
@@ -292,9 +294,15 @@ fn shared(member: &Member<'_>, twin: &Member<'_>, setting: &Setting, out: &mut F
         ));
 }
 
-/// Whether the image itself documents a hostname that is the name of the service, so that a server finds its own entry.
-fn is_documented(member: &Member<'_>) -> bool {
-    member.program.name == "zookeeper"
+/// The severity of a hostname that is the name of its service with one task. Both answers lead to that task, as long as its
+/// VIP works.
+fn severity_of_service_name(member: &Member<'_>) -> Option<Severity> {
+    if member.program.name != "zookeeper" {
+        return Some(Severity::Info);
+    }
+    // The image documents such hostnames today. Ensembles of 3.4 failed to form with them (31z4/zookeeper-docker#35).
+    let version = version(&member.service.image.as_ref()?.value)?;
+    (version < (3, 5)).then_some(Severity::Warning)
 }
 
 /// A hostname that is the name of the service, or one for several tasks.
@@ -302,18 +310,18 @@ fn hostname(member: &Member<'_>, out: &mut Findings<'_>) {
     let (stack, service, name) = (member.stack, member.service, member.name());
     let Some(hostname) = &service.hostname else { return };
     let shared = member.several && !hostname.value.contains("{{");
+    let severity = severity_of_service_name(member).filter(|_| !shared);
     let summary = if shared {
         format!("all tasks of {name} have the hostname {}", hostname.value)
-    } else if hostname.value == *name && !service.dnsrr && binds(member, name) && !is_documented(member) {
+    } else if hostname.value == *name && !service.dnsrr && binds(member, name) && severity.is_some() {
         let answer = "its peers get its VIP and the address of its task alternately";
         format!("the hostname of {name} is the name of its service: {answer}")
     } else {
         return;
     };
     let finding = out.report(subject(service), summary, line(stack, hostname.line));
-    if !shared {
-        // Of one task both answers lead to it, as long as its VIP works.
-        finding.severity(Severity::Info).confidence(Confidence::Medium);
+    if let Some(severity) = severity {
+        finding.severity(severity).confidence(Confidence::Medium);
     }
     let text = format!(
         "line {}: hostname: \"{}\", and that name in its settings and those of its peers",

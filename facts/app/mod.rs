@@ -18,8 +18,8 @@ use std::net::IpAddr;
 pub use answers::{ClusterNode, Membership};
 pub use cluster_log::CLUSTER_SIGNS;
 pub use program::{
-    Config, Endpoint, HostCheck, HostSetting, Malformed, PROGRAMS, Program, Requirement, SERVICE_NAME,
-    Version, version,
+    Addressing, Config, Endpoint, HostCheck, HostSetting, Malformed, PROGRAMS, Program, Requirement,
+    SERVICE_NAME, Version, version,
 };
 pub use settings::{Origin, Setting, Settings, setting_names};
 

@@ -46,6 +46,30 @@ pub struct Config {
     pub requirements: Vec<Requirement>,
     /// Whether it is a Redis Sentinel, which tells clients the addresses that replicas report.
     pub is_sentinel: bool,
+    /// Where its settings accept a hostname.
+    pub addressing: Addressing,
+}
+
+/// Where the settings of a program accept a hostname. A remedy must not put one anywhere else.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Addressing {
+    /// Where it listens, and in what it advertises.
+    #[default]
+    Names,
+    /// Only in what it advertises. It may listen at 0.0.0.0.
+    AdvertisedNames,
+    /// Nowhere. With this option it finds its own IP address.
+    Addresses(&'static str),
+}
+
+impl Addressing {
+    /// The option with which a program that accepts no hostname finds its IP address.
+    pub fn option(self) -> Option<&'static str> {
+        match self {
+            Self::Addresses(option) => Some(option),
+            Self::Names | Self::AdvertisedNames => None,
+        }
+    }
 }
 
 /// The template that swarm replaces with the name of the service.

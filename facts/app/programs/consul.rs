@@ -2,7 +2,9 @@
 
 use super::{is_name, is_wildcard};
 use crate::app::CONSUL_BIND;
-use crate::app::program::{Config, Endpoint, HostSetting, Program, Requirement, Version, host_of};
+use crate::app::program::{
+    Addressing, Config, Endpoint, HostSetting, Program, Requirement, Version, host_of,
+};
 use crate::app::settings::Settings;
 
 pub(in crate::app) const CONSUL: Program = Program {
@@ -75,6 +77,7 @@ fn consul(settings: &Settings, _: Version) -> Config {
             .then_some(Requirement::ChosenAddress { fix: CONSUL_BIND, folder: "/consul/config" })
             .into_iter()
             .collect(),
+        addressing: Addressing::Addresses(CONSUL_BIND),
         ..Config::default()
     }
 }

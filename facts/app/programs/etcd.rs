@@ -1,7 +1,7 @@
 //! etcd.
 
 use super::{host_of_url, is_loopback, is_name};
-use crate::app::program::{Config, Endpoint, HostSetting, Program, Requirement, Version};
+use crate::app::program::{Addressing, Config, Endpoint, HostSetting, Program, Requirement, Version};
 use crate::app::settings::{Setting, Settings};
 use std::net::IpAddr;
 
@@ -87,6 +87,7 @@ fn etcd(settings: &Settings, _: Version) -> Config {
         requirements: members.zip(settings.value(&["name", "ETCD_NAME"])).map(listed).into_iter().collect(),
         identity: settings.value(&["name", "ETCD_NAME"]).cloned(),
         peers: peers.into_iter().filter(|host| is_name(host)).collect(),
+        addressing: Addressing::AdvertisedNames,
         ..Config::default()
     }
 }

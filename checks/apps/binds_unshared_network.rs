@@ -1,0 +1,115 @@
+use crate::model::app_member::{Member, members};
+use crate::remedies::app_address::configure;
+use crate::{Evidence, Findings, Judged, View};
+use facts::app::{App, Endpoint};
+use facts::container::Container;
+use facts::host::Address;
+use facts::{Gap, Host};
+use std::net::IpAddr;
+
+check! {
+    /// A clustered application listens only at its address on `docker_gwbridge` or on the ingress network.
+    ///
+    /// ## Why it matters
+    /// Programs and start scripts often take the address of an interface, such as `eth0`. The order of a task's interfaces is
+    /// not fixed, and a published port adds one. `docker_gwbridge` is local to each node, and on the ingress network a task accepts
+    /// only its published ports. Peers connect to its address on their overlay network, where nothing listens.
+    ///
+    /// ## How to fix it
+    /// Choose the address by the subnet of the overlay network, and not by the name of an interface.
+    ///
+    /// ## When it is wrong
+    /// A proxy in the same container forwards incoming connections.
+    ///
+    /// Source: moby `libnetwork/default_gateway.go`, `libnetwork/service_linux.go` (the rules for the ingress address of a task).
+    "apps/binds-unshared-network": Error, "a clustered application listens only on a network that tasks do not share";
+    healthy "clustered applications listen on networks that they share";
+    needs Services, Apps, Containers, TaskNetns, Networks, Info;
+    for each Cluster: run
+}
+
+fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let mut reported = Vec::new();
+    for member in members(view, out).iter().filter(|member| member.is_clustered()) {
+        let Some(app) = member.app.filter(|app| app.running && !reported.contains(&member.service)) else {
+            continue;
+        };
+        let Some(host) = member.host(view) else { continue };
+        match unshared(member, app, host) {
+            Ok(None) => {}
+            Ok(Some((summary, socket))) => {
+                reported.push(member.service);
+                let fix = "the address at which it listens to the one in the subnet of the overlay network that its peers share. Do not \
+                           choose it by the name of an interface: their order is not fixed";
+                let held: Vec<String> = app.addresses.iter().map(|it| it.addr.to_string()).collect();
+                out.report(member.subject(), summary, socket)
+                    .with(member.shown(format!("{}: its addresses are {}", app.name, held.join(", "))))
+                    .remedy(configure(
+                        member,
+                        "listens at",
+                        member.config.addressing.option().unwrap_or(fix),
+                        view,
+                    ));
+            }
+            Err(gap) => out.inconclusive(member.subject(), gap),
+        }
+    }
+    Ok(())
+}
+
+/// The summary and the socket of the first port that no peer reaches.
+fn unshared(member: &Member<'_>, app: &App, host: &Host) -> Result<Option<(String, Evidence)>, Gap> {
+    let containers = host.containers.get()?;
+    let Some(container) = containers.iter().find(|it| it.id == app.container) else { return Ok(None) };
+    let netns = container.netns.get()?;
+    for Endpoint { what, port, .. } in &member.config.endpoints {
+        let mut sockets =
+            netns.listeners.iter().filter(|it| Some(it.port) == *port && !it.addr.is_loopback());
+        let Some(socket) = sockets.next().filter(|first| !first.addr.is_unspecified()) else { continue };
+        if sockets.any(|other| other.addr != socket.addr) {
+            continue;
+        }
+        // A port that is published with mode: host arrives over docker_gwbridge. A worker does not list the other published ports.
+        let is_unpublished =
+            member.spec.is_some_and(|spec| spec.ports.iter().all(|it| it.target != socket.port));
+        let network = match network_of(socket.addr, container, host)? {
+            Some(Unshared::Bridge) if is_unpublished || app.published.is_empty() => {
+                "docker_gwbridge, which is local to each node"
+            }
+            Some(Unshared::Ingress) if is_unpublished => {
+                "the ingress network, where a task accepts only its published ports"
+            }
+            _ => continue,
+        };
+        let at = super::at(&socket.addr.to_string(), *port);
+        let summary = format!(
+            "{} in {} listens as its {what} only at {at}, on {network}",
+            member.program.title, app.name
+        );
+        return Ok(Some((
+            summary,
+            Evidence::value(netns, format!("a socket listens at {at}/{}", socket.protocol)),
+        )));
+    }
+    Ok(None)
+}
+
+/// A network that the engine adds to a task.
+enum Unshared {
+    Bridge,
+    Ingress,
+}
+
+fn network_of(addr: IpAddr, container: &Container, host: &Host) -> Result<Option<Unshared>, Gap> {
+    let networks = host.networks.get()?;
+    // The engine does not list docker_gwbridge among the networks of a container.
+    if let Some(attachment) = container.attachments.iter().find(|it| it.addr == Some(addr)) {
+        let is_ingress = networks.iter().any(|it| it.ingress && it.id == attachment.network);
+        return Ok(is_ingress.then_some(Unshared::Ingress));
+    }
+    // A task on the network host may listen at the bridge on purpose, for the tasks of its node.
+    let is_attached = container.attachments.iter().any(|it| it.addr.is_some());
+    let mut subnets = networks.iter().filter(|it| it.name == "docker_gwbridge").flat_map(|it| &it.subnets);
+    let is_on_bridge = subnets.any(|subnet| subnet.parse::<Address>().is_ok_and(|it| it.covers(addr)));
+    Ok((is_attached && is_on_bridge).then_some(Unshared::Bridge))
+}
