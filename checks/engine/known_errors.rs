@@ -61,6 +61,9 @@ const KNOWN: &[(&[&str], Known)] = &[
     (&["Failed add IP alias"], Routine),
     (&["set up rule failed", " -D "], Routine),
     (&["failed to remove node", "dispatcher is stopped"], Routine),
+    // At each start the overlay driver skips the files that removed namespaces left (libnetwork `populateVNITbl`).
+    (&["during vni population", "invalid argument"], Routine),
+    (&["during vni population", "no such file or directory"], Routine),
     // The listener for OOM events of a container that has ended (containerd `pkg/oom/v1/v1.go`).
     (&["cgroups: epoll wait"], Routine),
     // A service is removed, or a task ends, before an update comes to it (swarmkit `manager/orchestrator/update/updater.go`).
@@ -114,6 +117,7 @@ const KNOWN: &[(&[&str], Known)] = &[
     (&["Error setting up exec command"], Routine),
     (&["cleanup", "failed to delete container from containerd: no such container"], Routine),
     (&["failed to cleanup exec"], Routine),
+    (&["Could not send KILL signal", "process already finished"], Routine),
     (&["Error sending stop", "permission denied"], JudgedBy("engine/stop-signal-denied")),
     (&["error killing container", "permission denied"], JudgedBy("engine/stop-signal-denied")),
     (&["Error sending stop"], Routine),
