@@ -29,7 +29,8 @@ check! {
     /// ## When it is wrong
     /// If the other node sends from an address that it does not advertise, this node drops its packets; run the doctor on
     /// that node as well. An echo covers both directions; which one is blocked is reported only if packets were captured.
-    /// A node that joined gossip within the last ten seconds is reported as unknown.
+    /// A node that joined gossip within the last ten seconds is reported as unknown. A node that had the address of another node
+    /// may drop the echoes for up to five minutes, until its endpoint sends a packet; a run on that node sends one.
     ///
     /// Source: Docker docs "Use Swarm mode routing mesh" and `docker swarm init --data-path-port`.
     "network/vxlan-blocked": Error, "overlay packets do not pass between nodes";
