@@ -4,7 +4,7 @@ use crate::model::gossip_members::addresses;
 use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
 use facts::join_progress::since_start;
 use facts::log::{Line, Program};
-use facts::{Host, NodeName};
+use facts::{Host, NodeName, Timestamp};
 use std::collections::BTreeMap;
 
 check! {
@@ -54,7 +54,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
     }
     silent.retain(|_, lines| {
-        lines.len() >= TIMES && lines.last().is_some_and(|last| last.age(now) <= FRESH_SECONDS)
+        is_persistent(lines, now) && lines.last().is_some_and(|last| last.age(now) <= FRESH_SECONDS)
     });
     if silent.is_empty() {
         return Ok(());
@@ -84,6 +84,18 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .remedy(open_port(host.name.clone(), "7946/tcp", Direction::In));
     }
     Ok(())
+}
+
+/// Whether the periodic exchange fails, or more exchanges than deployments explain.
+///
+/// Two healthy nodes that join a network together may lose an answer: `bulkSyncNode` keeps one waiting exchange for each node, and
+/// its own answer to that node replaces it. Such lines do not follow the timer.
+fn is_persistent(lines: &[&Line], now: Timestamp) -> bool {
+    const PERIOD_SECONDS: i64 = 30;
+    let on_timer = |one: &&Line| {
+        lines.iter().filter(|other| (other.age(now) - one.age(now)).rem_euclid(PERIOD_SECONDS) <= 1).count()
+    };
+    lines.len() >= 3 * TIMES || lines.iter().any(|line| on_timer(line) >= TIMES)
 }
 
 /// The gossip name of the node in `Bulk sync to node 65de0ea72bfb timed out`.
