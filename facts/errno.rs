@@ -6,6 +6,8 @@ pub const EPERM: i32 = 1;
 pub const EACCES: i32 = 13;
 /// The route drops the packet.
 pub const EINVAL: i32 = 22;
+/// No source port is free, or the node has no source address for the destination.
+pub const EADDRNOTAVAIL: i32 = 99;
 /// There is no route.
 pub const ENETUNREACH: i32 = 101;
 /// A router or the route answers that the host cannot be reached.
@@ -17,8 +19,12 @@ pub(crate) fn name(errno: i32) -> String {
         EPERM => "EPERM",
         EACCES => "EACCES",
         EINVAL => "EINVAL",
+        23 => "ENFILE",
+        24 => "EMFILE",
+        EADDRNOTAVAIL => "EADDRNOTAVAIL",
         ENETUNREACH => "ENETUNREACH",
         104 => "ECONNRESET",
+        105 => "ENOBUFS",
         111 => "ECONNREFUSED",
         EHOSTUNREACH => "EHOSTUNREACH",
         _ => return format!("errno {errno}"),

@@ -172,6 +172,16 @@ pub enum Outcome {
     },
 }
 
+impl Outcome {
+    /// Whether neither a firewall nor a route decided the attempt, so that it shows nothing about the path: this node had no
+    /// source port, file descriptor or memory for it.
+    #[must_use]
+    pub fn is_untested(&self) -> bool {
+        use errno::{EACCES, EHOSTUNREACH, EINVAL, ENETUNREACH, EPERM};
+        matches!(self, Self::NotSent { errno } if ![EPERM, EACCES, EINVAL, ENETUNREACH, EHOSTUNREACH].contains(errno))
+    }
+}
+
 impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

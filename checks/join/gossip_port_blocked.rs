@@ -1,7 +1,8 @@
-use crate::model::reachability::describe_outcome;
+use crate::model::reachability::{describe_outcome, tested};
 use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::link::Outcome;
+use facts::swarm::GOSSIP_PORT;
 
 check! {
     /// The manager accepts the join, and its gossip port is not reachable.
@@ -27,6 +28,7 @@ check! {
 fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let join = host.join.get()?;
     let manager = super::manager(join)?;
+    tested(join, (manager.addr.ip(), GOSSIP_PORT).into(), &manager.gossip)?;
     // An unreachable manager port is join/manager-unreachable.
     if manager.port != Outcome::Open || manager.gossip == Outcome::Open {
         return Ok(());
@@ -37,7 +39,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         host,
         manager,
         &manager.gossip,
-        7946,
+        GOSSIP_PORT,
     ));
     Ok(())
 }

@@ -1,5 +1,5 @@
 use crate::model::join_failure::desktop_manager;
-use crate::model::reachability::describe_outcome;
+use crate::model::reachability::{describe_outcome, tested};
 use crate::remedies::join_token::name_a_manager;
 use crate::remedies::retry_join::retry_join;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Target, View};
@@ -46,6 +46,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if manager.port == Outcome::Open {
         return Ok(());
     }
+    tested(join, manager.addr, &manager.port)?;
     let port = manager.addr.port();
     let shown = format!("{port}/tcp {}, 7946/tcp {}", manager.port, manager.gossip);
     if manager.gossip != Outcome::Open

@@ -1,5 +1,6 @@
 //! The managers as one node sees them: which of them answer, and what is wrong with the others.
 
+use super::reachability::tested;
 use facts::host::Protocol;
 use facts::link::{Attempt, Outcome};
 use facts::swarm::GOSSIP_PORT;
@@ -82,14 +83,17 @@ impl Standing {
 
 impl Managers {
     /// The other managers by their probes; `own` is 1 where this node is a manager.
+    ///
+    /// Fails if a manager port was not tested: a manager that counts as lost is a reason to force a new cluster.
     pub(crate) fn seen_from(host: &Host, own: usize) -> Result<Self, Gap> {
         let probes = host.probes.get()?;
         let mut others = Vec::new();
         let tcp = |port| Attempt::Connect { protocol: Protocol::Tcp, port };
         for probe in probes.iter() {
-            if probe.peer.manager_port.map(tcp) != Some(probe.attempt) {
+            let Some(port) = probe.peer.manager_port.filter(|&port| tcp(port) == probe.attempt) else {
                 continue;
-            }
+            };
+            tested(probes, (probe.peer.addr, port).into(), &probe.outcome)?;
             let of_peer: Vec<_> = probes.iter().filter(|other| other.peer == probe.peer).collect();
             let gossip = of_peer.iter().find(|other| other.attempt == tcp(GOSSIP_PORT));
             let gossips = gossip.is_some_and(|gossip| gossip.outcome == Outcome::Open);

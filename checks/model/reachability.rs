@@ -1,13 +1,14 @@
 //! The probes of one peer, taken together.
 
 use super::gossip_members;
-use crate::View;
+use crate::{Findings, Subject, View};
 use facts::errno::EPERM;
 use facts::host::Protocol;
 use facts::join_progress::since_gossip_start;
 use facts::link::{Attempt, Burst, Outcome, Peer, Probe};
 use facts::swarm::GOSSIP_PORT;
-use facts::{Gap, Host, Why};
+use facts::{Gap, Host, Seen, Why};
+use std::net::SocketAddr;
 
 /// How long the peers of networks may lack a node that returned to gossip, in seconds. It returns over UDP, and its networks
 /// follow with the exchange of state over TCP, every 30 s.
@@ -32,10 +33,11 @@ pub(crate) fn by_peer(probes: &[Probe]) -> Vec<Reach<'_>> {
 }
 
 impl<'a> Reach<'a> {
-    /// The outcome of the TCP probe of a port; `None` if it was not probed.
+    /// The outcome of the TCP probe of a port; `None` if it was not probed, or the probe did not test it.
     pub(crate) fn tcp(&self, port: u16) -> Option<&'a Outcome> {
         let wanted = Attempt::Connect { protocol: Protocol::Tcp, port };
-        self.probes.iter().find(|probe| probe.attempt == wanted).map(|probe| &probe.outcome)
+        let outcome = &self.probes.iter().find(|probe| probe.attempt == wanted)?.outcome;
+        (!outcome.is_untested()).then_some(outcome)
     }
 
     /// The outcome for its manager port; `None` for a worker.
@@ -80,6 +82,32 @@ impl<'a> Reach<'a> {
     pub(crate) fn describe(&self) -> String {
         let one = |probe: &&Probe| format!("{} {}", probe.attempt, probe.outcome);
         format!("{}: {}", self.peer.addr, self.probes.iter().map(one).collect::<Vec<_>>().join(", "))
+    }
+}
+
+/// Fails if a connection shows nothing about its port, because this node lacked the resources for it.
+pub(crate) fn tested<T>(seen: &Seen<T>, to: SocketAddr, outcome: &Outcome) -> Result<(), Gap> {
+    if !outcome.is_untested() {
+        return Ok(());
+    }
+    let what = format!("the probe of {to} was {outcome}");
+    Err(Gap { source: seen.source.clone(), why: Why::Undecidable { what } })
+}
+
+/// Makes the result unknown if the probe of a port did not test it. `port` selects the port of a peer.
+pub(crate) fn note_untested(
+    host: &Host,
+    probes: &Seen<Vec<Probe>>,
+    port: impl Fn(&Peer) -> Option<u16>,
+    out: &mut Findings<'_>,
+) {
+    let gap = probes.iter().find_map(|probe| {
+        let port = port(&probe.peer)
+            .filter(|&port| probe.attempt == Attempt::Connect { protocol: Protocol::Tcp, port })?;
+        tested(probes, (probe.peer.addr, port).into(), &probe.outcome).err()
+    });
+    if let Some(gap) = gap {
+        out.inconclusive(Subject::Node(host.name.clone()), gap);
     }
 }
 

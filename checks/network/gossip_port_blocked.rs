@@ -1,6 +1,6 @@
 use crate::model::blocked_port::{Blocked, Port, report};
 use crate::model::gossip_datagrams;
-use crate::model::reachability::{by_peer, engine_runs};
+use crate::model::reachability::{by_peer, engine_runs, note_untested};
 use crate::{Confidence, Findings, Judged, Subject, View};
 use facts::link::{Outcome, Probe};
 use facts::swarm::GOSSIP_PORT;
@@ -53,6 +53,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 fn tcp(host: &Host, view: &View<'_>, probes: &Seen<Vec<Probe>>, out: &mut Findings<'_>) {
+    note_untested(host, probes, |_| Some(GOSSIP_PORT), out);
     let reaches = by_peer(probes);
     let mut blocked = Vec::new();
     for reach in &reaches {

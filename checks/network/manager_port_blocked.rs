@@ -1,6 +1,6 @@
 use crate::model::blocked_port::{Blocked, Port, report};
 use crate::model::node_entries::replacement;
-use crate::model::reachability::{Reach, by_peer};
+use crate::model::reachability::{Reach, by_peer, note_untested};
 use crate::{Confidence, Findings, Judged, View};
 use facts::Host;
 use facts::link::{Outcome, Peer};
@@ -32,6 +32,7 @@ check! {
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let probes = host.probes.get()?;
+    note_untested(host, probes, |peer| peer.manager_port, out);
     let reaches = by_peer(probes);
     let is_manager = |reach: &&Reach<'_>| reach.manager().is_some() && !is_stale_entry(view, reach.peer);
     let managers: Vec<_> = reaches.iter().filter(is_manager).collect();

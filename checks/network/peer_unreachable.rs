@@ -1,5 +1,5 @@
 use crate::model::managers::Managers;
-use crate::model::reachability::{Reach, by_peer, engine_runs, is_in_gossip};
+use crate::model::reachability::{Reach, by_peer, engine_runs, is_in_gossip, note_untested};
 use crate::remedies::rejoin::join_command;
 use crate::{Confidence, Evidence, Findings, Flow, Judged, Remedy, Risk, Step, Subject, View};
 use facts::host::{Neighbour, NeighbourState};
@@ -41,6 +41,7 @@ check! {
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let probes = host.probes.get()?;
+    note_untested(host, probes, |_| Some(GOSSIP_PORT), out);
     let nodes = view.snapshot.nodes.get();
     // Absent for nodes behind a router and in bundles of older versions.
     let neighbours = host.neighbours.get();

@@ -144,7 +144,6 @@ pub(super) fn peers(snapshot: &Snapshot) -> Vec<PeerAnswers> {
                 addr: row.addr,
                 answers: probes.iter().map(answer).collect(),
                 paths: row.paths,
-                // An echo that we may not send says nothing about the peer.
                 all_open: !broken
                     && probes.iter().all(|probe| probe.outcome == Outcome::Open || muted(probe)),
                 echoes: echoes.get(&first.peer.addr).copied(),
@@ -164,8 +163,10 @@ fn name(host: &Host, peer: &Peer) -> String {
     named.map_or_else(|| peer.label(), ToString::to_string)
 }
 
+/// Whether a probe says nothing about the peer: an echo that we may not send, or one for which this node had no resources.
 fn muted(probe: &Probe) -> bool {
-    probe.attempt == Attempt::Echo && matches!(probe.outcome, Outcome::NotSent { .. })
+    probe.outcome.is_untested()
+        || probe.attempt == Attempt::Echo && matches!(probe.outcome, Outcome::NotSent { .. })
 }
 
 fn answer(probe: &Probe) -> (String, String) {

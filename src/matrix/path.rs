@@ -57,6 +57,7 @@ fn probed(probes: &[Probe], attempt: Option<Attempt>, none: &str) -> Cell {
         (Outcome::Open, _) => (State::Proven, "open".to_owned()),
         // An echo that this node may not send shows nothing about the peer.
         (Outcome::NotSent { .. }, Attempt::Echo) => (State::Unknown, "not sent".to_owned()),
+        (outcome, _) if outcome.is_untested() => (State::Unknown, "not sent".to_owned()),
         (Outcome::Refused { .. }, _) => (State::Refuted, "refused".to_owned()),
         (Outcome::Filtered, _) => (State::Refuted, "silent".to_owned()),
         (Outcome::Unreachable { .. }, _) => (State::Refuted, "rejected".to_owned()),
