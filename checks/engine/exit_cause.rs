@@ -825,6 +825,13 @@ const CAUSES: &[ExitCause] = &[
         commands: &["cat /var/lib/docker/swarm/docker-state.json", "cat /etc/hosts"],
     },
     ExitCause {
+        patterns: &[":2377: connect: resource temporarily unavailable"],
+        state: "this host had no free source port to reach the manager",
+        title: "Free source ports and start the engine",
+        text: "restore the default port range, reserve fewer ports, or restart the program that holds the ports",
+        commands: &["sysctl net.ipv4.ip_local_port_range net.ipv4.ip_local_reserved_ports", "ss -s"],
+    },
+    ExitCause {
         patterns: &["find local IP address"],
         state: "this host has no route to the manager through which it joined the swarm",
         title: "Restore the network of the host and start the engine",
@@ -1317,6 +1324,7 @@ mod tests {
         let join = "Error starting cluster component: could not find local IP address: dial udp";
         title(&format!("{join}: lookup manager-1 on 127.0.0.53:53: no such host"), "hostname of the manager");
         title(&format!("{join} 192.0.2.1:2377: connect: network is unreachable"), "Restore the network");
+        title(&format!("{join} 192.0.2.1:2377: connect: resource temporarily unavailable"), "source ports");
         title(
             "failed to start daemon: error initializing graphdriver: driver not supported: overlay2\nfailed to mount overlay: invalid \
              argument",

@@ -37,7 +37,8 @@ check! {
     caused_by "host/netfilter-modules-missing", "host/disk-full", "host/disk-errors",
         "host/nfs-server-unreachable", "host/unregister-netdevice", "engine/file-limit-reached",
         "swarm/state-damaged", "engine/daemon-json-malformed", "engine/daemon-json-refused",
-        "engine/live-restore", "engine/nftables-backend", "engine/second-engine", "swarm/stale-advertise-addr";
+        "engine/live-restore", "engine/nftables-backend", "engine/second-engine", "swarm/stale-advertise-addr",
+        "host/source-ports-exhausted";
     for each Host: run
 }
 

@@ -11,6 +11,7 @@ mod default_route_on_veth;
 mod disk_errors;
 mod disk_full;
 mod docker_chains_missing;
+mod ephemeral_ports;
 mod firewall;
 mod firewall_drops_access;
 mod firewall_drops_swarm;
@@ -37,6 +38,7 @@ mod reverse_path_filter;
 mod rule_refused;
 mod sandbox_forwarding_off;
 mod soft_lockup;
+mod source_ports_exhausted;
 mod unregister_netdevice;
 mod unsupported_environment;
 mod vxlan_missing;
@@ -79,6 +81,7 @@ pub const CHECKS: &[&BuiltIn] = &[
     &reverse_path_filter::CHECK,
     &sandbox_forwarding_off::CHECK,
     &soft_lockup::CHECK,
+    &source_ports_exhausted::CHECK,
     &unregister_netdevice::CHECK,
     &unsupported_environment::CHECK,
     &vxlan_missing::CHECK,

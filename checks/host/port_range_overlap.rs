@@ -1,3 +1,4 @@
+use super::ephemeral_ports::{DEFAULT_START, EphemeralPorts, RANGE, RESERVED};
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};
 use facts::Host;
 use facts::swarm::LocalState;
@@ -24,28 +25,21 @@ check! {
     for each Host: run
 }
 
-const KEY: &str = "net.ipv4.ip_local_port_range";
-const RESERVED: &str = "net.ipv4.ip_local_reserved_ports";
-/// The start of the default range.
-const DEFAULT_START: u16 = 32768;
-
 fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let sysctls = host.sysctls.get()?;
-    let range = sysctls.value(KEY).and_then(|value| {
-        let mut ends = value.split_whitespace().map(str::parse::<u16>);
-        Some((ends.next()?.ok()?, ends.next()?.ok()?))
-    });
-    let Some((start, end)) = range.filter(|(start, _)| *start < DEFAULT_START) else { return Ok(()) };
+    let Some(ephemeral) = EphemeralPorts::of(sysctls).filter(|ports| ports.start < DEFAULT_START) else {
+        return Ok(());
+    };
+    let EphemeralPorts { start, end, reserved } = ephemeral;
     if host.info.get()?.swarm.state != LocalState::Active {
         return Ok(());
     }
     let networks = host.networks.get()?;
-    let reserved = sysctls.value(RESERVED).unwrap_or_default();
     let mut ports: BTreeMap<u16, &str> = BTreeMap::new();
     for port in networks.iter().filter(|network| network.ingress).flat_map(|network| &network.ports) {
         // From the default start on, a port is exposed to the range of every host.
         if (start..=end.min(DEFAULT_START - 1)).contains(&port.published)
-            && !is_reserved(reserved, port.published)
+            && !ephemeral.is_reserved(port.published)
         {
             ports.insert(port.published, &port.service);
         }
@@ -56,7 +50,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let listed: Vec<_> = ports.iter().map(|(port, service)| format!("{port} of {service}")).collect();
     let listed = listed.join(", ");
     let summary = format!(
-        "{KEY} of {} is {start} to {end} and contains published port {listed}: an outgoing connection can hold the port",
+        "{RANGE} of {} is {start} to {end} and contains published port {listed}: an outgoing connection can hold the port",
         host.name
     );
     let numbers: Vec<_> = ports.keys().map(u16::to_string).collect();
@@ -65,7 +59,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     out.report(
         Subject::Node(host.name.clone()),
         summary,
-        Evidence::value(sysctls, format!("{KEY} = {start} {end}")),
+        Evidence::value(sysctls, format!("{RANGE} = {start} {end}")),
     )
     .with(Evidence::value(networks, format!("published: {listed}")))
     .severity(Severity::Warning)
@@ -76,26 +70,4 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         steps: vec![Step::SetSysctl { node: host.name.clone().into(), key: RESERVED.into(), to: all }],
     });
     Ok(())
-}
-
-/// Whether a port is in a list such as `8080,30000-30010`.
-fn is_reserved(list: &str, port: u16) -> bool {
-    list.split(',').any(|part| match part.trim().split_once('-') {
-        Some((from, to)) => match (from.parse::<u16>(), to.parse::<u16>()) {
-            (Ok(from), Ok(to)) => (from..=to).contains(&port),
-            _ => false,
-        },
-        None => part.trim().parse() == Ok(port),
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::is_reserved;
-
-    #[test]
-    fn a_reserved_port_is_in_a_list_of_ports_and_ranges() {
-        assert!(is_reserved("8080,30000-30010", 30005) && is_reserved("8080", 8080));
-        assert!(!is_reserved("8080,30000-30010", 30011) && !is_reserved("", 1) && !is_reserved("x-y,z", 1));
-    }
 }

@@ -31,7 +31,7 @@ check! {
         "network/permanent-neighbour-entry", "network/duplicate-mac", "network/duplicate-ip",
         "host/firewall-drops-swarm", "swarm/stale-advertise-addr", "swarm/local-advertise-addr",
         "swarm/node-down", "engine/unreachable", "network/packet-loss", "network/traffic-shaping",
-        "network/latency-high";
+        "network/latency-high", "host/source-ports-exhausted";
     for each Host: run
 }
 

@@ -37,7 +37,7 @@ check! {
         "network/traffic-shaping", "network/no-route", "network/permanent-neighbour-entry",
         "network/duplicate-mac", "network/duplicate-ip", "network/port-taken", "swarm/local-advertise-addr",
         "swarm/stale-advertise-addr", "network/gossip-port-blocked", "network/peer-unreachable",
-        "swarm/node-down", "swarm/session-failed";
+        "swarm/node-down", "swarm/session-failed", "host/source-ports-exhausted";
     for each Host: run
 }
 

@@ -30,7 +30,7 @@ check! {
     needs Networks, Tasks, Services, Nodes, Info, Version;
     caused_by "network/gossip-port-blocked", "network/gossip-join-failed", "network/peer-unreachable",
         "network/no-route", "host/firewall-drops-swarm", "network/port-taken", "swarm/stale-advertise-addr",
-        "swarm/local-advertise-addr";
+        "swarm/local-advertise-addr", "host/source-ports-exhausted";
     for each Cluster: run
 }
 

@@ -22,7 +22,7 @@ const CAUSES: &[ComponentCause] = &[
         commands: &["ss -ltnp 'sport = :2377'"],
     },
     ComponentCause {
-        pattern: "cannot assign requested address",
+        pattern: "bind: cannot assign requested address",
         state: "it has to listen on PLACE, which is no address of this host",
         text: "give the host that address again. If the manager advertises another address, it can listen on all addresses \
                instead: stop dockerd, and set ListenAddr to 0.0.0.0:2377 in docker-state.json",
@@ -125,6 +125,7 @@ mod tests {
         assert_eq!(state(listen), "another program listens on 0.0.0.0:2377, the port of the managers");
         let key = "open /var/lib/docker/swarm/certificates/swarm-node.key: permission denied";
         assert_eq!(state(key), "it may not access /var/lib/docker/swarm/certificates/swarm-node.key");
+        assert_eq!(state("dial tcp 192.0.2.1:2377: connect: cannot assign requested address"), "");
         assert_eq!(state("manager stopped: context canceled"), "");
     }
 }

@@ -31,7 +31,7 @@ check! {
     caused_by "host/disk-full", "network/port-taken", "engine/live-restore", "engine/file-limit-reached",
         "swarm/certificate-expired", "swarm/state-damaged", "swarm/removed-from-swarm", "swarm/lost-quorum",
         "swarm/stale-advertise-addr", "swarm/local-advertise-addr", "swarm/join-failed", "swarm/join-stalled",
-        "host/firewall-drops-swarm", "network/manager-port-blocked";
+        "host/firewall-drops-swarm", "network/manager-port-blocked", "host/source-ports-exhausted";
     for each Host: run
 }
 
@@ -52,7 +52,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if has_own_check(error, host) {
         return Ok(());
     }
-    if error.contains("cannot assign requested address") && started_before_address(host, info, out)? {
+    if error.contains("bind: cannot assign requested address") && started_before_address(host, info, out)? {
         return Ok(());
     }
     let shown = format!("LocalNodeState: error; Swarm.Error: {error}");

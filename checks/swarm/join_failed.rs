@@ -38,7 +38,7 @@ check! {
         "network/manager-port-blocked", "network/port-taken", "engine/live-restore", "swarm/lost-quorum",
         "swarm/certificate-expired", "join/own-address", "join/manager-unreachable", "join/not-a-manager",
         "join/token-malformed", "join/token-of-another-swarm", "join/root-ca-unavailable", "join/clock-skew",
-        "join/not-a-swarm-manager-port";
+        "join/not-a-swarm-manager-port", "host/source-ports-exhausted";
     for each Host: run
 }
 

@@ -34,7 +34,7 @@ check! {
         "swarm/local-advertise-addr", "swarm/stale-advertise-addr", "swarm/autolock-locked",
         "swarm/lost-quorum", "network/manager-port-blocked", "network/peer-unreachable", "network/port-taken",
         "network/gossip-port-blocked", "swarm/session-failed", "network/gossip-join-failed",
-        "swarm/join-failed", "swarm/removed-from-swarm";
+        "swarm/join-failed", "swarm/removed-from-swarm", "host/source-ports-exhausted";
     for each Host: run
 }
 

@@ -26,7 +26,7 @@ check! {
     caused_by "swarm/raft-disk-slow", "host/disk-full", "network/asymmetric", "network/duplicate-ip",
         "network/packet-loss", "network/traffic-shaping", "network/latency-high",
         "network/manager-port-blocked", "host/firewall-drops-swarm", "swarm/manager-unreachable",
-        "swarm/lost-quorum";
+        "swarm/lost-quorum", "host/source-ports-exhausted";
     for each Host: run
 }
 

@@ -32,7 +32,7 @@ check! {
         "engine/file-limit-reached", "network/no-route",
         "network/permanent-neighbour-entry", "network/duplicate-mac", "host/firewall-drops-swarm",
         "swarm/certificate-expired", "swarm/local-advertise-addr", "swarm/stale-advertise-addr",
-        "network/manager-port-blocked";
+        "network/manager-port-blocked", "host/source-ports-exhausted";
     for each Host: run
 }
 
@@ -187,7 +187,7 @@ fn restore(managers: &Managers, own: Option<&Host>) -> Remedy {
     }
 }
 
-/// For a manager that sees no leader although enough managers accept connections.
+/// For a manager that sees no leader although enough managers accept connections, or that could not probe them.
 fn run_on_another_manager(host: &Host) -> Remedy {
     Remedy {
         title: "Run swarm-doctor on another manager".into(),
@@ -243,6 +243,8 @@ fn report<'f>(host: &Host, first: Evidence, out: &'f mut Findings<'_>) -> &'f mu
         } else {
             finding.remedy(restore(managers, Some(host)));
         }
+    } else {
+        finding.remedy(run_on_another_manager(host));
     }
     finding
 }

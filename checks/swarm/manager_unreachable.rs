@@ -26,7 +26,7 @@ check! {
     caused_by "network/no-route", "network/permanent-neighbour-entry", "network/duplicate-mac",
         "host/firewall-drops-swarm", "swarm/local-advertise-addr", "swarm/stale-advertise-addr",
         "network/manager-port-blocked", "swarm/different-swarms", "swarm/certificate-expired",
-        "swarm/membership-lost";
+        "swarm/membership-lost", "host/source-ports-exhausted";
     for each Node: run
 }
 

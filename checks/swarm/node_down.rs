@@ -32,7 +32,7 @@ check! {
         "swarm/local-advertise-addr", "swarm/stale-advertise-addr", "swarm/advertise-addr-behind-nat",
         "network/manager-port-blocked",
         "swarm/manager-unreachable", "swarm/different-swarms", "swarm/certificate-expired",
-        "swarm/membership-lost";
+        "swarm/membership-lost", "host/source-ports-exhausted";
     for each Node: run
 }
 

@@ -31,7 +31,7 @@ check! {
         "swarm/duplicate-node-identity", "swarm/certificate-expired", "swarm/removed-from-swarm",
         "swarm/local-advertise-addr", "swarm/stale-advertise-addr", "swarm/lost-quorum",
         "network/manager-port-blocked", "network/peer-unreachable", "engine/unreachable",
-        "swarm/autolock-locked", "host/clock-not-synchronised", "network/path-mtu";
+        "swarm/autolock-locked", "host/clock-not-synchronised", "network/path-mtu", "host/source-ports-exhausted";
     for each Host: run
 }
 

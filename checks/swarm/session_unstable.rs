@@ -26,7 +26,7 @@ check! {
         "swarm/raft-disk-slow", "swarm/node-down", "engine/crashed", "network/packet-loss", "network/latency-high",
         "network/traffic-shaping", "network/interface-unstable", "network/duplicate-ip", "network/duplicate-mac",
         "network/manager-port-blocked", "host/out-of-memory", "host/soft-lockup", "host/disk-full", "host/conntrack-full",
-        "network/path-mtu";
+        "network/path-mtu", "host/source-ports-exhausted";
     for each Host: run
 }
 

@@ -1,0 +1,113 @@
+use super::ephemeral_ports::{DEFAULT_END, DEFAULT_START, EphemeralPorts, RANGE, RESERVED};
+use crate::model::reachability::{Reach, by_peer, note_untested};
+use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
+use facts::Host;
+use facts::errno::EADDRNOTAVAIL;
+use facts::link::Outcome;
+use facts::swarm::GOSSIP_PORT;
+
+check! {
+    /// The kernel has no free source port for a connection to another node.
+    ///
+    /// ## Why it matters
+    /// Each outgoing connection takes a port from `net.ipv4.ip_local_port_range` that is not in
+    /// `net.ipv4.ip_local_reserved_ports`. Without a free one, dockerd logs `connect: cannot assign requested address`.
+    /// Established connections continue, so the node goes Down only when it has to connect to a manager again. On a node
+    /// that joined the swarm, dockerd does not start.
+    ///
+    /// ## How to fix it
+    /// Restore the default range, reserve fewer ports, or restart the program that holds the ports.
+    ///
+    /// ## When it is wrong
+    /// After a burst of short connections the ports are free again within a minute.
+    ///
+    /// Source: Linux connect(2) and `Documentation/networking/ip-sysctl.rst`.
+    "host/source-ports-exhausted": Error, "no source port is free for outgoing connections";
+    healthy "source ports are free for connections to the other nodes";
+    needs Probes, Sysctls;
+    for each Host: run
+}
+
+/// With fewer usable ports than this, the settings are the cause and not a program. The default range has 28232.
+const FEW_PORTS: usize = 4096;
+
+fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let probes = host.probes.get()?;
+    let Some(reach) = by_peer(probes).into_iter().find(lacks_port) else {
+        note_untested(host, probes, |_| Some(GOSSIP_PORT), out);
+        return Ok(());
+    };
+    let sysctls = host.sysctls.get().ok();
+    let ports = sysctls.and_then(|sysctls| EphemeralPorts::of(sysctls));
+    let (cause, remedy) = match ports {
+        Some(ports) if ports.size() < FEW_PORTS => {
+            (format!("{RANGE} has only {} ports", ports.size()), restore_range(host))
+        }
+        Some(ports) if ports.usable() < FEW_PORTS => {
+            (format!("{RESERVED} leaves {} of {} ports", ports.usable(), ports.size()), reserve_fewer(host))
+        }
+        Some(ports) => (format!("all {} ephemeral ports are in use", ports.usable()), find_holder(host)),
+        None => ("the kernel refuses them with EADDRNOTAVAIL".to_owned(), find_holder(host)),
+    };
+    let summary = format!("{} has no free source port for new connections: {cause}", host.name);
+    let finding =
+        out.report(Subject::Node(host.name.clone()), summary, Evidence::value(probes, reach.describe()));
+    if let Some((sysctls, EphemeralPorts { start, end, reserved })) = sysctls.zip(ports) {
+        let reserved = if reserved.is_empty() { String::new() } else { format!(", {RESERVED} = {reserved}") };
+        finding.with(Evidence::value(sysctls, format!("{RANGE} = {start} {end}{reserved}")));
+    }
+    finding.remedy(remedy);
+    Ok(())
+}
+
+/// With IPv6 the same error also means that the node has no source address. An answer of the peer excludes that.
+fn lacks_port(reach: &Reach<'_>) -> bool {
+    reach.outcomes().any(|outcome| *outcome == Outcome::NotSent { errno: EADDRNOTAVAIL })
+        && (reach.peer.addr.is_ipv4() || reach.host_answers())
+}
+
+fn restore_range(host: &Host) -> Remedy {
+    change_setting(
+        host,
+        "Restore the ephemeral port range",
+        RANGE,
+        &format!("'{DEFAULT_START} {DEFAULT_END}'"),
+    )
+}
+
+fn reserve_fewer(host: &Host) -> Remedy {
+    change_setting(host, "Reserve only the ports of servers", RESERVED, "PORTS")
+}
+
+fn change_setting(host: &Host, title: &str, key: &str, value: &str) -> Remedy {
+    Remedy {
+        title: format!("{title} on {}", host.name).into(),
+        risk: Risk::Safe,
+        impact: "Running tasks are not affected. A running dockerd connects again by itself.".into(),
+        steps: vec![Step::Manual {
+            node: host.name.clone().into(),
+            text: "change the setting now, and correct the file that sets it at boot; then start dockerd if it does not run".into(),
+            commands: vec![
+                format!("sysctl -w {key}={value}"),
+                format!("grep -r {key} /etc/sysctl.conf /etc/sysctl.d"),
+            ],
+        }],
+    }
+}
+
+fn find_holder(host: &Host) -> Remedy {
+    Remedy {
+        title: format!("Find the program that holds the ports on {}", host.name).into(),
+        risk: Risk::Manual,
+        impact: "A restart of that program ends its connections.".into(),
+        steps: vec![Step::Manual {
+            node: host.name.clone().into(),
+            text: "count the sockets by state and by pid, and restart the program that has most of them"
+                .into(),
+            commands: vec![
+                "ss -s".into(),
+                "find /proc/[0-9]*/fd -lname 'socket:*' | cut -d/ -f3 | uniq -c | sort -n | tail -3".into(),
+            ],
+        }],
+    }
+}
