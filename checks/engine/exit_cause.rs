@@ -78,7 +78,7 @@ const CAUSES: &[ExitCause] = &[
             "fatal error: runtime: cannot allocate",
             "fatal error: out of memory",
         ],
-        state: "the host, or the limit of its unit, had no memory left for it",
+        state: "it did not get the memory that it asked for",
         title: "Free memory and start the engine",
         text: "find the program that takes the memory, and limit the memory of the services on the node",
         commands: &[

@@ -160,13 +160,23 @@ pub(crate) fn is_exhaustion(line: &Line) -> bool {
         .is_some_and(|error| errors.iter().any(|it| error.starts_with(it)))
 }
 
+/// Whether the Go runtime was asked for more memory at once than a host has. Such a length was read from a damaged file.
+///
+/// Source: Go `runtime/mheap.go`; bbolt `freelist.go`, which takes the number of free pages from the file.
+fn asks_impossible_size(line: &Line) -> bool {
+    const TEBIBYTE: u64 = 1 << 40;
+    let rest = line.message.strip_prefix("runtime: out of memory: cannot allocate ");
+    rest.and_then(|rest| rest.split_once("-byte")?.0.parse::<u64>().ok())
+        .is_some_and(|bytes| bytes >= TEBIBYTE)
+}
+
 /// The file that crashed the engine, by the packages in the first stack trace.
 pub(crate) fn crash(log: &Log) -> Option<(StateFile, &Line)> {
     let life = since_start(log);
     // A containerd that systemd starts has its own log and its own data.
     let is_crash = |line: &Line| {
         let first = line.message.starts_with("panic: ") || line.message.starts_with("fatal error: ");
-        first && line.program == Program::Engine && !is_exhaustion(line)
+        line.program == Program::Engine && (first && !is_exhaustion(line) || asks_impossible_size(line))
     };
     let at = life.iter().rposition(is_crash)?;
     let (first, rest) = life.get(at..)?.split_first()?;
