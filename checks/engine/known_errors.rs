@@ -41,6 +41,10 @@ const KNOWN: &[(&[&str], Known)] = &[
     (&["Failed to delete service for vip"], Routine),
     (&["Failed to set LB weight of real server"], Routine),
     (&["Failed to delete firewall mark rule"], Routine),
+    // The helper that writes these rules finds the load balancer removed. dockerd logs a line of its own if it had to add a rule
+    // (libnetwork `service_linux.go` up to engine 20.10).
+    (&["setting into container net ns", "/netns/lb_"], Routine),
+    (&["failed get network namespace", "/netns/lb_"], Routine),
     (&["Failed to delete ingress"], Routine),
     (&["remove failed", "has active endpoints"], RoutineUnlessRepeated),
     (&["remove failed", "not found"], Routine),
@@ -285,9 +289,17 @@ mod tests {
     }
 
     #[test]
+    fn a_load_balancer_that_is_removed_before_its_rules_is_routine() {
+        let message =
+            "setting into container net ns /var/run/docker/netns/lb_5pzdn7ky5 failed, invalid argument";
+        assert_eq!(known(message, ""), Some(Routine));
+    }
+
+    #[test]
     fn failures_that_no_check_reads_are_not_known() {
         for (message, error) in [
             ("fatal task error", "network q2vdtc7m0q9yx3rkbs2h6nn1f exists"),
+            ("setting into container net ns /var/run/docker/netns/ingress_sbox failed, invalid argument", ""),
             ("Unable to find load balancing endpoint for network q2vdtc7m0q9yx3rkbs2h6nn1f", ""),
             ("failed to create proxy for port 8080: listen tcp :8080: bind: address already in use", ""),
             ("Peer add operation failed", "could not add neighbor entry: no buffer space available"),
