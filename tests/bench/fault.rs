@@ -142,7 +142,7 @@ pub enum Power {
 }
 
 /// An expected report.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Expect {
     /// Node where the doctor runs.
@@ -175,7 +175,24 @@ pub struct Expect {
     /// Time limit in seconds.
     pub within: Option<u64>,
     /// Its fix, if the doctor has one.
+    #[serde(skip_serializing)]
     pub fix: Option<Fix>,
+}
+
+impl Expect {
+    /// The same with the values of the variables in its arguments and texts.
+    pub(crate) fn with(&self, variables: &Variables) -> Self {
+        let all = |texts: &[String]| texts.iter().map(|text| variables.substitute(text)).collect();
+        Self {
+            run: all(&self.run),
+            subject: self.subject.as_ref().map(|subject| variables.substitute(subject)),
+            words: all(&self.words),
+            proof: all(&self.proof),
+            remedy: all(&self.remedy),
+            never: all(&self.never),
+            ..self.clone()
+        }
+    }
 }
 
 /// The fix of a fault: `run --fix` on the node of the expectation.
@@ -252,6 +269,11 @@ impl Fault {
         let from = healthy().find(|name| !is_named(name)).or_else(|| healthy().next())?.clone();
         let run = ["run", "--all-nodes", "--via", "ssh"].map(str::to_owned).to_vec();
         Some(Self { expect: vec![Expect { from, run, fix: None, ..expect.clone() }], ..self.clone() })
+    }
+
+    /// Its name as the name of a folder.
+    pub(crate) fn folder(&self) -> String {
+        self.name.replace(|char: char| !char.is_ascii_alphanumeric(), "-")
     }
 
     fn check(&self) -> Result<()> {

@@ -7,6 +7,7 @@ mod churn;
 mod fault;
 mod fix;
 mod health;
+mod record;
 mod report;
 mod run;
 mod scene;

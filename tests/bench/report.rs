@@ -5,7 +5,6 @@ use lab::Node;
 use serde_json::Value;
 
 use crate::fault::Expect;
-use crate::variables::Variables;
 
 /// The check that finds something in every swarm on a kernel without IPVS, such as in CI.
 const KERNEL: &str = "host/ipvs-missing";
@@ -69,19 +68,18 @@ impl Report {
         unknown.map(|check| format!("{} is unknown: {}", check["id"], check["unknown"])).collect()
     }
 
-    pub(crate) fn against(&self, expect: &Expect, variables: &Variables) -> Match {
+    pub(crate) fn against(&self, expect: &Expect) -> Match {
         let mut result = Match::default();
         let expected = |finding: &&Value| {
-            let subject = expect.subject.as_ref().map(|subject| variables.substitute(subject));
             Some(finding["check"].as_str().unwrap_or_default()) == expect.check.as_deref()
-                && subject.is_none_or(|wanted| wanted == subject_of(finding))
+                && expect.subject.as_ref().is_none_or(|wanted| *wanted == subject_of(finding))
         };
         let also = |finding: &&Value| expect.also.iter().any(|id| finding["check"] == id.as_str());
         let others = self.findings().filter(|finding| !expected(finding) && !also(finding));
         result.others = others.map(line).collect();
         let whole = self.json.to_string();
-        for never in expect.never.iter().map(|text| variables.substitute(text)) {
-            if whole.contains(&never) {
+        for never in &expect.never {
+            if whole.contains(never) {
                 result.wrong.push(format!("{never:?} is in the report"));
             }
         }
@@ -102,8 +100,8 @@ impl Report {
             ("remedy", &expect.remedy, text(&finding["remedy"])),
         ];
         for (part, wanted, text) in parts {
-            for wanted in wanted.iter().map(|wanted| variables.substitute(wanted)) {
-                if !text.contains(&wanted) {
+            for wanted in wanted {
+                if !text.contains(wanted) {
                     result.wrong.push(format!("no {wanted:?} in its {part}: {text:?}"));
                 }
             }

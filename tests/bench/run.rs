@@ -12,9 +12,9 @@ use serde::Serialize;
 
 use crate::fault::{Expect, Fault};
 use crate::fix::Fixed;
+use crate::record::Recording;
 use crate::report::{Match, Report};
 use crate::scene::Scene;
-use crate::variables::Variables;
 
 /// Default time limit for a fault to be reported, in seconds.
 const WITHIN: u64 = 75;
@@ -40,6 +40,8 @@ pub struct Bench {
     pub ssh: bool,
     /// Where the logs and bundles of a lab are saved after a failed verdict, in a folder for each fault.
     pub failures: PathBuf,
+    /// Where the run that decided each expectation is stored, in `FAULT/expect-N`.
+    pub record: Option<PathBuf>,
 }
 
 /// The result of one expectation of a fault.
@@ -161,7 +163,9 @@ impl Bench {
         }
         let mut outcomes = Vec::new();
         for (expect, number) in fault.expect.iter().zip(1..) {
-            let (matched, mut verdict) = judge(&stage, fault, expect, &variables);
+            let phase = format!("expect-{number}");
+            let wanted = expect.with(&variables);
+            let (matched, mut verdict, recording) = self.judge(&stage, fault, &wanted);
             let mut fixed = None;
             if let (Some(fix), true, Verdict::Named) = (&expect.fix, self.fix, &verdict) {
                 match fix.verify(&stage, expect, &variables) {
@@ -170,9 +174,16 @@ impl Bench {
                 }
             }
             if verdict.fails() {
-                self.save(&stage, fault, &format!("expect-{number}"));
+                self.save(&stage, fault, &phase);
             }
-            outcomes.push(Outcome { fixed, ..outcome(expect, matched, verdict) });
+            let mut outcome = Outcome { fixed, ..outcome(expect, matched, verdict) };
+            if let Some((folder, recording)) = self.record.as_ref().zip(recording)
+                && let Err(error) =
+                    recording.write(&folder.join(fault.folder()).join(phase), fault, &wanted, &outcome)
+            {
+                outcome.verdict = Verdict::Broken(format!("{error:#}"));
+            }
+            outcomes.push(outcome);
         }
         let last = fault.expect.iter().filter_map(|expect| expect.fix.as_ref()).any(|fix| fix.last);
         if fault.fresh || (self.fix && last) {
@@ -195,23 +206,56 @@ impl Bench {
 
     /// Saves the state of the lab before it is taken down: a rare failure may not happen again.
     fn save(&self, scene: &Scene, fault: &Fault, phase: &str) {
-        let name = fault.name.replace(|char: char| !char.is_ascii_alphanumeric(), "-");
         for node in scene.lab.nodes() {
             // A node that is off has a log and no bundle. The verdict is the same without them.
-            drop(save_node(node, &self.failures.join(&name).join(phase)));
+            drop(save_node(node, &self.failures.join(fault.folder()).join(phase)));
         }
     }
 
     fn supports(&self, fault: &Fault) -> Result<bool> {
-        let host = Engine::host().context("there is no engine here")?;
-        let used: Vec<&str> = match self.engines.as_slice() {
-            [] => vec![host.version()],
-            engines => engines.iter().map(String::as_str).collect(),
+        let used: Vec<Engine> = match self.engines.as_slice() {
+            [] => vec![Engine::host().context("there is no engine here")?],
+            engines => engines.iter().map(|engine| Engine::find(engine)).collect::<Result<_>>()?,
         };
         if fault.esp && !lab::encrypts()? {
             return Ok(false);
         }
-        Ok(fault.engines.is_empty() || used.iter().all(|engine| fault.engines.iter().any(|e| e == engine)))
+        let has_fault = |engine: &Engine| fault.engines.iter().any(|version| version == engine.version());
+        Ok(fault.engines.is_empty() || used.iter().all(has_fault))
+    }
+
+    /// Runs the doctor until its report matches the expectation, or until the time limit.
+    fn judge(&self, scene: &Scene, fault: &Fault, expect: &Expect) -> (Match, Verdict, Option<Recording>) {
+        let Some(node) = scene.lab.nodes().iter().find(|node| node.name() == expect.from) else {
+            return (Match::default(), Verdict::Broken(format!("there is no node {}", expect.from)), None);
+        };
+        let within = if fault.owed.is_some() { OWED_WITHIN } else { expect.within.unwrap_or(WITHIN) };
+        let deadline = Instant::now() + Duration::from_secs(within);
+        let needed = if expect.silent { SILENCE.0 } else { 1 };
+        let mut seen = 0;
+        loop {
+            let judged = if self.record.is_some() {
+                Recording::of(node, &expect.run).map(|run| (run.report.against(expect), Some(run)))
+            } else {
+                Report::of(node, &expect.run).map(|report| (report.against(expect), None))
+            };
+            let (matched, recording) = judged.unwrap_or_else(|error| {
+                (Match { wrong: vec![format!("{error:#}")], ..Match::default() }, None)
+            });
+            seen = if matched.holds() { seen + 1 } else { 0 };
+            if seen == needed {
+                return (matched, Verdict::Named, recording);
+            }
+            if Instant::now() >= deadline {
+                let verdict = match (&fault.owed, matched.wrong.as_slice()) {
+                    (Some(owed), _) if matched.others.is_empty() => Verdict::Owed(owed.clone()),
+                    (_, []) => Verdict::FalseAlarm,
+                    (_, wrong) => Verdict::Missed(wrong.join("; ")),
+                };
+                return (matched, verdict, recording);
+            }
+            thread::sleep(if seen > 0 { SILENCE.1 } else { PAUSE });
+        }
     }
 }
 
@@ -232,35 +276,4 @@ fn next(waiting: &Mutex<Vec<(usize, Fault)>>, scene: Option<&Scene>) -> Option<(
     let fits = |(_, fault): &(usize, Fault)| scene.is_some_and(|scene| scene.swarm == fault.swarm);
     let at = waiting.iter().position(fits).unwrap_or(0);
     (!waiting.is_empty()).then(|| waiting.remove(at))
-}
-
-/// Runs the doctor until its report matches the expectation, or until the time limit.
-fn judge(scene: &Scene, fault: &Fault, expect: &Expect, variables: &Variables) -> (Match, Verdict) {
-    let Some(node) = scene.lab.nodes().iter().find(|node| node.name() == expect.from) else {
-        return (Match::default(), Verdict::Broken(format!("there is no node {}", expect.from)));
-    };
-    let arguments: Vec<String> = expect.run.iter().map(|word| variables.substitute(word)).collect();
-    let within = if fault.owed.is_some() { OWED_WITHIN } else { expect.within.unwrap_or(WITHIN) };
-    let deadline = Instant::now() + Duration::from_secs(within);
-    let needed = if expect.silent { SILENCE.0 } else { 1 };
-    let mut seen = 0;
-    loop {
-        let matched = match Report::of(node, &arguments) {
-            Ok(report) => report.against(expect, variables),
-            Err(error) => Match { wrong: vec![format!("{error:#}")], ..Match::default() },
-        };
-        seen = if matched.holds() { seen + 1 } else { 0 };
-        if seen == needed {
-            return (matched, Verdict::Named);
-        }
-        if Instant::now() >= deadline {
-            let verdict = match (&fault.owed, matched.wrong.as_slice()) {
-                (Some(owed), _) if matched.others.is_empty() => Verdict::Owed(owed.clone()),
-                (_, []) => Verdict::FalseAlarm,
-                (_, wrong) => Verdict::Missed(wrong.join("; ")),
-            };
-            return (matched, verdict);
-        }
-        thread::sleep(if seen > 0 { SILENCE.1 } else { PAUSE });
-    }
 }

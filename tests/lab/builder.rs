@@ -43,7 +43,7 @@ impl Builder {
         self
     }
 
-    /// Engines by version or Debian suite, assigned to the nodes round-robin; the engine of the host if empty.
+    /// Engines by version, Debian suite or folder of programs, assigned to the nodes round-robin; the engine of the host if empty.
     pub fn engines(mut self, versions: &[&str]) -> Self {
         self.engines = versions.iter().map(|&version| version.to_owned()).collect();
         self

@@ -1,4 +1,4 @@
-//! The engines: the host's own, and those of other Debian releases, unpacked beside it.
+//! The engines: the host's own, those of other Debian releases, unpacked beside it, and those in a folder of programs.
 
 use std::fs;
 use std::path::Path;
@@ -8,6 +8,7 @@ use anyhow::{Context, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
 
 use crate::program::run;
+use crate::static_archive::Programs;
 use crate::{cache, debian};
 
 /// The Debian suites with an engine of their own, and its version when this was written.
@@ -29,8 +30,12 @@ impl Engine {
         Ok(Self { version: version(&printed)?, root: "/".to_owned() })
     }
 
-    /// The engine of this version or of this Debian suite; fetched, if neither the host nor the cache has it.
+    /// The engine of this version or of this Debian suite; fetched, if neither the host nor the cache has it. A text with a
+    /// slash is a folder with the programs of an engine.
     pub fn find(wanted: &str) -> Result<Self> {
+        if wanted.contains('/') {
+            return Self::of_folder(Path::new(wanted));
+        }
         if let Ok(host) = Self::host()
             && host.version == wanted
         {
@@ -39,21 +44,42 @@ impl Engine {
         let suite = SUITES.iter().find(|(suite, version)| [*suite, *version].contains(&wanted));
         let Some((suite, _)) = suite else {
             let known: Vec<&str> = SUITES.iter().map(|(_, version)| *version).collect();
-            bail!("no engine {wanted}: there are {}", known.join(", "))
+            bail!("no engine {wanted}: there are {}, or name a folder such as ./docker", known.join(", "))
         };
-        cache::item(&root_of(suite), |root| fetch(suite, root))
-            .with_context(|| format!("failed to fetch the engine of Debian {suite}"))?;
-        let engine =
-            Self::fetched(suite).with_context(|| format!("the engine of Debian {suite} is incomplete"))?;
+        let engine = Self::fetch(suite)?;
         let right = [suite, engine.version.as_str()].contains(&wanted);
         ensure!(right, "Debian {suite} has engine {} now, not {wanted}: ask for `{suite}`", engine.version);
         Ok(engine)
     }
 
+    /// The programs of a folder over the root of [`BASE`], which has containerd and runc where the folder lacks them.
+    fn of_folder(folder: &Path) -> Result<Self> {
+        let programs = Programs::of(folder)?;
+        let base = Self::fetch(BASE)?;
+        let name = debian::name_of(BASE, &format!("{PACKAGES}\n{}", programs.fingerprint()?));
+        let root = cache::item(&name, |root| {
+            programs.lay_over(Path::new(&base.root), root)?;
+            fs::remove_file(root.join(VERSION))?;
+            note_version(root)
+        });
+        let step = || format!("failed to install the engine in {}", folder.display());
+        Self::in_root(&root.with_context(step)?).with_context(step)
+    }
+
+    fn fetch(suite: &str) -> Result<Self> {
+        let install = |root: &Path| debian::install(suite, PACKAGES, root).and_then(|()| note_version(root));
+        let root = cache::item(&root_of(suite), install)
+            .with_context(|| format!("failed to fetch the engine of Debian {suite}"))?;
+        Self::in_root(&root).with_context(|| format!("the engine of Debian {suite} is incomplete"))
+    }
+
     /// The engine of this Debian suite, if it is in the cache.
     #[must_use]
     pub fn fetched(suite: &str) -> Option<Self> {
-        let root = cache::place(&root_of(suite));
+        Self::in_root(&cache::place(&root_of(suite)))
+    }
+
+    fn in_root(root: &Path) -> Option<Self> {
         let version = fs::read_to_string(root.join(VERSION)).ok()?;
         Some(Self { version, root: root.to_str()?.to_owned() })
     }
@@ -83,6 +109,9 @@ impl Engine {
     }
 }
 
+/// The suite below the programs of a folder.
+const BASE: &str = "forky";
+
 /// In the root directory of a fetched engine.
 const VERSION: &str = "engine-version";
 
@@ -101,8 +130,8 @@ fn version(printed: &str) -> Result<String> {
     Ok(word.with_context(|| format!("failed to understand {printed:?}"))?.to_owned())
 }
 
-fn fetch(suite: &str, root: &Path) -> Result<()> {
-    debian::install(suite, PACKAGES, root)?;
+/// Also proves that `docker` and `dockerd` run in this root.
+fn note_version(root: &Path) -> Result<()> {
     let inside = |program: &str| run(Command::new("chroot").arg(root).args([program, "--version"]));
     inside("docker")?;
     fs::write(root.join(VERSION), version(&inside("dockerd")?)?).context("failed to note its version")

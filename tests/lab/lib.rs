@@ -36,6 +36,7 @@ mod registry;
 mod requirements;
 mod root;
 mod ssh;
+mod static_archive;
 mod swarm;
 mod switch;
 mod time_limit;

@@ -11,12 +11,15 @@ use std::time::{Duration, Instant};
 pub(crate) struct Faults {
     /// Only faults whose names start with this, such as `firewall` or `quorum/one-of-two`
     names: Vec<String>,
-    /// Engine version or Debian suite; several are assigned to the nodes round-robin
-    #[arg(long = "engine", value_name = "VERSION")]
+    /// Engine version, Debian suite or folder of programs; several are assigned to the nodes round-robin
+    #[arg(long = "engine", value_name = "VERSION|DIR")]
     engines: Vec<String>,
     /// Also write the outcomes to this JSON file
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
+    /// Store the bundle, the report and the expectation behind each verdict in this folder
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["healthy", "churn"])]
+    record: Option<PathBuf>,
     /// Only the faults that CI runs
     #[arg(long)]
     ci: bool,
@@ -73,6 +76,7 @@ impl Faults {
             fix: self.fix,
             ssh: self.all_nodes,
             failures,
+            record: self.record,
         };
         match (self.healthy, self.churn) {
             (Some(runs), _) => healthy(&bench, runs),

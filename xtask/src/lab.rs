@@ -66,8 +66,8 @@ pub(crate) struct Up {
     /// Number of nodes outside the swarm
     #[arg(long, default_value_t = 0)]
     nodes: usize,
-    /// Engine version or Debian suite, assigned to the nodes round-robin [default: engine of the host]
-    #[arg(long = "engine", value_name = "VERSION")]
+    /// Engine version, Debian suite or folder of programs, assigned to the nodes round-robin [default: engine of the host]
+    #[arg(long = "engine", value_name = "VERSION|DIR")]
     engines: Vec<String>,
     /// Lets root of each node log in on all others with ssh
     #[arg(long)]
