@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::support::{fixtures, healthy, hide, report, scenarios};
-use checks::{Check, Evidence, Finding, Findings, Step, Target, View, built_in};
+use checks::{Check, Findings, Step, Target, View, built_in};
 use facts::{Need, NodeName, Snapshot};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -25,7 +25,6 @@ fn check_named(id: &str) -> &'static checks::BuiltIn {
     built_in().find(|check| check.meta.id == id).unwrap()
 }
 
-/// Invariant 1.
 #[test]
 fn the_id_is_the_path_of_the_check_its_fixtures_and_its_page() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
@@ -38,7 +37,6 @@ fn the_id_is_the_path_of_the_check_its_fixtures_and_its_page() {
     }
 }
 
-/// Invariant 2.
 #[test]
 fn no_check_is_silent_when_it_is_blind() {
     for scenario in scenarios().iter().filter(|scenario| scenario.kind.starts_with("fires")) {
@@ -56,7 +54,6 @@ fn no_check_is_silent_when_it_is_blind() {
     }
 }
 
-/// Invariant 3.
 #[test]
 fn checks_read_only_what_they_say_they_need() {
     let bundles = scenarios().into_iter().map(|scenario| scenario.bundle).chain(healthy().into_values());
@@ -84,7 +81,7 @@ fn checks_read_only_what_they_say_they_need() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
-/// Invariant 4. What is true of the kernel that the fixture was recorded on is no false alarm.
+/// What is true of the kernel that the fixture was recorded on is no false alarm.
 #[test]
 fn no_check_fires_on_health() {
     let bundles = healthy();
@@ -103,9 +100,8 @@ fn no_check_fires_on_health() {
     }
 }
 
-/// Invariant 5.
 #[test]
-fn every_check_fires_when_it_has_to_and_not_when_it_only_looks_so() {
+fn every_check_has_a_scenario_that_fires_and_one_that_only_looks_so() {
     let scenarios = scenarios();
     let mut wrong = Vec::new();
     for check in built_in() {
@@ -115,29 +111,9 @@ fn every_check_fires_when_it_has_to_and_not_when_it_only_looks_so() {
             }
         }
     }
-    for scenario in &scenarios {
-        let (out, _) = judge(check_named(&scenario.check), &Snapshot::of(&scenario.bundle));
-        let fires = scenario.kind.starts_with("fires");
-        let found: Vec<_> = out.found.iter().map(|finding| &finding.summary).collect();
-        if found.is_empty() == fires {
-            wrong.push(format!("{}: {:?}, {:?}", scenario.folder.display(), found, out.unknown));
-        }
-        if fires {
-            let text = |piece: &Evidence| match piece {
-                Evidence::Line { text, .. } => text.clone(),
-                Evidence::Value { shown, .. } => shown.clone(),
-                Evidence::Absent { what, .. } => what.clone(),
-            };
-            let shown = |found: &Finding| found.evidence().iter().all(|piece| !text(piece).trim().is_empty());
-            if !out.found.iter().all(shown) {
-                wrong.push(format!("{}: evidence without text", scenario.folder.display()));
-            }
-        }
-    }
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
-/// Invariant 6.
 #[test]
 fn every_check_is_explained() {
     for check in built_in() {
@@ -149,7 +125,6 @@ fn every_check_is_explained() {
     }
 }
 
-/// Invariant 7.
 #[test]
 fn the_order_of_the_input_does_not_show_in_the_report() {
     for scenario in scenarios() {
@@ -168,7 +143,7 @@ fn the_order_of_the_input_does_not_show_in_the_report() {
     }
 }
 
-/// Invariant 8, for every fixture; the live tests hold it for a run.
+/// For every fixture; the live tests hold it for a run.
 #[test]
 fn a_bundle_written_and_read_back_gives_the_same_report() {
     let path = std::env::temp_dir().join(format!("swarm-doctor-contract-{}.tar.zst", std::process::id()));
@@ -235,7 +210,6 @@ fn a_check_that_is_asked_alone_says_what_it_says_among_all() {
     }
 }
 
-/// Invariant 9.
 #[test]
 fn causes_exist_and_form_no_cycle() {
     let ids: Vec<&str> = built_in().map(|check| check.meta.id.as_ref()).collect();

@@ -1,5 +1,5 @@
 //! The integration tests, as one program: one link instead of seven. `cargo test --test it contract::` runs one module;
-//! `live::` needs root and engines, and each of its tests prints why it is skipped where they are missing.
+//! `live::` needs root and engines, and each of its tests notes why it is skipped where they are missing.
 
 mod anonymous;
 mod contract;
@@ -14,7 +14,6 @@ mod preflight;
 mod remedies;
 mod rules;
 mod scale;
-mod scenarios;
 mod side_effects;
 mod support;
 mod wording;

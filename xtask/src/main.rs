@@ -2,6 +2,7 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command prints")]
 #![expect(clippy::disallowed_methods, reason = "the developer commands start cargo, apt-get and chroot")]
 
+mod check;
 mod consumers;
 mod deny;
 mod dist;
@@ -11,6 +12,7 @@ mod generate;
 mod lab;
 mod new_check;
 mod package;
+mod skips;
 mod steady;
 mod test;
 mod upgrade;
@@ -33,6 +35,16 @@ enum Xtask {
         #[arg(long)]
         quick: bool,
     },
+    /// Run the scenarios of one check
+    Check {
+        /// A check, a category or one scenario, such as swarm/even-managers [default: all]
+        id: Option<String>,
+        /// Rewrite their reports, for review
+        #[arg(long)]
+        rewrite: bool,
+    },
+    /// Install the packages that labs and tests need, with apt
+    Install,
     /// Build one stripped static binary
     Dist,
     /// Pack the static binary: .deb, tar.gz, image, checksums
@@ -87,6 +99,8 @@ enum Xtask {
 fn main() -> ExitCode {
     let done = match Xtask::parse() {
         Xtask::Test { all, quick } => test::test(all, quick).map(|()| ExitCode::SUCCESS),
+        Xtask::Check { id, rewrite } => check::check(id.as_deref(), rewrite).map(|()| ExitCode::SUCCESS),
+        Xtask::Install => test::install(false).map(|()| ExitCode::SUCCESS),
         Xtask::Dist => dist::dist("dist").map(|()| ExitCode::SUCCESS),
         Xtask::Package { binary } => package::package(binary).map(|()| ExitCode::SUCCESS),
         Xtask::Generate { check } => generate::generate(check).map(|()| ExitCode::SUCCESS),
@@ -103,6 +117,21 @@ fn main() -> ExitCode {
         eprintln!("error: {error:#}");
         ExitCode::FAILURE
     })
+}
+
+/// Cargo in the root of the checkout. It does not inherit what `cargo run` sets: build scripts would see a change and run again.
+fn cargo() -> std::process::Command {
+    let mut cargo = std::process::Command::new("cargo");
+    for (name, _) in std::env::vars_os() {
+        if name
+            .to_str()
+            .is_some_and(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_"))
+        {
+            cargo.env_remove(name);
+        }
+    }
+    cargo.current_dir(root());
+    cargo
 }
 
 /// The root of the checkout.

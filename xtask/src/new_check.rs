@@ -66,7 +66,7 @@ pub(crate) fn new_check(id: &str) -> anyhow::Result<()> {
     println!(
         "next: fill in the TODOs, cargo fmt, cargo xtask generate, and write the reports of its scenarios with"
     );
-    println!("SWARM_DOCTOR_REWRITE=1 cargo test --test it scenarios::");
+    println!("SWARM_DOCTOR_REWRITE=1 cargo scenarios {id}");
     Ok(())
 }
 
@@ -76,7 +76,7 @@ pub(crate) fn record_fixture(folder: &str, node: &str, lab: &str) -> anyhow::Res
     ensure!(!target.exists(), "{} exists already", target.display());
     let doctor = crate::target_directory().join("debug/swarm-doctor");
     let build = ["build", "--bin", "swarm-doctor"];
-    let status = Command::new("cargo").current_dir(crate::root()).args(build).status()?;
+    let status = crate::cargo().args(build).status()?;
     ensure!(status.success(), "swarm-doctor does not build");
     let lab = Lab::open(lab)?;
     let node = lab.node(node);

@@ -1,0 +1,103 @@
+//! Each scenario in `fixtures/` is a test case: its report is compared with the reviewed one.
+//!
+//! `cargo scenarios ID` runs those of one check, and rewrites their reports with `SWARM_DOCTOR_REWRITE=1`.
+
+#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
+
+#[path = "../it/support/mod.rs"]
+mod support;
+
+use checks::{BuiltIn, Check, Evidence, Findings, View};
+use facts::Snapshot;
+use libtest_mimic::{Arguments, Failed, Trial};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::fs;
+use std::process::ExitCode;
+use support::{Scenario, fixtures, folders, report_by, scenario};
+use swarm_doctor::policy::{Policy, Selection};
+use swarm_doctor::rules::Catalogue;
+
+/// The keys of a finding that are reviewed. The others repeat these for readers of older releases.
+const REVIEWED: [&str; 8] =
+    ["check", "confidence", "consequences", "evidence", "remedy", "severity", "subject", "summary"];
+
+fn main() -> ExitCode {
+    let mut trials = Vec::new();
+    for check in checks::built_in() {
+        let id: &str = &check.meta.id;
+        for kind in folders(&fixtures().join(id)) {
+            let folder = fixtures().join(id).join(&kind);
+            trials.push(Trial::test(format!("{id}/{kind}"), move || test(check, &scenario(id, &folder))));
+        }
+    }
+    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
+}
+
+fn test(check: &BuiltIn, scenario: &Scenario) -> Result<(), Failed> {
+    // Checks that run on request have to be asked for.
+    let selection = if scenario.check.starts_with("posture/") {
+        Selection::of(std::slice::from_ref(&scenario.check), "a test", &Catalogue::default())?
+    } else {
+        Selection::default()
+    };
+    let report: Value = serde_json::from_str(&report_by(&scenario.bundle, &Policy::from(selection)))?;
+    let now = serde_json::to_string_pretty(&reviewed(&report, &scenario.check))? + "\n";
+    let file = scenario.folder.join("report.json");
+    if std::env::var_os("SWARM_DOCTOR_REWRITE").is_some() {
+        fs::write(&file, &now)?;
+    }
+    let before = fs::read_to_string(&file).unwrap_or_default();
+    if now != before {
+        let difference = similar::TextDiff::from_lines(&before, &now).unified_diff().to_string();
+        return Err(format!("{}\n{difference}", scenario.say).into());
+    }
+    let mut out = Findings::of(&check.meta);
+    check.judge(&View::of(&Snapshot::of(&scenario.bundle)), &mut out);
+    if out.found.is_empty() == scenario.kind.starts_with("fires") {
+        return Err(format!("{} It finds {:?}, unknown: {:?}", scenario.say, out.found, out.unknown).into());
+    }
+    let is_blank = |piece: &Evidence| {
+        let (Evidence::Line { text, .. }
+        | Evidence::Value { shown: text, .. }
+        | Evidence::Absent { what: text, .. }) = piece;
+        text.trim().is_empty()
+    };
+    if out.found.iter().flat_map(|finding| finding.evidence()).any(is_blank) {
+        return Err("evidence without text".into());
+    }
+    if !scenario.say.ends_with('.') {
+        return Err("`say` is not a sentence".into());
+    }
+    Ok(())
+}
+
+/// The findings, each missing fact once, and whether the scenario's own check is unknown. Other checks are not named: a new
+/// one would change every report.
+fn reviewed(report: &Value, own: &str) -> Value {
+    let unknown = || report["checks"].as_array().unwrap().iter().filter(|check| check["status"] == "unknown");
+    let gaps = unknown().flat_map(|check| check["unknown"].as_array().unwrap());
+    let line =
+        |gap: &Value| format!("{}: {}", gap["need"].as_str().unwrap(), gap["reason"].as_str().unwrap());
+    let missing: BTreeSet<String> = gaps.filter(|gap| gap["open"] == true).map(line).collect();
+    let mut reviewed = json!({ "findings": findings(&report["findings"]) });
+    if !missing.is_empty() {
+        reviewed["missing"] = json!(missing);
+    }
+    if unknown().any(|check| check["id"] == own) {
+        reviewed["status"] = json!("unknown");
+    }
+    reviewed
+}
+
+fn findings(all: &Value) -> Value {
+    let one = |finding: &Value| {
+        let mut finding = finding.as_object().unwrap().clone();
+        finding.retain(|key, _| REVIEWED.contains(&key.as_str()));
+        if let Some(consequences) = finding.get_mut("consequences") {
+            *consequences = findings(consequences);
+        }
+        Value::Object(finding)
+    };
+    all.as_array().unwrap().iter().map(one).collect()
+}
