@@ -1,4 +1,4 @@
-//! `docs/coverage.md` names checks, fixtures and faults. Each of them exists, and each check for failures is named.
+//! `docs/coverage.md` names checks, fixtures and faults. Each of them exists, and each check is named.
 
 use checks::built_in;
 use regex::Regex;
@@ -9,7 +9,7 @@ use std::path::Path;
 const COLUMNS: usize = 5;
 
 #[test]
-fn the_coverage_page_names_only_what_exists() {
+fn the_coverage_page_names_each_check_and_only_what_exists() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let page = std::fs::read_to_string(root.join("docs/coverage.md")).unwrap();
     let name = Regex::new(r"`([a-z]+/[a-z0-9.-]+(?:/[a-z0-9.-]+)?)`").unwrap();
@@ -38,6 +38,6 @@ fn the_coverage_page_names_only_what_exists() {
             }
         }
     }
+    wrong.extend(known.difference(&named).map(|check| format!("no row names {check}")));
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    assert!(!named.is_empty());
 }
