@@ -1,0 +1,32 @@
+name: Bench
+on:
+  schedule:
+    - cron: "17 2 * * 1"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  faults:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    strategy:
+      fail-fast: false
+      matrix:
+        engine: [bookworm, forky]
+    # The bench starts engines in namespaces, and stores their data in /var/tmp.
+    container:
+      image: rust:1-bookworm
+      options: --privileged --cgroupns host --volume /var/tmp
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: cargo xtask install
+      - run: cargo xtask faults --fix --jobs 9 --engine ${{ matrix.engine }} --json target/outcomes.json
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: failures-${{ matrix.engine }}
+          path: |
+            target/outcomes.json
+            target/faults
