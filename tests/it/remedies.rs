@@ -283,7 +283,7 @@ fn the_script_of_every_fixture_is_valid_sh() {
             Ok(output) => {
                 assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
             }
-            Err(error) => return println!("skipped: shellcheck does not start: {error}"),
+            Err(error) => return lab::skip(&format!("shellcheck does not start: {error}")),
         }
     }
 }

@@ -8,7 +8,7 @@
 //! # fn main() -> anyhow::Result<()> {
 //! let why = lab::missing();
 //! if !why.is_empty() {
-//!     println!("skipped: {}", why.join(", "));
+//!     lab::skip(&why.join(", "));
 //!     return Ok(());
 //! }
 //! let lab = lab::Lab::builder().managers(1).workers(2).up()?;
@@ -35,6 +35,7 @@ mod program;
 mod registry;
 mod requirements;
 mod root;
+mod skip;
 mod ssh;
 mod static_archive;
 mod swarm;
@@ -50,3 +51,4 @@ pub use lab::Lab;
 pub use node::{Node, Role};
 pub use registry::{names, sweep};
 pub use requirements::{APT_PACKAGES, encrypts, missing};
+pub use skip::{SKIPS, skip};

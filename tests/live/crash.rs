@@ -83,7 +83,7 @@ fn a_killed_fix_leaves_old_or_new_content_and_the_next_fix_completes_it() {
     let node = lab.node("node1");
     install(node);
     if node.exec(&["strace", "-V"]).is_ok_and(|output| !output.success()) {
-        println!("skipped: no strace");
+        lab::skip("no strace");
         return;
     }
     let file = "/etc/docker/daemon.json";
@@ -161,12 +161,8 @@ fn a_fix_killed_between_leave_and_join_is_completed_by_the_next_fix() {
 #[test]
 fn a_killed_force_new_cluster_is_completed_by_the_next_fix() {
     needs_a_lab!();
-    // An engine that starts without a quorum needs 20 s to report it.
-    let moments = usize::try_from(kills()).unwrap() / 50;
-    if moments == 0 {
-        println!("skipped: two minutes for each 50 of SWARM_DOCTOR_KILLS");
-        return;
-    }
+    // Each moment takes two minutes, so there is one more for each 50 kills.
+    let moments = 1 + usize::try_from(kills()).unwrap() / 50;
     let lab = Lab::builder().managers(2).up().unwrap();
     let (node, other) = (lab.node("node1"), lab.node("node2"));
     install(node);

@@ -62,7 +62,7 @@ fn managers_of_newer_engines() {
     needs_a_lab!();
     let fetched = ["26.1.5", "28.5.2"].iter().all(|version| lab::Engine::find(version).is_ok());
     if !fetched {
-        println!("skipped: engines 26.1.5 and 28.5.2 cannot be fetched here");
+        lab::skip("engines 26.1.5 and 28.5.2 cannot be fetched here");
         return;
     }
     let lab = Lab::builder().managers(3).engines(&["26.1.5", "28.5.2"]).up().unwrap();

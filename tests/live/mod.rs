@@ -34,7 +34,7 @@ macro_rules! needs_a_lab {
     () => {
         let why = lab::missing();
         if !why.is_empty() {
-            println!("skipped: {}", why.join(", "));
+            lab::skip(&why.join(", "));
             return;
         }
     };

@@ -42,7 +42,7 @@ fn one_run_in_a_broken_swarm_gives_valid_reports_in_all_formats() {
         assert!(report.contains("gossip-port-blocked"), "{name}: {report}");
         for consumer in consumers {
             match consumer.missing() {
-                Some(why) => println!("{name}: skipped: {why}"),
+                Some(why) => lab::skip(&format!("{name}: {why}")),
                 None => match consumer.read(&report) {
                     Ok(()) => println!("{name}: {} bytes, accepted by {}", report.len(), consumer.name()),
                     Err(complaint) => panic!("{name}: {}: {complaint}", consumer.name()),

@@ -71,7 +71,7 @@ fn each_answer_of_the_dialogue_has_its_effect() {
     let node = lab.node("node1");
     install(node);
     if !node.exec(&["script", "--version"]).is_ok_and(|output| output.success()) {
-        println!("skipped: no script, which opens a terminal");
+        lab::skip("no script, which opens a terminal");
         return;
     }
     let history = || node.exec(&["swarm-doctor", "history"]).unwrap().stdout;
@@ -115,7 +115,7 @@ fn changes_between_the_plan_and_the_answer_lose_nothing() {
     let node = lab.node("node1");
     install(node);
     if !node.exec(&["script", "--version"]).is_ok_and(|output| output.success()) {
-        println!("skipped: no script, which opens a terminal");
+        lab::skip("no script, which opens a terminal");
         return;
     }
     let history = || node.exec(&["swarm-doctor", "history"]).unwrap().stdout;

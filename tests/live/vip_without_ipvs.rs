@@ -10,7 +10,7 @@ use std::time::Duration;
 fn an_unreachable_vip_is_a_consequence_of_missing_ipvs_and_its_tasks_answer() {
     needs_a_lab!();
     if Path::new("/proc/net/ip_vs").exists() || Path::new("/sys/module/ip_vs").exists() {
-        println!("skipped: this kernel has IPVS");
+        lab::skip("this kernel has IPVS");
         return;
     }
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();

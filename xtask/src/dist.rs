@@ -31,8 +31,7 @@ const FLAGS: &str =
 /// Builds a static binary with the given profile. `--target` keeps the flags from build scripts and macros,
 /// which are loaded by a compiler that is not static.
 pub(crate) fn build(profile: &str) -> anyhow::Result<PathBuf> {
-    let status = Command::new("cargo")
-        .current_dir(crate::root())
+    let status = crate::cargo()
         .args(["build", "--package", "swarm-doctor", "--profile", profile, "--target", TARGET])
         .env("RUSTFLAGS", FLAGS)
         .envs(origin())

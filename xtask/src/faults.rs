@@ -4,7 +4,7 @@ use anyhow::{Context, Result, bail, ensure};
 use bench::{Bench, Fault, Swarm};
 use clap::Args;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 #[derive(Args)]
@@ -149,8 +149,7 @@ fn churn(bench: &Bench, minutes: u64) -> Result<ExitCode> {
 
 /// Builds the doctor; returns its path.
 fn build() -> Result<PathBuf> {
-    let status =
-        Command::new("cargo").current_dir(crate::root()).args(["build", "--bin", "swarm-doctor"]).status();
+    let status = crate::cargo().args(["build", "--bin", "swarm-doctor"]).status();
     if !status.context("failed to start cargo")?.success() {
         bail!("the doctor does not build");
     }

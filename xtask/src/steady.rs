@@ -2,21 +2,24 @@
 
 use anyhow::Context;
 use std::io::{BufRead, BufReader, Write};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 /// With more failures than this, a busy host is not the cause and nothing runs again.
 const FEW: usize = 3;
 
 /// Runs cargo; returns whether it succeeded. A few failed live tests run a second time, one at a time: a host that stalls for
-/// 30 s lets engines time out. Both results are printed.
-pub(crate) fn cargo(arguments: &[&str]) -> anyhow::Result<bool> {
+/// 30 s lets engines time out. Both results are printed, and the tests are added to `unsteady`.
+pub(crate) fn cargo(arguments: &[&str], unsteady: &mut Vec<String>) -> anyhow::Result<bool> {
     let (passed, lines) = run(arguments)?;
     let failed: Vec<&str> = ended(&lines, "FAILED").collect();
     if passed || failed.is_empty() || failed.len() > FEW {
         return Ok(passed);
     }
+    unsteady.extend(failed.iter().map(|test| (*test).to_owned()));
     println!("== UNSTEADY, once more alone: {}", failed.join(", "));
-    let alone = [&["test", "--test", "it", "--", "--test-threads", "1", "--exact"], &failed[..]].concat();
+    let alone =
+        [&["test", "--workspace", "--test", "it", "--", "--test-threads", "1", "--exact"], &failed[..]]
+            .concat();
     let (passed, lines) = run(&alone)?;
     // This runs live tests only, so a different failed test is missing in the output.
     let passed = passed && ended(&lines, "ok").count() == failed.len();
@@ -31,9 +34,9 @@ fn ended<'a>(lines: &'a [String], how: &'a str) -> impl Iterator<Item = &'a str>
 
 /// Runs cargo and forwards its output; returns whether it succeeded, and the output.
 fn run(arguments: &[&str]) -> anyhow::Result<(bool, Vec<String>)> {
-    let mut child = Command::new("cargo")
-        .current_dir(crate::root())
+    let mut child = crate::cargo()
         .args(arguments)
+        .env(lab::SKIPS, crate::skips::file())
         .stdout(Stdio::piped())
         .spawn()
         .with_context(|| format!("failed to start cargo {}", arguments.join(" ")))?;

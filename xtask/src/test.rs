@@ -1,6 +1,6 @@
 //! `cargo xtask test`: installs missing packages, then runs all checks and tests.
 
-use crate::{consumers, deny, dist, steady};
+use crate::{consumers, deny, dist, skips, steady};
 use anyhow::bail;
 use std::process::Command;
 use std::time::Instant;
@@ -37,20 +37,25 @@ pub(crate) fn test(all: bool, quick: bool) -> anyhow::Result<()> {
             &["test", "--test", "it", "scale::", "--", "--ignored", "--nocapture"],
         ));
     }
+    skips::clear()?;
+    let mut unsteady = Vec::new();
     for (name, arguments) in steps {
         println!("== {name}: cargo {}", arguments.join(" "));
         let began = Instant::now();
-        if !steady::cargo(arguments)? {
+        if !steady::cargo(arguments, &mut unsteady)? {
             bail!("{name} failed");
         }
         println!("== {name}: {:.0} s", began.elapsed().as_secs_f64());
     }
-    if quick {
-        return Ok(());
-    }
-    if !all {
+    if !quick && !all {
         println!("== static binary, not optimised");
         dist::on_an_empty_root(&dist::build("dev")?)?;
+    }
+    println!("== passed only on their second try: {}", unsteady.len());
+    unsteady.iter().for_each(|test| println!("   {test}"));
+    skips::report()?;
+    if quick {
+        return Ok(());
     }
     // A lab that remains after its tests is a leak: it is taken down, and this step fails.
     let left = lab::sweep()?;
@@ -61,7 +66,7 @@ pub(crate) fn test(all: bool, quick: bool) -> anyhow::Result<()> {
 }
 
 /// Installs packages for the live tests and the format tests with apt. Without root, these tests are skipped with a reason.
-fn install(all: bool) -> anyhow::Result<()> {
+pub(crate) fn install(all: bool) -> anyhow::Result<()> {
     let mut missing = lab::missing();
     let readers = consumers::missing(all);
     missing.extend(readers.iter().map(|package| format!("no {package}")));

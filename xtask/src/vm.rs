@@ -5,7 +5,6 @@ mod report;
 use std::env;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -98,8 +97,7 @@ impl Vm {
 
 /// Builds the doctor for this host; the guest has the same Debian release.
 fn doctor() -> Result<PathBuf> {
-    let status = Command::new("cargo")
-        .current_dir(crate::root())
+    let status = crate::cargo()
         .args(["build", "--package", "swarm-doctor"])
         .status()
         .context("failed to start cargo")?;

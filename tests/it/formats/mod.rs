@@ -2,7 +2,7 @@
 //! `cargo xtask test --all`.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "an unreadable report has to stop the test")]
-#![expect(clippy::print_stdout, reason = "a test says what it skips")]
+#![expect(clippy::print_stdout, reason = "a test prints its measurements")]
 
 pub(crate) mod consumers;
 mod hostile;
@@ -66,7 +66,7 @@ fn judged(own: &[&dyn Check], host: &str) -> Diagnosis {
 /// Every consumer of a format accepts every report.
 fn accepted(format: Format, consumer: &Consumer) {
     if let Some(why) = consumer.missing() {
-        println!("skipped: {why}");
+        lab::skip(&why);
         return;
     }
     for (name, diagnosis) in diagnoses() {

@@ -1,5 +1,4 @@
 //! Real labs, brought up and taken down. Needs root and the engine; says why if it is skipped.
-#![expect(clippy::print_stdout, reason = "a skipped test says why")]
 #![expect(clippy::unwrap_used, reason = "these are tests, and what they share")]
 
 use std::fs::{self, File};
@@ -16,7 +15,7 @@ use lab::{Engine, IMAGE, Lab, Node, SUITES};
 fn able() -> bool {
     let missing = lab::missing();
     if !missing.is_empty() {
-        println!("skipped: {}", missing.join(", "));
+        lab::skip(&missing.join(", "));
     }
     missing.is_empty()
 }
@@ -246,7 +245,7 @@ fn engines_of_four_debian_releases_form_one_swarm() {
     let absent: Vec<&str> =
         SUITES.iter().map(|(suite, _)| *suite).filter(|suite| !available(suite)).collect();
     if !absent.is_empty() {
-        println!("skipped: not fetched, try `cargo xtask lab engines {}`", absent.join(" "));
+        lab::skip(&format!("not fetched, try `cargo xtask lab engines {}`", absent.join(" ")));
         return;
     }
     if !able() {

@@ -95,7 +95,7 @@ enum Said {
 #[test]
 fn the_kernel_does_what_the_doctor_says() {
     if !nix::unistd::geteuid().is_root() {
-        println!("skipped: not root");
+        lab::skip("not root");
         return;
     }
     let number = |name: &str| env::var(name).ok().map(|value| value.parse::<u64>().unwrap());
@@ -131,7 +131,7 @@ fn the_kernel_does_what_the_doctor_says() {
     let daemons: [Daemon; 2] = [(Tool::Firewalld, daemons::firewalld, 10), (Tool::Ufw, daemons::ufw, 8)];
     let missing = lab::missing();
     if !missing.is_empty() {
-        println!("skipped: firewalld and ufw: {}", missing.join(", "));
+        lab::skip(&format!("firewalld and ufw: {}", missing.join(", ")));
     }
     std::thread::scope(|scope| {
         let of_daemons =
@@ -156,7 +156,7 @@ fn the_kernel_does_what_the_doctor_says() {
 #[test]
 fn the_kernel_forwards_what_the_doctor_says() {
     if !nix::unistd::geteuid().is_root() {
-        println!("skipped: not root");
+        lab::skip("not root");
         return;
     }
     let number = |name: &str| env::var(name).ok().map(|value| value.parse::<u64>().unwrap());

@@ -1,0 +1,46 @@
+//! The tests that were skipped: listed at the end of a run, and a failure in CI unless they are declared.
+
+use anyhow::{Result, ensure};
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::PathBuf;
+
+const DECLARED: &str = "tests/declared-skips.txt";
+
+/// The file in which tests note their skips.
+pub(crate) fn file() -> PathBuf {
+    crate::target_directory().join("skipped-tests")
+}
+
+/// Forgets the skips of an earlier run.
+pub(crate) fn clear() -> Result<()> {
+    Ok(fs::write(file(), "")?)
+}
+
+/// Prints the skips. With `CI` set, one that is not declared is an error.
+pub(crate) fn report() -> Result<()> {
+    let noted = fs::read_to_string(file())?;
+    let skips: BTreeSet<(&str, &str)> = noted.lines().filter_map(|line| line.split_once('\t')).collect();
+    println!("== skipped: {}", skips.len());
+    for (test, reason) in &skips {
+        println!("   {test}: {reason}");
+    }
+    let undeclared = undeclared(&skips, &fs::read_to_string(crate::root().join(DECLARED))?);
+    let allowed = undeclared.is_empty() || std::env::var_os("CI").is_none();
+    ensure!(allowed, "skipped, and not declared in {DECLARED}: {}", undeclared.join(", "));
+    Ok(())
+}
+
+fn undeclared<'a>(skips: &BTreeSet<(&'a str, &str)>, declared: &str) -> Vec<&'a str> {
+    let is_declared = |test: &str| declared.lines().any(|line| line.split(' ').next() == Some(test));
+    skips.iter().map(|(test, _)| *test).filter(|test| !is_declared(test)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_the_whole_name_declares_a_skip() {
+        let skips = [("live::a", "no engine"), ("live::ab", "not root"), ("live::c", "")].into();
+        assert_eq!(super::undeclared(&skips, "# live::c\nlive::ab needs root\n"), ["live::a", "live::c"]);
+    }
+}
