@@ -1,4 +1,4 @@
-//! Check ids that were renamed before 0.1.0. Configuration, flags and baselines that name an old id keep working.
+//! Former check ids. Configuration, flags, baselines and receipts that name one keep working.
 
 /// Old id, new id.
 pub const RENAMED: &[(&str, &str)] = &[

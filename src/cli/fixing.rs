@@ -122,6 +122,8 @@ pub struct Fixing {
 #[command(next_help_heading = "Fix options")]
 pub struct Confirmation {
     /// Undo without asking; above safe, name the level
+    ///
+    /// Without a terminal, a safe undo needs no --yes.
     #[arg(long)]
     pub yes: bool,
     /// Highest level that --yes allows

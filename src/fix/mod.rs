@@ -256,6 +256,8 @@ async fn undo_with(
     match undo::consent(&record, level, permission, context) {
         Consent::Given => {}
         Consent::Withheld(why) => return Err(ExpectedError::refused(format!("not undone: {why}"))),
+        // A script that names the receipt has confirmed a safe undo.
+        Consent::Asked { .. } if level == Level::Safe && !std::io::stdin().is_terminal() => {}
         Consent::Asked { name } => {
             ensure_answerable(false, &format!("--yes --level {} confirms it", level.as_str()))?;
             if !session::confirmed(console, &context.interrupts, "Undo this", &context.here, name.as_deref())
@@ -287,8 +289,8 @@ pub fn history(kept: &Receipts) -> std::result::Result<(Vec<String>, bool), Expe
     let readable = records.iter().all(|(_, record)| record.is_ok());
     let line = |(id, record): &(String, Result<journal::Record>)| match record {
         Ok(record) => {
-            let outcome = record.closed.as_ref().map_or("interrupted", |(outcome, _)| outcome.as_str());
-            let undo = match record.closed.as_ref().map(|(outcome, _)| outcome) {
+            let outcome = record.outcome.map_or("interrupted", Outcome::as_str);
+            let undo = match record.outcome {
                 Some(Outcome::Fixed | Outcome::DoneHere | Outcome::Unverified | Outcome::NotFixed) => {
                     if record.may_be_irreversible() {
                         ", cannot be undone"
@@ -313,7 +315,7 @@ pub fn open_receipts(kept: &Receipts) -> Vec<String> {
     let records = journal::records(&kept.state_dir.join("receipts"), &RealSystem::of_files());
     let records = records.unwrap_or_default().into_iter();
     records
-        .filter(|(_, record)| record.as_ref().is_ok_and(|record| record.closed.is_none()))
+        .filter(|(_, record)| record.as_ref().is_ok_and(|record| record.outcome.is_none()))
         .map(|(id, _)| id)
         .collect()
 }

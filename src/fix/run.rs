@@ -77,8 +77,7 @@ pub(super) async fn roll_back(
             }
         }
     }
-    let closed = Event::Closed { outcome, identity: context.system.identity().await };
-    if let Err(error) = journal.and(receipt.note(&closed)) {
+    if let Err(error) = journal.and(receipt.close(outcome).await) {
         progress.problem(&format!("The journal of {} is incomplete: {error}", receipt.id));
     }
     Ok(outcome)
@@ -116,7 +115,7 @@ impl Record {
 
     /// Whether all planned operations took effect, although the fix was interrupted.
     pub(super) async fn is_complete(&self, context: &FixContext<'_>) -> bool {
-        if self.steps.len() < self.begun.operations {
+        if self.begun.operations.is_none_or(|planned| self.steps.len() < planned) {
             return false;
         }
         for step in &self.steps {
@@ -171,15 +170,13 @@ pub(super) async fn close(
     outcome: Outcome,
     context: &FixContext<'_>,
 ) -> Result<()> {
-    let identity = context.system.identity().await;
-    let mut receipt = Receipt::resume(receipts, &record.id, context.system)?;
-    receipt.note(&Event::Closed { outcome, identity })
+    Receipt::resume(receipts, &record.id, context.system)?.close(outcome).await
 }
 
 /// Refuses to go on with a fix of another host.
 pub(super) async fn ensure_same_host(record: &Record, context: &FixContext<'_>) -> Result<()> {
     let now = context.system.identity().await;
-    if now.machine_id == record.begun.identity.machine_id {
+    if record.identity.as_ref().is_none_or(|then| then.machine_id == now.machine_id) {
         return Ok(());
     }
     Err(FixError::Refused(format!("the receipt {} was made on another host", record.id)))
@@ -187,8 +184,8 @@ pub(super) async fn ensure_same_host(record: &Record, context: &FixContext<'_>) 
 
 /// Refuses to revert on another host or engine, or where the node belongs to another swarm since.
 pub(super) async fn ensure_same_engine(record: &Record, context: &FixContext<'_>) -> Result<()> {
+    let Some(then) = &record.identity else { return Ok(()) };
     let now = context.system.identity().await;
-    let then = record.closed.as_ref().map_or(&record.begun.identity, |(_, identity)| identity);
     let refused = |what: &str| Err(FixError::Refused(format!("{} cannot be undone: {what}", record.id)));
     if now.machine_id != then.machine_id {
         return refused("it was made on another host");

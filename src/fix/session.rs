@@ -2,7 +2,7 @@
 
 use super::consent::{Consent, Permission};
 use super::error::{FixError, Result};
-use super::journal::{self, Begun, Event, Outcome, Receipt, Record};
+use super::journal::{self, Begun, Outcome, Receipt, Record};
 use super::lock::State;
 use super::ops::{FileEdit, Operation, Planned, aftermath};
 use super::plan::{Verification, returned, verification};
@@ -52,7 +52,9 @@ pub(super) struct Session<'a> {
 #[derive(Default)]
 struct Tally {
     tried: BTreeSet<(String, String)>,
-    fixed: Vec<String>,
+    fixed: usize,
+    /// The last receipt that can be undone.
+    undoable: Option<String>,
     /// The findings, by check and subject, that these fixes resolved.
     resolved: BTreeSet<(String, String)>,
     failed: usize,
@@ -113,10 +115,11 @@ impl Session<'_> {
     fn ended(&self, diagnosis: Diagnosis, context: &FixContext<'_>, tally: &Tally) -> Ended {
         let left = Plan::all(&diagnosis, &context.here).iter().filter(|plan| self.wanted(plan)).count();
         let failed = if tally.failed > 0 { format!(", {} failed", tally.failed) } else { String::new() };
-        let undo = tally.fixed.last().map(|id| format!(" Undo: swarm-doctor undo {id}")).unwrap_or_default();
+        let undo =
+            tally.undoable.as_ref().map(|id| format!(" Undo: swarm-doctor undo {id}")).unwrap_or_default();
         Ended {
             diagnosis: Some(diagnosis),
-            summary: format!("Fixed {}{failed}, {left} left for you.{undo}", tally.fixed.len()),
+            summary: format!("Fixed {}{failed}, {left} left for you.{undo}", tally.fixed),
             // A fix that failed must not look like a finding that was left alone.
             exit: (tally.failed > 0).then_some(ExitCode::Refused),
         }
@@ -310,8 +313,7 @@ impl Session<'_> {
         };
         let error = match outcome {
             Ok(outcome) => {
-                let identity = context.system.identity().await;
-                receipt.note(&Event::Closed { outcome, identity })?;
+                receipt.close(outcome).await?;
                 return self.report(plan, outcome, &receipt, context, tally).await;
             }
             Err(error) => error,
@@ -358,6 +360,7 @@ impl Session<'_> {
         } else if record.needs_no_undo() {
             format!("Nothing to undo (receipt {id}).")
         } else {
+            tally.undoable = Some(id.clone());
             format!("Undo: swarm-doctor undo {id}")
         };
         let result = match outcome {
@@ -365,7 +368,7 @@ impl Session<'_> {
             _ => "Fixed.",
         };
         self.console.say(MessageKind::Good, &format!("{result} {undo}"));
-        tally.fixed.push(id.clone());
+        tally.fixed += 1;
         if outcome == Outcome::Fixed {
             tally.resolved.insert(plan.key());
         }
@@ -429,7 +432,7 @@ impl Session<'_> {
         let mut open = Vec::new();
         for (_, record) in journal::records(receipts, context.system)? {
             let record = record?;
-            if record.closed.is_none() {
+            if record.outcome.is_none() {
                 open.push(record);
             }
         }

@@ -1,7 +1,7 @@
 //! Applying and rolling back remedies on any [`System`], without a dialogue and with the operations themselves as the check.
 
 use super::error::{FixError, Result};
-use super::journal::{Begun, Event, Outcome, Receipt, records};
+use super::journal::{Begun, Outcome, Receipt, records};
 use super::ops::Planned;
 use super::run::{self, Interrupted, Progress};
 use super::system::System;
@@ -86,8 +86,7 @@ impl<'a> Trial<'a> {
         let mut receipt = Receipt::begin(&self.receipts, begun, self.system)?;
         let applied = run::apply_all(&mut planned.operations, &mut receipt, &context, &messages).await;
         if applied.is_ok() && self.took_effect(&planned, &context).await? {
-            let identity = self.system.identity().await;
-            receipt.note(&Event::Closed { outcome: Outcome::Fixed, identity })?;
+            receipt.close(Outcome::Fixed).await?;
             return Ok(Ending::Applied);
         }
         Ok(ending(run::roll_back(&mut receipt, &context, &messages).await?))
@@ -111,7 +110,7 @@ impl<'a> Trial<'a> {
         let mut last = None;
         for (_, record) in records(&self.receipts, self.system)? {
             let record = record?;
-            if record.closed.is_some() {
+            if record.outcome.is_some() {
                 continue;
             }
             last = Some(match run::recover(&self.receipts, &record, &context, &messages).await? {

@@ -22,13 +22,13 @@ pub(super) enum Decision {
 /// Where it is refused.
 pub(super) async fn plan(receipts: &Path, id: &str, context: &FixContext<'_>) -> Result<Decision> {
     let record = find(receipts, id, context)?;
-    if let Some((Outcome::RolledBack, _)) = record.closed {
+    if record.outcome == Some(Outcome::RolledBack) {
         return Ok(Decision::Nothing(format!("{id} is rolled back already.")));
     }
     if let Some((operation, why)) = record.irreversible(context).await {
         return Err(FixError::Refused(format!("{id} cannot be undone: {}: {why}", operation.describe())));
     }
-    if record.needs_no_undo() && record.closed.is_some() {
+    if record.needs_no_undo() && record.outcome.is_some() {
         return Ok(Decision::Nothing(format!("{id} has nothing to undo.")));
     }
     run::ensure_same_engine(&record, context).await?;

@@ -7,6 +7,8 @@
     reason = "a broken fixture has to stop the test, which prints its counts"
 )]
 
+mod unversioned;
+
 use crate::support::scenarios;
 use checks::{Step, Target};
 use std::collections::BTreeMap;
@@ -14,6 +16,7 @@ use std::fmt::Write as _;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::OnceLock;
 use swarm_doctor::fix::system::fake::{Failure, FakeSystem};
 use swarm_doctor::fix::trial::{Ending, Trial};
 use swarm_doctor::fix::{Interrupts, Level, Plan, Signal, script};
@@ -43,7 +46,12 @@ fn trial<'a>(system: &'a FakeSystem, interrupts: &Interrupts) -> Trial<'a> {
 }
 
 /// The remedies of all fixtures, each kind of steps on each kind of values once.
-fn cases() -> Vec<Case> {
+fn cases() -> &'static [Case] {
+    static CASES: OnceLock<Vec<Case>> = OnceLock::new();
+    CASES.get_or_init(find_cases)
+}
+
+fn find_cases() -> Vec<Case> {
     let mut cases: BTreeMap<String, Case> = BTreeMap::new();
     for scenario in scenarios() {
         let diagnosis = swarm_doctor::examine::diagnose(&scenario.bundle);

@@ -16,18 +16,18 @@ const LIMIT: Duration = Duration::from_secs(30);
 /// One change, as one program with its arguments.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(in crate::fix) struct FirewallEdit {
-    argv: Vec<String>,
+    pub(super) argv: Vec<String>,
     /// The command that shows whether the change is in effect; `None` if no program does.
-    applied: Option<Query>,
-    inverse: Inverse,
+    pub(super) applied: Option<Query>,
+    pub(super) inverse: Inverse,
     /// The files in which a firewall program stores its rules.
-    store: Option<RuleStore>,
+    pub(super) store: Option<RuleStore>,
 }
 
 /// A command that shows whether a change is in effect.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Query {
+pub(super) enum Query {
     /// This program succeeds.
     Succeeds(Vec<String>),
     /// This program ends with status 1, which means no.
@@ -41,7 +41,7 @@ enum Query {
 /// How a change is reverted.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Inverse {
+pub(super) enum Inverse {
     /// By a program.
     Run(Vec<String>),
     /// By inserting a rule of nft.
@@ -52,7 +52,7 @@ enum Inverse {
 
 /// A rule of nft and its position.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct NftRule {
+pub(super) struct NftRule {
     /// Family, table and chain.
     chain: [String; 3],
     /// The rule as nft lists it.
@@ -64,12 +64,12 @@ struct NftRule {
 /// The files in which a program stores its rules. A program that reverts a change writes the same rules in another form;
 /// where the rules are the old ones, the old files come back.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct RuleStore {
-    files: Vec<(PathBuf, Saved)>,
+pub(super) struct RuleStore {
+    pub(super) files: Vec<(PathBuf, Saved)>,
     /// What lists the rules.
-    list: Vec<String>,
+    pub(super) list: Vec<String>,
     /// What it lists before the change.
-    rules: String,
+    pub(super) rules: String,
 }
 
 pub(super) fn plan(

@@ -130,7 +130,7 @@ fn same(network: &Value, request: &Value) -> bool {
         && (subnet.is_null() || network["IPAM"]["Config"][0]["Subnet"] == *subnet)
 }
 
-async fn remove(context: &FixContext<'_>) -> Result<()> {
+pub(super) async fn remove(context: &FixContext<'_>) -> Result<()> {
     let Some(ingress) = present(context).await? else { return Ok(()) };
     let path = format!("/networks/{}", path_segment(text(&ingress["Id"]))?);
     let deadline = context.system.uptime() + REMOVAL;
@@ -151,7 +151,7 @@ async fn remove(context: &FixContext<'_>) -> Result<()> {
     Ok(())
 }
 
-async fn create(network: &Value, context: &FixContext<'_>) -> Result<()> {
+pub(super) async fn create(network: &Value, context: &FixContext<'_>) -> Result<()> {
     if present(context).await?.is_some() {
         return Ok(());
     }

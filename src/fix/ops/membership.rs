@@ -267,7 +267,7 @@ async fn gossip_ends(context: &FixContext<'_>) -> Result<()> {
 }
 
 /// Restores the copied swarm state, unless the node still is the one of the copy.
-async fn restore(place: &Path, saved: &Path, context: &FixContext<'_>) -> Result<()> {
+pub(super) async fn restore(place: &Path, saved: &Path, context: &FixContext<'_>) -> Result<()> {
     let copy = saved.join(COPY);
     let certificate = |of: &Path| context.system.read(&of.join(CERTIFICATE)).ok().flatten();
     let same_node = certificate(place).is_some() && certificate(place) == certificate(&copy);

@@ -14,10 +14,12 @@ mod raft_compare;
 mod saved;
 mod service;
 mod sysctl;
+mod unversioned;
 
 pub(super) use engine::start as start_engine;
 pub(super) use file::FileEdit;
 pub(super) use new_cluster::aftermath;
+pub(super) use unversioned::Unversioned;
 
 use super::error::{FixError, Result};
 use super::journal::Receipt;
@@ -147,6 +149,7 @@ operations! {
     Join(membership::Join),
     Init(membership::Init),
     NewCluster(new_cluster::NewCluster),
+    Unversioned(Unversioned),
 }
 
 /// The operations of a plan, in order.

@@ -36,8 +36,8 @@ pub(in crate::fix) struct Demote {
 
 pub(super) async fn plan_activate(planned: &mut Planned, id: &str, context: &FixContext<'_>) -> Result<()> {
     let node = node(id, context).await?;
-    let before = node["Spec"]["Availability"].as_str().unwrap_or("active").to_owned();
-    planned.push(Operation::Availability(Availability { id: id.into(), before, after: "active".into() }));
+    let before = node["Spec"]["Availability"].as_str().unwrap_or("active");
+    planned.push(Operation::Availability(Availability::activation(id, before)));
     Ok(())
 }
 
@@ -87,6 +87,12 @@ async fn set(id: &str, key: &str, from: &str, to: &str, context: &FixContext<'_>
     node["Spec"][key] = to.into();
     let path = format!("/nodes/{}/update?version={}", path_segment(id)?, node["Version"]["Index"]);
     context.change(Method::POST, &path, &node["Spec"]).await
+}
+
+impl Availability {
+    pub(super) fn activation(id: &str, before: &str) -> Self {
+        Self { id: id.into(), before: before.into(), after: "active".into() }
+    }
 }
 
 impl Change for Availability {

@@ -24,6 +24,11 @@ impl Saved {
         Self { digest: bytes.as_deref().map(sha256::of), file: None, bytes }
     }
 
+    /// A content that a journal records: its digest, and the name of its copy.
+    pub(super) fn stored(digest: Option<String>, file: Option<String>) -> Self {
+        Self { digest, file, bytes: None }
+    }
+
     /// Writes the content beside the journal.
     pub(super) fn store(&mut self, receipt: &Receipt<'_>) -> Result<()> {
         if let (Some(bytes), None) = (&self.bytes, &self.file) {

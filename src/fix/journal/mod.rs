@@ -1,6 +1,8 @@
 //! The journal of a fix: a line for each event, on disk before the event. Each line begins with a checksum over itself
 //! and all lines before it, so that a damaged or missing record is an error and never an empty history.
 
+mod unversioned;
+
 use super::FixContext;
 use super::error::{FixError, Result};
 use super::ops::Operation;
@@ -43,8 +45,8 @@ pub(super) enum Event {
     Closed {
         /// How it ended.
         outcome: Outcome,
-        /// The engine and the host at that time.
-        identity: Identity,
+        /// The engine and the host at that time; none in an unversioned journal.
+        identity: Option<Identity>,
     },
 }
 
@@ -63,12 +65,12 @@ pub(super) struct Begun {
     pub(super) title: String,
     /// The version of swarm-doctor.
     pub(super) tool: String,
-    /// How many operations are planned.
-    pub(super) operations: usize,
+    /// How many operations are planned; none in an unversioned journal.
+    pub(super) operations: Option<usize>,
     /// Other nodes have a necessary part in the remedy.
     pub(super) shared: bool,
-    /// The engine and the host before.
-    pub(super) identity: Identity,
+    /// The engine and the host before; none in an unversioned journal.
+    pub(super) identity: Option<Identity>,
 }
 
 /// How a fix ended.
@@ -110,8 +112,10 @@ pub(super) struct Record {
     pub(super) begun: Begun,
     /// What was applied or was about to be, in order.
     pub(super) steps: Vec<RecordedStep>,
-    /// How it ended, and the engine and the host at that time; none where it was interrupted.
-    pub(super) closed: Option<(Outcome, Identity)>,
+    /// How it ended; none where it was interrupted.
+    pub(super) outcome: Option<Outcome>,
+    /// The engine and the host as they were last recorded.
+    pub(super) identity: Option<Identity>,
 }
 
 /// An operation that was applied or was about to be.
@@ -173,6 +177,9 @@ impl<'a> Receipt<'a> {
     }
 
     fn line(&self, event: &Event) -> Result<Vec<u8>> {
+        if unversioned::is_format_of(&self.text) {
+            return unversioned::line(event);
+        }
         let json = serde_json::to_string(event).map_err(|error| FixError::Failed(error.to_string()))?;
         Ok(format!("{} {json}\n", checksum(&self.text, &json)).into_bytes())
     }
@@ -188,6 +195,12 @@ impl<'a> Receipt<'a> {
         }
         self.text.extend(line);
         Ok(())
+    }
+
+    /// Records how the fix ended, with the engine and the host as they are now.
+    pub(super) async fn close(&mut self, outcome: Outcome) -> Result<()> {
+        let identity = Some(self.system.identity().await);
+        self.note(&Event::Closed { outcome, identity })
     }
 
     /// Saves a backup; on disk when it returns. Its name.
@@ -236,6 +249,9 @@ pub(super) fn records(receipts: &Path, system: &dyn System) -> Result<Vec<(Strin
 
 /// What a journal records; none where nothing was begun before an interruption.
 fn parse(id: &str, text: &[u8]) -> std::result::Result<Option<Record>, String> {
+    if unversioned::is_format_of(text) {
+        return unversioned::parse(id, text);
+    }
     let mut record: Option<Record> = None;
     let mut begin = 0;
     let mut number = 0;
@@ -266,7 +282,8 @@ fn apply(event: Event, id: &str, record: &mut Option<Record>) -> std::result::Re
             if begun.format != FORMAT {
                 return Err(format!("format {} is not supported, only {FORMAT}", begun.format));
             }
-            *record = Some(Record { id: id.to_owned(), begun, steps: Vec::new(), closed: None });
+            let identity = begun.identity.clone();
+            *record = Some(Record { id: id.to_owned(), begun, steps: Vec::new(), outcome: None, identity });
         }
         (Event::Begun(_), Some(_)) | (_, None) => return Err("the order of the records is wrong".into()),
         (Event::Applying { operation }, Some(record)) => {
@@ -281,7 +298,9 @@ fn apply(event: Event, id: &str, record: &mut Option<Record>) -> std::result::Re
         (Event::Reverted { index }, Some(record)) => {
             record.steps.get_mut(index).ok_or("no such operation")?.state = StepState::Reverted;
         }
-        (Event::Closed { outcome, identity }, Some(record)) => record.closed = Some((outcome, identity)),
+        (Event::Closed { outcome, identity }, Some(record)) => {
+            (record.outcome, record.identity) = (Some(outcome), identity);
+        }
     }
     Ok(())
 }
@@ -303,9 +322,9 @@ impl Begun {
             subject: subject.to_owned(),
             title: title.to_owned(),
             tool: env!("CARGO_PKG_VERSION").to_owned(),
-            operations,
+            operations: Some(operations),
             shared,
-            identity,
+            identity: Some(identity),
         }
     }
 }
@@ -328,10 +347,10 @@ mod tests {
 
     #[test]
     fn one_changed_letter_is_an_error_and_not_an_empty_receipt() {
-        let closed = Event::Closed { outcome: Outcome::Fixed, identity: Identity::default() };
+        let closed = Event::Closed { outcome: Outcome::Fixed, identity: Some(Identity::default()) };
         let closed = serde_json::to_string(&closed).unwrap();
         let good = journal(&[BEGUN, &closed]);
-        assert_eq!(parse("x", &good).unwrap().unwrap().closed.unwrap().0, Outcome::Fixed);
+        assert_eq!(parse("x", &good).unwrap().unwrap().outcome, Some(Outcome::Fixed));
         for at in 0..good.len() {
             let mut bad = good.clone();
             bad[at] ^= 1;
@@ -355,7 +374,7 @@ mod tests {
         let good = journal(&[BEGUN]);
         let mut torn = good.clone();
         torn.extend(b"0123 {\"event\":\"clo");
-        assert!(parse("x", &torn).unwrap().unwrap().closed.is_none());
+        assert!(parse("x", &torn).unwrap().unwrap().outcome.is_none());
         assert!(parse("x", &good[..20]).unwrap().is_none());
     }
 }
