@@ -31,17 +31,21 @@ impl State {
                 directory.display()
             ))
         };
-        let receipts = directory.join("receipts");
-        DirBuilder::new().recursive(true).mode(0o700).create(&receipts).map_err(|error| failed(&error))?;
-        for parent in [Some(directory), directory.parent()].into_iter().flatten() {
-            File::open(parent).and_then(|parent| parent.sync_all()).map_err(|error| failed(&error))?;
-        }
+        let create = |path: &Path| {
+            DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(|error| failed(&error))
+        };
+        create(directory)?;
         let metadata = fs::symlink_metadata(directory).map_err(|error| failed(&error))?;
-        if metadata.uid() != nix::unistd::geteuid().as_raw()
-            || metadata.mode() & 0o022 != 0
-            || !metadata.is_dir()
-        {
+        if metadata.is_symlink() {
+            return Err(failed(&"it is a symbolic link"));
+        }
+        if metadata.uid() != nix::unistd::geteuid().as_raw() || metadata.mode() & 0o022 != 0 {
             return Err(failed(&"other users can write to it"));
+        }
+        let receipts = directory.join("receipts");
+        create(&receipts)?;
+        for synced in [directory, &directory.join("..")] {
+            File::open(synced).and_then(|synced| synced.sync_all()).map_err(|error| failed(&error))?;
         }
         let mut open = OpenOptions::new();
         let open = open.read(true).write(true).create(true).truncate(false).mode(0o600);
@@ -70,5 +74,29 @@ impl State {
         let noted = lock.set_len(0).and_then(|()| lock.rewind());
         noted.and_then(|()| write!(lock, "{}", std::process::id())).map_err(|error| failed(&error))?;
         Ok(Self { receipts, _lock: lock })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::State;
+    use std::fs::{self, Permissions};
+    use std::os::unix::fs::{PermissionsExt as _, symlink};
+
+    #[test]
+    fn nothing_is_written_to_a_directory_that_is_refused() {
+        let root = tempfile::tempdir().unwrap();
+        let [open, private, link] = ["open", "private", "link"].map(|name| root.path().join(name));
+        for (directory, mode) in [(&open, 0o777), (&private, 0o700)] {
+            fs::create_dir(directory).unwrap();
+            fs::set_permissions(directory, Permissions::from_mode(mode)).unwrap();
+        }
+        symlink(&private, &link).unwrap();
+        for (directory, why) in [(&open, "other users can write to it"), (&link, "it is a symbolic link")] {
+            let error = State::lock(directory).unwrap_err().to_string();
+            assert!(error.contains(why), "{error}");
+            assert_eq!(fs::read_dir(directory).unwrap().count(), 0);
+        }
+        assert!(State::lock(&private).unwrap().receipts.is_dir());
     }
 }

@@ -21,8 +21,18 @@ use tokio::net::TcpStream;
 
 /// The time limit of one request: a manager gives the others 20 s.
 const REQUEST: Duration = Duration::from_secs(40);
-/// Directories that a process on the host of the engine shares with it.
-const SHARED: [&str; 2] = ["/etc", "/var/lib"];
+/// What a process on the host of the engine shares with it: the places that fixes write to. A mount can hide each of them.
+const SHARED: [&str; 9] = [
+    "/etc",
+    "/etc/docker",
+    "/etc/docker/daemon.json",
+    "/etc/firewalld",
+    "/etc/modules-load.d",
+    "/etc/sysctl.d",
+    "/etc/ufw",
+    "/var/lib",
+    "/var/lib/docker",
+];
 
 /// This host, and the engine that the command line names.
 pub struct RealSystem {
@@ -322,7 +332,11 @@ fn other_host(pid: u32) -> Option<String> {
     }
     let root = PathBuf::from(format!("/proc/{pid}/root"));
     let place = |path: &Path| fs::metadata(path).ok().map(|metadata| (metadata.dev(), metadata.ino()));
-    for shared in SHARED {
+    let process = collect::dockerd().filter(|process| process.pid == pid);
+    let configured = ["config-file", "data-root"].map(|name| process.as_ref()?.flag(name));
+    for shared in
+        SHARED.into_iter().chain(configured.into_iter().flatten().filter(|path| path.starts_with('/')))
+    {
         let theirs = place(&root.join(shared.trim_start_matches('/')));
         if theirs.is_some() && theirs != place(Path::new(shared)) {
             return Some(format!("{shared} here is not the {shared} of dockerd (pid {pid})"));
