@@ -8,7 +8,7 @@ use checks::Severity;
 use serde::Serialize;
 use std::io::{self, Write};
 
-/// The layout; a change that could break a reader changes its number.
+/// The layout. Keys are added to it, and never renamed or removed.
 const LAYOUT: &str = "swarm-doctor.diff/v1";
 /// How long a value may be.
 const LONG: usize = 200;
@@ -19,11 +19,16 @@ struct Document<'a> {
     version: &'static str,
     #[serde(flatten)]
     difference: &'a Difference,
+    /// The older name of `resolved`.
+    gone: &'a [KnownFinding],
+    /// The older name of `unchanged`.
+    still: &'a [KnownFinding],
 }
 
 /// Writes the difference for programs.
 pub fn json(difference: &Difference, out: &mut dyn Write) -> io::Result<()> {
-    let document = Document { schema: LAYOUT, version: env!("CARGO_PKG_VERSION"), difference };
+    let (gone, still) = (&difference.resolved, &difference.unchanged);
+    let document = Document { schema: LAYOUT, version: env!("CARGO_PKG_VERSION"), difference, gone, still };
     super::json::write(&document, true, out)
 }
 

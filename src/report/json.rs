@@ -8,7 +8,7 @@ mod verdict;
 
 use super::tally::Tally;
 use super::{Format, TOOL_VERSION};
-use crate::judge::Diagnosis;
+use crate::judge::{Diagnosis, Status};
 use crate::matrix::{Path, State};
 use facts::{NodeName, Timestamp};
 use finding::{Action, OneFinding};
@@ -17,8 +17,9 @@ use std::io::{self, Write};
 use verdict::CheckEnd;
 
 pub(super) use escape::write;
+pub(super) use finding::certainty;
 
-/// The layout; a change that could break a reader changes its number.
+/// The layout. Keys are added to it, and never renamed or removed.
 const LAYOUT: &str = "swarm-doctor.report/v1";
 
 /// The report for programs.
@@ -74,6 +75,14 @@ struct Host<'a> {
 struct Summary {
     findings: FindingCounts,
     checks: CheckCounts,
+    // The checks by their status; together they are all checks.
+    healthy: usize,
+    skipped: usize,
+    unknown: usize,
+    ignored: usize,
+    info: usize,
+    warnings: usize,
+    errors: usize,
 }
 
 #[derive(Serialize)]
@@ -151,6 +160,13 @@ impl<'a> Report<'a> {
                     incomplete: tally.incomplete,
                     skipped: tally.skipped,
                 },
+                healthy: diagnosis.count(Status::Healthy),
+                skipped: diagnosis.count(Status::Skipped),
+                unknown: diagnosis.count(Status::Unknown),
+                ignored: diagnosis.count(Status::Ignored),
+                info: diagnosis.count(Status::Info),
+                warnings: diagnosis.count(Status::Warning),
+                errors: diagnosis.count(Status::Error),
             },
             findings: diagnosis.findings.iter().map(finding::top).collect(),
             ignored: diagnosis.ignored.iter().map(finding::excused).collect(),
@@ -234,6 +250,9 @@ mod tests {
         assert_eq!(summary["checks"]["total"], checks.len());
         assert_eq!(summary["checks"]["passed"], ended("healthy"));
         assert_eq!(summary["checks"]["skipped"], ended("skipped"));
+        for key in ["healthy", "skipped", "unknown", "ignored", "info", "warnings", "errors"] {
+            assert_eq!(summary[key], ended(key.trim_end_matches('s')), "{key}");
+        }
     }
 
     #[test]

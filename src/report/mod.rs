@@ -32,11 +32,11 @@ mod tally;
 mod verdicts;
 
 use crate::judge::{Diagnosis, NOT_EXAMINED};
-use crate::terminal::Terminal;
 use crate::terminal::writer::{Span, Style};
 use facts::Timestamp;
 use std::io::{self, Write};
 
+pub use crate::terminal::Terminal;
 pub use difference::{json as difference_json, table as difference};
 pub use explain::explain;
 pub use github::Github;

@@ -103,15 +103,24 @@ fn result(found: &Finding, cause: Option<&Cause>, ids: &[&str], header: &Header)
     let mut result = json!({
         "ruleId": found.check,
         "level": level(found.severity),
-        "message": { "text": text },
+        "message": message(&text),
         "locations": [location(found, host)],
         "partialFingerprints": { "checkAndSubject/v1": fingerprint(found) },
-        "properties": { "confidence": found.confidence.as_str(), "evidence": proofs },
+        "properties": {
+            "confidence": found.confidence.as_str(),
+            "certainty": json::certainty(found.confidence),
+            "evidence": proofs,
+        },
     });
     if let Some(at) = ids.iter().position(|id| *id == found.check) {
         result["ruleIndex"] = json!(at);
     }
     result
+}
+
+/// A message that is only text: `[text](target)` in a name from the swarm would be a link (SARIF 2.1.0, 3.11.6).
+fn message(text: &str) -> Value {
+    json!({ "text": text.replace('\\', r"\\").replace('[', r"\[").replace(']', r"\]") })
 }
 
 /// What the finding is about, and the file that shows it. Where no file does, the subject stands for one, because
@@ -178,7 +187,7 @@ fn notifications(diagnosis: &Diagnosis, ids: &[&str]) -> Vec<Value> {
         }
         json!({
             "level": "warning",
-            "message": { "text": format!("{} is incomplete: {}", verdict.check, reasons.join("; ")) },
+            "message": message(&format!("{} is incomplete: {}", verdict.check, reasons.join("; "))),
             "associatedRule": rule,
         })
     })
@@ -208,6 +217,21 @@ mod tests {
         assert_eq!(uri(dns), "file://m1/var/log/messages");
         assert_eq!(results[dns]["locations"][0]["physicalLocation"]["region"]["startLine"], 51_200);
         assert_eq!(run["invocations"][0]["toolExecutionNotifications"].as_array().unwrap().len(), 2);
+    }
+
+    #[test]
+    fn text_from_the_swarm_is_never_a_link() {
+        let mut diagnosis = sample::rich();
+        diagnosis.findings[0].finding.summary = r"[a](https://example.org) \[b](1)".into();
+        for (subject, _) in diagnosis.verdicts.iter_mut().flat_map(|verdict| &mut verdict.unknown) {
+            *subject = Subject::Service("[c](2)".into());
+        }
+        let mut out = Vec::new();
+        Sarif.render(&diagnosis, &mut out).unwrap();
+        let log: Value = serde_json::from_slice(&out).unwrap();
+        let text = |of: &str| log.pointer(&format!("/runs/0/{of}/0/message/text")).unwrap().as_str().unwrap();
+        assert!(text("results").contains(r"\[a\](https://example.org) \\\[b\](1)"), "{}", text("results"));
+        assert!(text("invocations/0/toolExecutionNotifications").contains(r"\[c\](2)"));
     }
 
     #[test]

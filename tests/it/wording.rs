@@ -43,7 +43,13 @@ fn banned() -> Vec<Banned> {
 /// What is wrong with a text: the place, the banned word and the better one.
 fn complaints(place: &str, text: &str, banned: &[Banned], out: &mut Vec<String>) {
     for one in banned {
-        if let Some(found) = one.word.find(text) {
+        // At the beginning of quotes or code, and followed by their end or a hyphen, it is a released key or value.
+        let is_key = |found: &regex::Match<'_>| {
+            ['`', '"'].iter().any(|mark| {
+                text[..found.start()].ends_with(*mark) && text[found.end()..].starts_with([*mark, '-'])
+            })
+        };
+        if let Some(found) = one.word.find_iter(text).find(|found| !is_key(found)) {
             let from = text[..found.start()].rfind('\n').map_or(0, |at| at + 1);
             let line = text[from..].lines().next().unwrap_or_default();
             out.push(format!("{place}: {:?}, say {:?}: {}", one.never, one.say, line.trim()));

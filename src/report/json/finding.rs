@@ -2,7 +2,7 @@
 
 use super::subject::{JsonSubject, json_subject};
 use crate::judge::{Cause, Ignored};
-use checks::{Evidence, Finding, Remedy, Step};
+use checks::{Confidence, Evidence, Finding, Remedy, Step};
 use facts::{Need, Timestamp};
 use serde::Serialize;
 
@@ -11,6 +11,7 @@ pub(super) struct OneFinding<'a> {
     check: &'a str,
     severity: &'static str,
     confidence: &'static str,
+    certainty: &'static str,
     subject: JsonSubject<'a>,
     summary: &'a str,
     evidence: Vec<Proof<'a>>,
@@ -77,11 +78,21 @@ fn one(finding: &Finding) -> OneFinding<'_> {
         check: &finding.check,
         severity: finding.severity.as_str(),
         confidence: finding.confidence.as_str(),
+        certainty: certainty(finding.confidence),
         subject: json_subject(&finding.subject),
         summary: &finding.summary,
         evidence: finding.evidence().iter().map(proof).collect(),
         remedy: finding.remedy.as_ref().map(json_remedy),
         consequences: None,
+    }
+}
+
+/// The confidence in the words of the older key `certainty`.
+pub(in crate::report) fn certainty(confidence: Confidence) -> &'static str {
+    match confidence {
+        Confidence::Low => "hint",
+        Confidence::Medium => "likely",
+        Confidence::High => "proven",
     }
 }
 
