@@ -17,9 +17,9 @@ pub enum ExitCode {
     Refused,
     /// The run was interrupted (SIGINT).
     Interrupted,
-    /// A fix was ended by SIGTERM.
+    /// The run was ended by SIGTERM.
     Terminated,
-    /// A fix was ended by SIGHUP.
+    /// The run was ended by SIGHUP.
     HungUp,
 }
 

@@ -3,7 +3,7 @@
 use crate::cli::{self, Preflight};
 use crate::collect::{Secret, StackFile, Target};
 use crate::error::ExpectedError;
-use crate::examine::{judged, live};
+use crate::examine::{judged, live, offline};
 use crate::judge::{Diagnosis, Member};
 use crate::policy::Policy;
 use crate::request::Asked;
@@ -19,26 +19,39 @@ const MASKED: &str = "SWMTKN-1-***";
 /// The largest stack file that is read, in bytes.
 const MOST_OF_STACK: u64 = 1 << 20;
 
-/// Examines this host for a join or a deployment.
+/// Examines this host, or bundles, for a join or a deployment.
 pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnosis, ExpectedError> {
     let join = target(&preflight.join)?;
     let stack = stack(&preflight.stack)?;
     let deploy = stack.as_ref().map(deploying);
     let asked = Asked { join: join.clone(), stack, clocks: false };
-    let save = preflight.save.as_deref();
-    let Member { snapshot, manifest } = live(&preflight.source, save, policy, asked).await?;
-    let mut diagnosis = if deploy.is_some() && snapshot.hosts.iter().all(is_in_no_swarm) {
-        let of_file = policy.clone().asking_only("stack", "preflight, because this host is in no swarm")?;
-        judged(&snapshot, &manifest, &of_file)
-    } else {
-        judged(&snapshot, &manifest, policy)
-    };
+    let (snapshot, mut diagnosis) = examine(preflight, policy, asked).await?;
     if diagnosis.all_findings().all(|finding| finding.severity < Severity::Error) {
         let token = join.and_then(|join| join.token).filter(|_| preflight.join.show_token);
         let token = token.as_ref().map_or(MASKED, |token| token.0.trim());
         diagnosis.next = deploy.map_or_else(|| next(&snapshot, token), |step| vec![step]);
     }
     Ok(diagnosis)
+}
+
+async fn examine(
+    preflight: &Preflight,
+    policy: &Policy,
+    asked: Asked,
+) -> Result<(Snapshot, Diagnosis), ExpectedError> {
+    if !preflight.bundle.is_empty() {
+        return offline(&preflight.bundle, policy);
+    }
+    let is_for_stack = asked.stack.is_some();
+    let save = preflight.save.as_deref();
+    let Member { snapshot, manifest } = live(&preflight.source, save, policy, asked).await?;
+    let diagnosis = if is_for_stack && snapshot.hosts.iter().all(is_in_no_swarm) {
+        let of_file = policy.clone().asking_only("stack", "preflight, because this host is in no swarm")?;
+        judged(&snapshot, &manifest, &of_file)
+    } else {
+        judged(&snapshot, &manifest, policy)
+    };
+    Ok((snapshot, diagnosis))
 }
 
 /// Whether a host is known to be no node. What is wrong with it does not matter to a stack that is deployed elsewhere.

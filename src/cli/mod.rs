@@ -105,8 +105,9 @@ pub enum Command {
     History(Receipts),
     /// Check whether a join or a stack deployment would succeed
     ///
-    /// Changes nothing, neither on this host nor on the manager.
-    Preflight(Preflight),
+    /// Changes nothing, neither on this host nor on the manager. Without --join and --stack it checks this host, and on a
+    /// manager prints how another host joins.
+    Preflight(Box<Preflight>),
     /// Show the network paths to the other nodes by layer
     ///
     /// Each path is ok, broken, or unknown with the reason. Without --listen it captures gossip for at most 30 s.
@@ -212,7 +213,10 @@ impl Command {
             Self::Matrix(matrix) if matrix.bundle.is_empty() => &matrix.source,
             Self::Fix(fix) => &fix.source,
             Self::Undo { source, .. } => source,
-            Self::Preflight(preflight) => &preflight.source,
+            // A stack file needs no right on the host.
+            Self::Preflight(preflight) if preflight.bundle.is_empty() && preflight.stack.file.is_none() => {
+                &preflight.source
+            }
             Self::Collect(collect) => &collect.source,
             Self::Serve(serve) => &serve.source,
             _ => return matches!(self, Self::History(_)),

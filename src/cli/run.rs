@@ -6,7 +6,7 @@ use super::gate::Gate;
 use super::output::{Output, TableOutput};
 use super::source::Source;
 use super::values;
-use clap::{ArgGroup, Args};
+use clap::{Arg, Args};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -88,7 +88,7 @@ pub struct Run {
 
 /// Arguments of `preflight`.
 #[derive(Clone, Debug, Args)]
-#[command(group = ArgGroup::new("target").required(true).args(["join", "stack"]))]
+#[command(mut_args = hide_fix_option)]
 pub struct Preflight {
     /// The swarm to join.
     #[command(flatten)]
@@ -99,6 +99,14 @@ pub struct Preflight {
     /// Where facts are collected from.
     #[command(flatten)]
     pub source: Source,
+    /// Examine a bundle that --save wrote (repeatable)
+    #[arg(
+        long,
+        value_name = "PATH",
+        conflicts_with_all = ["host", "context", "root", "join", "stack", "save", "wait", "watch"],
+        help_heading = "Source options"
+    )]
+    pub bundle: Vec<PathBuf>,
     /// Also save the collected facts as a bundle
     #[arg(long, value_name = "PATH", help_heading = "Source options")]
     pub save: Option<PathBuf>,
@@ -111,6 +119,29 @@ pub struct Preflight {
     /// Retry until the run passes or the time is over
     #[arg(long, value_name = "DURATION", value_parser = values::duration, help_heading = "Repeat options")]
     pub wait: Option<Duration>,
+    /// Run again at this interval and print changes
+    #[arg(
+        long,
+        value_name = "DURATION",
+        value_parser = values::duration,
+        conflicts_with = "wait",
+        help_heading = "Repeat options"
+    )]
+    pub watch: Option<Duration>,
+    /// Print how long each fact and check took
+    #[arg(long, hide_short_help = true, help_heading = "Output options")]
+    pub stats: bool,
+    /// No effect: a preflight changes nothing
+    #[arg(long, value_name = "LEVEL", num_args = 0..=1, require_equals = true, help_heading = "Fix options")]
+    pub fix: Option<Option<Level>>,
+    /// Accepted for scripts that pass them, and without effect.
+    #[command(flatten)]
+    pub fixing: Fixing,
+}
+
+fn hide_fix_option(option: Arg) -> Arg {
+    let hidden = option.get_help_heading() == Some("Fix options");
+    option.hide(hidden)
 }
 
 /// The swarm that a preflight is for.
@@ -118,18 +149,18 @@ pub struct Preflight {
 #[command(next_help_heading = "Join options")]
 pub struct Join {
     /// Check whether this host can join this manager's swarm
-    #[arg(id = "join", long = "join", value_name = "MANAGER[:PORT]")]
+    #[arg(id = "join", long = "join", value_name = "MANAGER[:PORT]", conflicts_with = "stack")]
     pub manager: Option<String>,
     /// Join token [env: SWARM_JOIN_TOKEN]
     ///
     /// A file or the environment keeps it out of the process list.
-    #[arg(long, value_name = "TOKEN", conflicts_with = "stack")]
+    #[arg(long, value_name = "TOKEN")]
     pub token: Option<String>,
     /// File with the join token
-    #[arg(long, value_name = "PATH", conflicts_with_all = ["token", "stack"])]
+    #[arg(long, value_name = "PATH", conflicts_with = "token")]
     pub token_file: Option<PathBuf>,
     /// Print the token in the join command
-    #[arg(long, conflicts_with = "stack")]
+    #[arg(long)]
     pub show_token: bool,
 }
 

@@ -57,16 +57,26 @@ fn options_are_accepted_before_and_after_the_command() {
 }
 
 #[test]
-fn a_preflight_is_for_a_join_or_for_a_stack_and_offers_nothing_else() {
-    assert!(parsed(&["preflight"]).unwrap_err().contains("--join"));
-    assert!(parsed(&["preflight", "--join", "m1"]).is_ok());
-    assert!(parsed(&["preflight", "--stack", "a.yml", "--stack-name", "a"]).is_ok());
-    for words in [
-        &["preflight", "--join", "m1", "--stack", "a.yml"][..],
-        &["preflight", "--stack", "a.yml", "--token", "x"],
-        &["preflight", "--join", "m1", "--fix"],
-        &["preflight", "--join", "m1", "--bundle", "x"],
+fn a_preflight_accepts_the_options_of_a_run_and_one_target_at_most() {
+    let line = |line: &str| parsed(&line.split(' ').collect::<Vec<_>>());
+    for accepted in [
+        "preflight",
+        "preflight --bundle x --stats",
+        "preflight --join m1 --watch 5s --fix=safe --yes --manager m2 --state-dir x",
+        "preflight --stack a.yml --stack-name a --token x --show-token --dry-run",
     ] {
-        assert!(parsed(words).is_err(), "{words:?}");
+        assert!(line(accepted).is_ok(), "{accepted}");
     }
+    for refused in ["preflight --join m1 --stack a.yml", "preflight --join m1 --bundle x"] {
+        assert!(line(refused).is_err(), "{refused}");
+    }
+    let help = built(100).find_subcommand_mut("preflight").unwrap().render_long_help().to_string();
+    assert!(help.contains("--bundle") && !help.contains("Fix options"), "{help}");
+}
+
+#[test]
+fn the_preflight_of_a_stack_or_a_bundle_never_enters_the_host() {
+    let enters = |words: &[&str]| parsed(words).unwrap().is_about_this_host();
+    assert!(enters(&["preflight", "--join", "m1"]));
+    assert!(!enters(&["preflight", "--stack", "a.yml"]) && !enters(&["preflight", "--bundle", "x"]));
 }

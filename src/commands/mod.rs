@@ -84,14 +84,25 @@ fn interruptible(
         let failed = |error| ExpectedError::usage(format!("cannot handle signals: {error}"));
         let mut interrupted = signal(SignalKind::interrupt()).map_err(failed)?;
         let mut terminated = signal(SignalKind::terminate()).map_err(failed)?;
+        let mut hung_up =
+            (!ignores_hangup()).then(|| signal(SignalKind::hangup())).transpose().map_err(failed)?;
         // Where the work is dropped, it removes what it has created.
         tokio::select! {
             biased;
             outcome = work => outcome,
             Some(()) = interrupted.recv() => Ok(ExitCode::Interrupted),
             Some(()) = terminated.recv() => Ok(ExitCode::Terminated),
+            Some(()) = async { hung_up.as_mut()?.recv().await } => Ok(ExitCode::HungUp),
         }
     })
+}
+
+/// Whether the process is meant to outlive its terminal, as under `nohup`.
+fn ignores_hangup() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask =
+        status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    mask.is_some_and(|mask| mask & (1 << (libc::SIGHUP - 1)) != 0)
 }
 
 /// Waits for the end of some work that handles signals itself.

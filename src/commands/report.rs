@@ -65,16 +65,31 @@ async fn examine_and_report(run: &Run, policy: &Policy, began: Instant) -> Resul
         commands_by_node(&diagnosis, &console(&run.output));
     }
     if run.stats {
-        report::stats(&diagnosis, &Console::new(Terminal::stdout(run.output.color), Stream::Error));
+        stats(&diagnosis, &run.output);
     }
     let Some(every) = run.watch else { return Ok(code) };
-    let console = console(&run.output);
-    watch::watch(examine, diagnosis, every, |diagnosis, changes| {
-        if run.output.format.is_prose() {
+    report_changes(examine, diagnosis, every, policy, &run.output).await
+}
+
+fn stats(diagnosis: &Diagnosis, output: &Output) {
+    report::stats(diagnosis, &Console::new(Terminal::stdout(output.color), Stream::Error));
+}
+
+/// Examines at an interval: prints the changes for people, and the whole report for programs.
+async fn report_changes(
+    examine: impl AsyncFn() -> Result<Diagnosis, ExpectedError>,
+    first: Diagnosis,
+    every: Duration,
+    policy: &Policy,
+    output: &Output,
+) -> Result<ExitCode, ExpectedError> {
+    let console = console(output);
+    watch::watch(examine, first, every, |diagnosis, changes| {
+        if output.format.is_prose() {
             changes.iter().for_each(|(kind, change)| console.say(*kind, change));
-            run.output.save(diagnosis, policy).map_err(ExpectedError::usage)
+            output.save(diagnosis, policy).map_err(ExpectedError::usage)
         } else {
-            show(diagnosis, policy, &run.output, examine::is_live(run), Instant::now()).map(drop)
+            show(diagnosis, policy, output, false, Instant::now()).map(drop)
         }
     })
     .await
@@ -175,6 +190,9 @@ pub(super) fn history(receipts: &Receipts) -> Result<ExitCode, ExpectedError> {
 
 pub(super) fn preflight(preflight: &Preflight, began: Instant) -> Result<ExitCode, ExpectedError> {
     let policy = Policy::of(&preflight.gate, &[])?.asking_all();
+    if preflight.fix.is_some() || preflight.fixing.emit_script.is_some() {
+        notice("preflight changes nothing; --fix and --emit-script have no effect");
+    }
     interruptible(async {
         let examine = async || {
             let progress = Progress::start(preflight.output.wants_progress(), "examining the target");
@@ -183,7 +201,12 @@ pub(super) fn preflight(preflight: &Preflight, began: Instant) -> Result<ExitCod
             diagnosis
         };
         let diagnosis = patiently(&examine, &policy, preflight.wait, &preflight.output).await?;
-        show(&diagnosis, &policy, &preflight.output, false, began)
+        let code = show(&diagnosis, &policy, &preflight.output, false, began)?;
+        if preflight.stats {
+            stats(&diagnosis, &preflight.output);
+        }
+        let Some(every) = preflight.watch else { return Ok(code) };
+        report_changes(examine, diagnosis, every, &policy, &preflight.output).await
     })
 }
 

@@ -182,7 +182,9 @@ fn the_swarm_itself_examines_every_node_and_nothing_is_left() {
     }
 
     // Signals end a run, and what it created goes with it; after a kill the next run removes it.
-    for (signal, after) in [("INT", 900), ("TERM", 1_500), ("KILL", 600), ("KILL", 1_200), ("KILL", 2_500)] {
+    for (signal, after) in
+        [("INT", 900), ("TERM", 1_500), ("HUP", 1_500), ("KILL", 600), ("KILL", 1_200), ("KILL", 2_500)]
+    {
         let words = ["swarm-doctor", "run", "--all-nodes", "--via", "swarm", "--image", "lab/doctor:1", "-q"];
         let mut command = node1.command(&words).unwrap().into_std();
         let mut run = command.stdout(std::process::Stdio::null()).spawn().unwrap();
