@@ -1,4 +1,4 @@
-//! A program in a process group of its own, which ends with all that it started.
+//! A program in a process group of its own, which ends with all that stayed in that group.
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;

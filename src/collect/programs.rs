@@ -188,14 +188,11 @@ async fn read(mut pipe: impl AsyncRead + Unpin, into: &mut Vec<u8>) {
 
 /// The command of a program, if only root and the current user can change what it runs.
 fn command(program: &Program) -> Result<Command, Why> {
-    let path = program.file.parent().unwrap_or(Path::new("/")).join(name(program));
+    let file = std::path::absolute(&program.file).map_err(|error| why(&error, "find the current folder"))?;
+    let path = file.parent().unwrap_or(Path::new("/")).join(name(program));
     let own = Uid::effective();
-    for file in [&program.file, &path] {
-        let file = file.canonicalize().map_err(|error| why(&error, &format!("find {}", file.display())))?;
-        for part in file.ancestors() {
-            protected(part, own)?;
-        }
-    }
+    ensure_protected(&file, own)?;
+    ensure_protected(&path, own)?;
     #[expect(clippy::disallowed_methods, reason = "the user installed this program as a check")]
     let mut command = Command::new(&path);
     command.args(program.command.iter().skip(1));
@@ -211,16 +208,30 @@ fn command(program: &Program) -> Result<Command, Why> {
     Ok(command)
 }
 
-/// Whether only root and this user can change a file or a folder. In a folder with the sticky bit others cannot replace files.
-fn protected(path: &Path, own: Uid) -> Result<(), Why> {
+/// Refuses an absolute path where another user than root and this one can change a part of it, or of a path that a symbolic
+/// link in it leads to.
+fn ensure_protected(path: &Path, own: Uid) -> Result<(), Why> {
     const OTHERS_MAY_WRITE: u32 = 0o022;
     const STICKY: u32 = 0o1000;
-    let metadata = path.metadata().map_err(|error| why(&error, &format!("read {}", path.display())))?;
-    let writable = metadata.mode() & OTHERS_MAY_WRITE != 0 && metadata.mode() & STICKY == 0;
-    let owner = metadata.uid();
-    if writable || (owner != 0 && owner != own.as_raw()) {
-        let what = format!("{} can be changed by other users than root, so it is not run", path.display());
-        return Err(Why::Denied { what });
+    // This also refuses a loop of links.
+    path.metadata().map_err(|error| why(&error, &format!("find {}", path.display())))?;
+    let mut folder = PathBuf::new();
+    for component in path.components() {
+        let part = folder.join(component);
+        let unreadable = |error| why(&error, &format!("read {}", part.display()));
+        let metadata = part.symlink_metadata().map_err(unreadable)?;
+        // The mode of a link means nothing, and in a folder with the sticky bit others cannot replace files.
+        let mode_counts = !(metadata.is_symlink() || metadata.is_dir() && metadata.mode() & STICKY != 0);
+        let owner = metadata.uid();
+        if (mode_counts && metadata.mode() & OTHERS_MAY_WRITE != 0) || (owner != 0 && owner != own.as_raw()) {
+            let what =
+                format!("{} can be changed by other users than root, so it is not run", part.display());
+            return Err(Why::Denied { what });
+        }
+        if metadata.is_symlink() {
+            ensure_protected(&folder.join(part.read_link().map_err(unreadable)?), own)?;
+        }
+        folder = part;
     }
     Ok(())
 }
@@ -233,7 +244,7 @@ fn name(program: &Program) -> &str {
 mod tests {
     use super::*;
     use std::fs::{self, Permissions};
-    use std::os::unix::fs::PermissionsExt as _;
+    use std::os::unix::fs::{PermissionsExt as _, symlink};
     use std::time::Instant;
     use tempfile::TempDir;
 
@@ -307,5 +318,30 @@ mod tests {
         let (_folder, program) = written("echo never");
         let missing = Program { command: vec!["no-such-program".into()], ..program };
         assert!(matches!(answered(&missing, b""), Err(Why::Unreachable { .. })));
+    }
+
+    #[test]
+    fn the_sticky_bit_protects_no_file() {
+        let (folder, program) = written("echo never");
+        fs::set_permissions(folder.path().join("check"), Permissions::from_mode(0o1777)).unwrap();
+        assert!(matches!(answered(&program, b""), Err(Why::Denied { .. })));
+    }
+
+    #[test]
+    fn is_not_run_if_others_can_change_a_link_that_leads_to_it() {
+        let (folder, program) = written("echo ran");
+        let links = folder.path().join("links");
+        fs::create_dir(&links).unwrap();
+        symlink("../check", links.join("second")).unwrap();
+        symlink("links/second", folder.path().join("first")).unwrap();
+        for link in ["first", "links/second"] {
+            let program = Program { command: vec![link.into()], ..program.clone() };
+            fs::set_permissions(&links, Permissions::from_mode(0o755)).unwrap();
+            assert_eq!(answered(&program, b""), Ok((0, "ran\n".to_owned())));
+            fs::set_permissions(&links, Permissions::from_mode(0o777)).unwrap();
+            assert!(matches!(answered(&program, b""), Err(Why::Denied { .. })), "{link}");
+        }
+        symlink("loop", folder.path().join("loop")).unwrap();
+        assert!(answered(&Program { command: vec!["loop".into()], ..program }, b"").is_err());
     }
 }
