@@ -1,6 +1,8 @@
 # Runs swarm-doctor on the other side of ssh. Standard input and output carry the exchange:
-#   here -> there  "swarm-doctor: ready" where this version is installed, else "swarm-doctor: send"
-#   there -> here  after "send": a line with the SHA-256 digest, then the program until the end of the input
+#   here -> there  "swarm-doctor: digest" unless this version is installed
+#   there -> here  after "digest": a line with the SHA-256 digest of the program
+#   here -> there  "swarm-doctor: ready" where the program is here, else "swarm-doctor: send"
+#   there -> here  after "send": the program until the end of the input
 #   here -> there  the output of swarm-doctor
 # Exit codes of its own: 73 another processor, 74 no room for the program, 75 the program arrived damaged.
 set -u
@@ -13,13 +15,34 @@ dir=
 trap "if [ -n \"\$dir\" ]; then rm -rf -- \"\$dir\"; fi" EXIT
 trap "exit 143" HUP INT TERM
 trap "" PIPE
-program=
-for found in "$(command -v swarm-doctor)" "$saved/swarm-doctor"; do
-    if [ -x "$found" ] && [ "$("$found" version 2>/dev/null | head -n 2 | tr "\n" " ")" = "$version" ]; then
-        program=$found
-        break
+user=$(id -u)
+# Whether only root and this user can change a path without links, and each folder above it.
+protected() {
+    ls -ldn -- "${1:-/}" | {
+        read -r mode _ owner _ || exit 1
+        case $mode in
+        d????????[tT]*) ;;
+        l* | ?????w* | ????????w*) exit 1 ;;
+        esac
+        [ "$owner" = 0 ] || [ "$owner" = "$user" ]
+    } && { [ -z "$1" ] || protected "${1%/*}"; }
+}
+# Whether the folder of the saved copy exists and is protected. Its path has no links afterwards.
+may_save() {
+    real=$(cd -P -- "$saved" 2>/dev/null && pwd -P) && saved=$real && protected "$saved"
+}
+intact() {
+    [ "$(sha256sum <"$1")" = "$digest  -" ]
+}
+program=$(command -v swarm-doctor)
+if [ ! -x "$program" ] || [ "$("$program" version 2>/dev/null | head -n 2 | tr "\n" " ")" != "$version" ]; then
+    echo "swarm-doctor: digest"
+    read -r digest || exit 75
+    program=
+    if may_save && [ -x "$saved/swarm-doctor" ] && protected "$saved/swarm-doctor" && intact "$saved/swarm-doctor"; then
+        program=$saved/swarm-doctor
     fi
-done
+fi
 if [ -n "$program" ]; then
     echo "swarm-doctor: ready"
 else
@@ -41,15 +64,16 @@ else
     done
     [ -n "$dir" ] || exit 74
     echo "swarm-doctor: send"
-    read -r digest || exit 75
     cat >"$program" || exit 74
-    [ "$(sha256sum <"$program")" = "$digest  -" ] || exit 75
-    if [ "$keep" = keep ] && mkdir -p -- "$saved" && mv -f -- "$program" "$saved/swarm-doctor"; then
+    intact "$program" || exit 75
+    if [ "$keep" = keep ] && mkdir -p -- "$saved" && may_save && mv -f -- "$program" "$saved/swarm-doctor"; then
         program=$saved/swarm-doctor
     fi
 fi
-if [ "$(id -u)" -ne 0 ] && sudo -n -l -- "$program" "$@" >/dev/null 2>&1; then
+if [ "$user" -ne 0 ] && sudo -n -l -- "$program" "$@" >/dev/null 2>&1; then
     sudo -n -- "$program" "$@" </dev/null
-else
-    "$program" "$@" </dev/null
+    status=$?
+    # sudo also lists a command that needs a password, and then ends with 1. Collecting never does, and works without root.
+    [ "$status" -eq 1 ] && [ "$1" = collect ] || exit "$status"
 fi
+"$program" "$@" </dev/null

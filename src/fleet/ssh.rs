@@ -22,6 +22,7 @@ use tokio::sync::OnceCell;
 /// What runs on the other side.
 const SCRIPT: &str = include_str!("remote.sh");
 /// The lines of the script that carry the exchange.
+const DIGEST: &[u8] = b"swarm-doctor: digest\n";
 const READY: &[u8] = b"swarm-doctor: ready\n";
 const SEND: &[u8] = b"swarm-doctor: send\n";
 /// Exit codes of the script.
@@ -54,7 +55,7 @@ pub(super) struct Ssh {
     keep: bool,
     /// The command of swarm-doctor, with its arguments.
     arguments: Vec<String>,
-    /// The digest of this program, computed where a node needs the program.
+    /// The digest of this program, computed where a node has no installed one.
     digest: OnceCell<String>,
     size: u64,
 }
@@ -100,24 +101,23 @@ impl Ssh {
     async fn exchange(&self, target: &Target, stage: &Stage) -> Result<Output, Why> {
         stage.set("connecting");
         let mut running = start(&self.argv(target)?)?;
-        let Some((stdin, stdout, stderr)) = running.pipes() else {
+        let Some((mut stdin, stdout, stderr)) = running.pipes() else {
             return Err(Why::Undecidable { what: "ssh was started without pipes".into() });
         };
-        let mut stdin = Some(stdin);
         let mut stdout = BufReader::new(stdout);
         let work = async {
-            let answer = greeting(&mut stdout).await;
-            match answer {
-                Some(Answer::Send) => {
-                    stage.set("copying swarm-doctor");
-                    let digest = self.digest.get_or_try_init(digest).await.map_err(|error| local(&error))?;
-                    // Where the other side ended early, its exit code tells why.
-                    if let Some(mut stdin) = stdin.take() {
-                        let _ = send(&mut stdin, digest).await;
-                    }
-                }
-                Some(Answer::Ready) | None => drop(stdin.take()),
+            // Where the other side ends early and a write fails, its exit code tells why.
+            let mut answer = greeting(&mut stdout).await;
+            if answer == Some(Answer::Digest) {
+                let digest = self.digest.get_or_try_init(digest).await.map_err(|error| local(&error))?;
+                let _ = stdin.write_all(format!("{digest}\n").as_bytes()).await;
+                answer = greeting(&mut stdout).await;
             }
+            if answer == Some(Answer::Send) {
+                stage.set("copying swarm-doctor");
+                let _ = send(&mut stdin).await;
+            }
+            drop(stdin);
             if answer.is_some() {
                 stage.set("collecting");
             }
@@ -225,17 +225,19 @@ impl Output {
 /// What the other side asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Answer {
+    Digest,
     Ready,
     Send,
 }
 
-/// Reads until the exchange begins; `None` where it does not.
+/// Reads until the other side asks for something; `None` where it does not.
 async fn greeting(out: &mut BufReader<ChildStdout>) -> Option<Answer> {
     let mut out = out.take(MOST_OF_GREETING);
     let mut line = Vec::new();
     loop {
         line.clear();
         match out.read_until(b'\n', &mut line).await {
+            Ok(1..) if line == DIGEST => return Some(Answer::Digest),
             Ok(1..) if line == READY => return Some(Answer::Ready),
             Ok(1..) if line == SEND => return Some(Answer::Send),
             // A login shell may print something of its own.
@@ -261,9 +263,8 @@ async fn digest() -> io::Result<String> {
     tokio::task::spawn_blocking(read).await.map_err(io::Error::other)?
 }
 
-/// Sends the digest and the program.
-async fn send(stdin: &mut (impl tokio::io::AsyncWrite + Unpin), digest: &str) -> io::Result<()> {
-    stdin.write_all(format!("{digest}\n").as_bytes()).await?;
+/// Sends the program.
+async fn send(stdin: &mut (impl tokio::io::AsyncWrite + Unpin)) -> io::Result<()> {
     let mut file = BufReader::with_capacity(1 << 20, tokio::fs::File::open(PROGRAM).await?);
     tokio::io::copy_buf(&mut file, stdin).await?;
     stdin.shutdown().await
