@@ -2,11 +2,10 @@
 
 use crate::cli::{self, Run, Source};
 use crate::error::ExpectedError;
-use crate::fleet::{self, Login, collect};
+use crate::fleet::{self, Login};
 use crate::judge::{Diagnosis, Member, Profile, judge, judge_each, judge_swarm};
 use crate::matrix::Matrix;
 use crate::policy::Policy;
-use crate::request::Asked;
 use facts::Snapshot;
 use facts::bundle::{Bundle, Manifest};
 use std::panic::resume_unwind;
@@ -14,6 +13,9 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
+
+pub use crate::fleet::collect;
+pub use crate::request::Asked;
 
 /// How long the matrix captures packets, unless --listen is given.
 const MATRIX_LISTENS: Duration = Duration::from_secs(30);

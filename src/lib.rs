@@ -1,4 +1,7 @@
 //! A doctor for Docker Swarm: collect, parse, judge, report.
+//!
+//! [`examine`], [`bundle`] and [`report`] are the entry points for other programs. The other modules are internal to the
+//! workspace, except for the types that these three take and return; see `docs/compatibility.md`.
 
 mod atomic_file;
 pub mod bundle;

@@ -11,6 +11,7 @@ mod imports;
 mod live;
 mod merged;
 mod preflight;
+mod releases;
 mod remedies;
 mod rules;
 mod scale;

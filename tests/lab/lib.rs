@@ -38,6 +38,7 @@ mod root;
 mod skip;
 mod ssh;
 mod static_archive;
+mod sudo;
 mod swarm;
 mod switch;
 mod time_limit;

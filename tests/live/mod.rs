@@ -21,6 +21,7 @@ mod gate;
 mod healthy;
 mod members;
 mod merged;
+mod one_manager;
 mod reports;
 mod secrets;
 mod terminal;

@@ -12,6 +12,7 @@ mod generate;
 mod lab;
 mod new_check;
 mod package;
+mod record_release;
 mod skips;
 mod steady;
 mod test;
@@ -75,6 +76,13 @@ enum Xtask {
         #[arg(long, default_value = "lab")]
         lab: String,
     },
+    /// Record what a release promises, in a lab, into fixtures/releases
+    RecordRelease {
+        /// Its name, such as 0.2.0
+        name: String,
+        /// Its binary
+        binary: PathBuf,
+    },
     /// Rewrite bundles of an older format in place
     UpgradeBundle {
         /// Bundles (.tar.zst) or unpacked bundles (folders)
@@ -107,6 +115,9 @@ fn main() -> ExitCode {
         Xtask::NewCheck { id } => new_check::new_check(&id).map(|()| ExitCode::SUCCESS),
         Xtask::RecordFixture { folder, node, lab } => {
             new_check::record_fixture(&folder, &node, &lab).map(|()| ExitCode::SUCCESS)
+        }
+        Xtask::RecordRelease { name, binary } => {
+            record_release::record_release(&name, &binary).map(|()| ExitCode::SUCCESS)
         }
         Xtask::UpgradeBundle { paths } => upgrade::upgrade_all(&paths).map(|()| ExitCode::SUCCESS),
         Xtask::Fuzz { target, seconds } => fuzz::fuzz(target.as_deref(), seconds).map(|()| ExitCode::SUCCESS),

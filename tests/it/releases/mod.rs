@@ -1,0 +1,149 @@
+//! What was written against a release keeps working, and what a release stored opens: `docs/compatibility.md`. The sets are in
+//! `fixtures/releases/`; what needs an engine is in `live::one_manager`.
+
+#![expect(clippy::unwrap_used, reason = "a broken set has to stop the test")]
+
+mod library;
+
+use crate::support::fixtures;
+use clap::CommandFactory as _;
+use release::Interface;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use swarm_doctor::cli::Cli;
+
+/// Lines of a9f26d8 to which 78b1bd62 gave another value, by their end. `docs/compatibility.md` has a row for each. The list
+/// is closed: nothing that a later release has may change.
+const SUPERSEDED: &[&str] = &[
+    ".summary.checks number",
+    ".risk = harmless",
+    ".risk = restarts-tasks",
+    ".risk = endangers-quorum",
+    ".risk = by-hand",
+    ".kind = mend-json",
+    ".kind = open-filter",
+    ".kind = by-hand",
+    ".need = overheard",
+];
+
+/// The entries of a folder, in order.
+pub(crate) fn entries(folder: &Path) -> Vec<PathBuf> {
+    let mut entries: Vec<_> = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+    entries.sort();
+    entries
+}
+
+/// The folder of each release.
+pub(crate) fn sets() -> Vec<PathBuf> {
+    let sets = entries(&fixtures().join("releases"));
+    assert!(sets.len() >= 2, "{sets:?}");
+    sets
+}
+
+/// The lines that a release promises.
+pub(crate) fn promised(set: &Path) -> Interface {
+    let superseded =
+        |line: &str| set.ends_with("a9f26d8") && SUPERSEDED.iter().any(|end| line.ends_with(end));
+    let text = fs::read_to_string(set.join("interface.txt")).unwrap();
+    text.lines().filter(|line| !superseded(line)).map(str::to_owned).collect()
+}
+
+fn doctor(set: &Path, words: &[&str]) -> lab::Output {
+    #[expect(clippy::disallowed_methods, reason = "the program itself is tested")]
+    let mut command = Command::new("unshare");
+    command.args([
+        "--user",
+        "--map-root-user",
+        "--net",
+        "--pid",
+        "--fork",
+        "--mount-proc",
+        env!("CARGO_BIN_EXE_swarm-doctor"),
+    ]);
+    let output = command.args(words).current_dir(set).output().unwrap();
+    let text = |bytes| String::from_utf8(bytes).unwrap();
+    lab::Output { status: output.status, stdout: text(output.stdout), stderr: text(output.stderr) }
+}
+
+/// The command line as the parser has it: the help leaves out what only older scripts use.
+fn command_line(parent: &str, command: &clap::Command, lines: &mut Interface) {
+    for command in command.get_subcommands() {
+        for name in command.get_all_aliases().chain([command.get_name()]) {
+            let name = format!("{parent}{name}");
+            lines.insert(format!("command {name}"));
+            for option in command.get_arguments() {
+                lines.extend(option.get_env().map(|variable| format!("variable {}", variable.display())));
+                let longs = option.get_all_aliases().into_iter().flatten().chain(option.get_long());
+                let short = option.get_short().map(|letter| format!("-{letter}"));
+                for flag in longs.map(|long| format!("--{long}")).chain(short) {
+                    let value = if option.get_action().takes_values() { " VALUE" } else { "" };
+                    lines.insert(format!("option {name} {flag}{value}"));
+                    for value in option.get_possible_values() {
+                        lines.extend(
+                            value
+                                .get_name_and_aliases()
+                                .map(|value| format!("option {name} {flag} = {value}")),
+                        );
+                    }
+                }
+            }
+            command_line(&format!("{name} "), command, lines);
+        }
+    }
+}
+
+#[test]
+fn commands_options_ids_exit_codes_keys_and_metrics_of_each_release_work() {
+    let mut cli = Cli::command();
+    cli.build();
+    for set in sets() {
+        let mut kept = release::offline_interface(&|words| Ok(doctor(&set, words))).unwrap();
+        command_line("", &cli, &mut kept);
+        kept.extend(checks::RENAMED.iter().map(|(old, _)| format!("check {old}")));
+        let promised = promised(&set);
+        let broken: Vec<_> = promised.difference(&kept).filter(|line| !release::is_live(line)).collect();
+        assert!(broken.is_empty(), "{} promises {broken:#?}", set.display());
+    }
+}
+
+#[test]
+fn the_bundles_of_each_release_open_whole() {
+    for set in sets() {
+        for name in ["node1.tar.zst", "node2.tar.zst", "fixed.tar.zst"] {
+            let path = set.join(name);
+            let diagnosis = swarm_doctor::examine::diagnose(&swarm_doctor::bundle::read(&path).unwrap());
+            let gaps = diagnosis.verdicts.iter().flat_map(|verdict| &verdict.unknown);
+            let unread: Vec<_> =
+                gaps.filter(|(_, gap)| matches!(gap.why, facts::Why::Malformed { .. })).collect();
+            assert!(unread.is_empty(), "{}: {unread:#?}", path.display());
+        }
+    }
+}
+
+#[test]
+fn the_receipts_of_each_release_are_listed_with_their_outcome() {
+    for set in sets() {
+        let history = doctor(&set, &["history", "--state-dir", "host/var/lib/swarm-doctor"]).stdout;
+        for fault in release::FAULTS {
+            assert!(
+                history.contains(&format!("  fixed  {} on node1", fault.check)),
+                "{}: {history}",
+                set.display()
+            );
+        }
+    }
+}
+
+#[test]
+fn the_rules_of_each_release_are_valid() {
+    let sets: Vec<_> = sets().into_iter().filter(|set| promised(set).contains("command rules")).collect();
+    assert!(!sets.is_empty());
+    for set in sets {
+        let rules = entries(&set.join("rules"));
+        let words: Vec<&str> =
+            ["rules", "lint"].into_iter().chain(rules.iter().filter_map(|path| path.to_str())).collect();
+        let lint = doctor(&set, &words);
+        assert!(lint.success(), "{}{}", lint.stdout, lint.stderr);
+    }
+}

@@ -1,0 +1,59 @@
+//! The promises of each release that need an engine.
+
+use crate::releases::{entries, promised, sets};
+use lab::Node;
+use release::FAULTS;
+use std::fs;
+use std::path::Path;
+
+const RECEIPTS: &str = "var/lib/swarm-doctor/receipts";
+
+pub(super) fn routes_and_the_input_of_programs_are_kept(node: &Node) {
+    let kept = release::live_interface(node).unwrap();
+    for set in sets() {
+        let promised = promised(&set);
+        assert!(promised.contains("route /metrics 200"), "{}", set.display());
+        let broken: Vec<_> = promised.difference(&kept).filter(|line| release::is_live(line)).collect();
+        assert!(broken.is_empty(), "{} promises {broken:#?}", set.display());
+    }
+}
+
+pub(super) fn receipts_block_no_fix_and_are_undone(node: &Node) {
+    let doctor = |words: &[&str]| {
+        let output = node.exec(&[&["swarm-doctor"], words].concat()).unwrap();
+        (output.status.code(), output.stdout + &output.stderr)
+    };
+    for set in sets() {
+        copy(&set.join("host"), "", node);
+        for (fault, receipt) in FAULTS.iter().zip(receipts(&set)) {
+            // As a script calls it: without a terminal, and without --yes.
+            for said in ["Undone:", "is rolled back already"] {
+                let (exit, output) = doctor(&["undo", &receipt]);
+                assert!(exit == Some(0) && output.contains(said), "{receipt}: {exit:?}: {output}");
+                node.shell(fault.present, &[]).unwrap();
+            }
+        }
+        // With the receipts as the release closed them.
+        copy(&set.join("host").join(RECEIPTS), &format!("/{RECEIPTS}"), node);
+        let (_, output) = doctor(&["fix", FAULTS[0].check, "--yes"]);
+        assert!(output.contains("Fixed 1,"), "{}: {output}", set.display());
+        node.shell("iptables -F INPUT; rm -r /var/lib/swarm-doctor", &[]).unwrap();
+    }
+}
+
+/// The id of the receipt of each fault.
+fn receipts(set: &Path) -> [String; FAULTS.len()] {
+    let folders = entries(&set.join("host").join(RECEIPTS));
+    let ids: Vec<&str> = folders.iter().filter_map(|folder| folder.file_name()?.to_str()).collect();
+    let of = |check: &str| ids.iter().find(|id| id.ends_with(check.rsplit('/').next().unwrap())).unwrap();
+    FAULTS.map(|fault| (*of(fault.check)).to_owned())
+}
+
+fn copy(from: &Path, to: &str, node: &Node) {
+    if from.is_file() {
+        return node.write_file(to, fs::read(from).unwrap()).unwrap();
+    }
+    for entry in entries(from) {
+        copy(&entry, &format!("{to}/{}", entry.file_name().unwrap().display()), node);
+    }
+}

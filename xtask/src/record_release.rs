@@ -1,0 +1,10 @@
+//! `cargo xtask record-release`: adds the set of a release to `fixtures/releases/`.
+
+use std::path::Path;
+
+pub(crate) fn record_release(name: &str, binary: &Path) -> anyhow::Result<()> {
+    let folder = crate::root().join("fixtures/releases").join(name);
+    release::record(binary, &crate::root().join("docs/rules"), &folder)?;
+    println!("wrote {}", folder.display());
+    Ok(())
+}
