@@ -1,24 +1,58 @@
-//! Taking secrets out, of every artifact, before anything else sees it.
+//! Takes known secrets out of every artifact, before anything else sees it. A bundle that is written keeps still less.
 
-use std::borrow::Cow;
+use facts::artifact::{self, Artifact as _};
+use serde_json::Value;
 
-/// The compose file of a stack, in which YAML has to stay YAML.
-const COMPOSE: &str = "stack/compose.yml";
+/// The artifact without the known secrets in it.
+pub(crate) fn redacted(artifact: &str, mut content: Vec<u8>) -> Vec<u8> {
+    let is_output = artifact.starts_with(artifact::EngineLog::PATH)
+        || [artifact::Apps::PATH, artifact::DaemonJson::PATH].contains(&artifact);
+    edit_text(&mut content, |text| match artifact {
+        artifact::Stack::PATH => facts::parse::redact_compose(text).into_owned(),
+        artifact::Nodes::PATH => nodes(text),
+        _ if is_output => redaction::redact_output(text).into_owned(),
+        _ => redaction::redact(text).into_owned(),
+    });
+    content
+}
 
-/// The artifact without the secrets in it. Binary content is returned unchanged: nothing we collect is binary.
-pub(crate) fn redacted(artifact: &str, content: Vec<u8>) -> Vec<u8> {
-    // A byte that is not UTF-8 would be replaced, and the check reports it where it stands.
-    let text = match std::str::from_utf8(&content) {
-        Ok(text) => Cow::Borrowed(text),
-        Err(_) => String::from_utf8_lossy(&content),
-    };
-    let clean = match artifact {
-        COMPOSE => facts::parse::redact_compose(&text),
-        _ => redaction::redact(&text),
-    };
-    match clean {
-        // Nothing was found, so the bytes may stay as they are.
-        Cow::Borrowed(_) => content,
-        Cow::Owned(text) => text.into_bytes(),
+/// The node list. Constraints are compared with its labels, so a plain word stays under a name such as `auth`.
+fn nodes(text: &str) -> String {
+    let clean = redaction::redact(text).into_owned();
+    let parse = |text: &str| serde_json::from_str::<Vec<Value>>(text).ok();
+    let parsed = (clean != text).then(|| parse(text).zip(parse(&clean))).flatten();
+    let Some((whole, mut nodes)) = parsed else { return clean };
+    for (whole, node) in whole.iter().zip(&mut nodes) {
+        let labels = whole.pointer("/Spec/Labels").and_then(Value::as_object);
+        let kept = node.pointer_mut("/Spec/Labels").and_then(Value::as_object_mut);
+        let Some((labels, kept)) = labels.zip(kept) else { continue };
+        for (name, value) in labels {
+            let is_word = value.as_str().is_some_and(redaction::is_plain);
+            if is_word && kept.contains_key(name) && !redaction::is_secret(&name.replace("auth", "")) {
+                kept.insert(name.clone(), value.clone());
+            }
+        }
+    }
+    Value::from(nodes).to_string()
+}
+
+/// Changes content as text, in UTF-8 or, behind its byte order mark, in UTF-16. Content that stays the same keeps its bytes: a
+/// check reports a byte that is not UTF-8 where it stands.
+pub(crate) fn edit_text(content: &mut Vec<u8>, edit: impl FnOnce(&str) -> String) {
+    let is_big_endian = content.starts_with(&[0xfe, 0xff]);
+    if is_big_endian || content.starts_with(&[0xff, 0xfe]) {
+        let ordered = |unit: u16| if is_big_endian { unit.swap_bytes() } else { unit };
+        let units = content.chunks_exact(2).map(|pair| ordered(u16::from_le_bytes([pair[0], pair[1]])));
+        let text = String::from_utf16_lossy(&units.skip(1).collect::<Vec<_>>());
+        let new = edit(&text);
+        if new != text {
+            content.splice(2.., new.encode_utf16().flat_map(|unit| ordered(unit).to_le_bytes()));
+        }
+        return;
+    }
+    let text = String::from_utf8_lossy(content);
+    let new = edit(&text);
+    if new != text {
+        *content = new.into_bytes();
     }
 }

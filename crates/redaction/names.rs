@@ -65,6 +65,12 @@ pub(super) const STEMS: &[&str] = &[
 const NO_PASSWORDS: &[&str] =
     &["bypass", "compass", "encompass", "overpass", "surpass", "trespass", "underpass"];
 
+/// Last words that make a name that of an address or a route: `AUTH_HOST`, `routers.auth.rule`.
+const ADDRESSES: &str = "addr address certresolver domain endpoint entrypoints host hostname hosts issuer method middlewares port rule \
+                         sourcerange";
+/// Last words that do so, unless the name tells whose password it is: `AUTH_SERVER`, and not `PASSWORD_SERVER`.
+const SETTINGS: &str = "mode network provider scheme server servers service type";
+
 /// Whether the value under this name is to be kept secret.
 ///
 /// A name is looked at word by word, be it `DB_PASSWORD`, `registry-auth`, `spec.secret` or `SecretKey`.
@@ -77,6 +83,11 @@ pub fn is_secret(name: &str) -> bool {
     let Some(last) = words.last() else { return false };
     // `DB_PASSWORD_FILE` says where the secret is: that is no secret and good to know.
     if matches!(last.as_str(), "file" | "path" | "dir") {
+        return false;
+    }
+    let ends_in = |list: &str| list.split_whitespace().any(|word| word == last);
+    let is_credential = ["pass", "secret", "key", "token"].iter().any(|stem| has_stem(name, stem));
+    if ends_in(ADDRESSES) || ends_in(SETTINGS) && !is_credential {
         return false;
     }
     // The engine's own `SecretID`, `SecretName` and `secret.id` are references; a `VAULT_SECRET_ID` is not.
@@ -114,7 +125,7 @@ fn is_of_engine(name: &str) -> bool {
 }
 
 /// The words of a name in lower case, split at marks, at capitals and after digits.
-fn words(name: &str) -> Vec<String> {
+pub(crate) fn words(name: &str) -> Vec<String> {
     let mut words = Vec::new();
     let mut word = String::new();
     let mut chars = name.chars().peekable();

@@ -45,7 +45,8 @@ fn redact_parts(text: &str, parts: impl Iterator<Item = Range<usize>>) -> Cow<'_
             let secret = secret(&here);
             let next =
                 secret.as_ref().map_or_else(|| next_candidate(text, at), |secret| secret.end.max(at + 1));
-            if let Some(secret) = secret.filter(|secret| !is_no_secret(&text[secret.clone()])) {
+            let secret = secret.filter(|secret| !is_no_secret(&text[secret.clone()]));
+            for secret in secret.into_iter().flat_map(|secret| around_server(text, secret)) {
                 clean.push_str(&text[copied..secret.start]);
                 clean.push_str(MARK);
                 copied = secret.end;
@@ -58,6 +59,25 @@ fn redact_parts(text: &str, parts: impl Iterator<Item = Range<usize>>) -> Cow<'_
     }
     clean.push_str(&text[copied..]);
     Cow::Owned(clean)
+}
+
+/// The parts of a secret that are replaced. Of a URL these are its login and its path: checks need the server.
+fn around_server(text: &str, secret: Range<usize>) -> Vec<Range<usize>> {
+    let value = &text[secret.clone()];
+    let is_scheme =
+        |scheme: &str| (2..12).contains(&scheme.len()) && scheme.bytes().all(|b| b.is_ascii_lowercase());
+    let Some((_, rest)) = value.split_once("://").filter(|(scheme, _)| is_scheme(scheme)) else {
+        return vec![secret];
+    };
+    let start = secret.end - rest.len();
+    let server = rest.rfind('@').map_or(start, |at| start + at + 1);
+    let end = text[server..secret.end].find('/').map_or(secret.end, |at| server + at);
+    let (host, port) = text[server..end].split_once(':').unwrap_or((&text[server..end], "0"));
+    if !crate::is_plain(host) || port.parse::<u16>().is_err() {
+        return vec![secret];
+    }
+    let parts = [start..server.saturating_sub(1), end + 1..secret.end];
+    parts.into_iter().filter(|part| !part.is_empty() && text[part.clone()] != *MARK).collect()
 }
 
 /// The secret that is recognised here: it may begin further on.
@@ -105,9 +125,10 @@ fn starts_word(text: &str, at: usize) -> bool {
     }
 }
 
-/// A value that holds no secret: a switch, a reference to a variable, or a value that is redacted already.
+/// A value that holds no secret: a switch, a reference to a variable or to a secret, or a value that is redacted already.
 fn is_no_secret(value: &str) -> bool {
     matches!(value, "" | MARK | "true" | "false" | "null" | "none" | "yes" | "no" | "0" | "1" | "<nil>")
+        || value.strip_prefix("/run/secrets/").is_some_and(crate::is_plain)
         || value.strip_prefix("${").is_some_and(|name| {
             name.trim_end_matches('}').bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_')
         })
@@ -266,7 +287,7 @@ fn private_key(text: &str, at: usize) -> Option<Range<usize>> {
 }
 
 /// The last character boundary that is not after `at`.
-pub(super) fn floor(text: &str, at: usize) -> usize {
+pub(crate) fn floor(text: &str, at: usize) -> usize {
     (0..=at.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0)
 }
 
@@ -334,6 +355,10 @@ fn assigned(here: &Cursor<'_>) -> Option<Range<usize>> {
     if !is_password && !is_secret(&text[name.clone()]) && !is_pair() && !is_jaas_user(text, name.clone())
         || text[at + 1..].starts_with("-----BEGIN ")
     {
+        return None;
+    }
+    // A placement constraint compares.
+    if text[at + 1..].starts_with('=') && text[name.clone()].contains(".labels.") {
         return None;
     }
     let start = if is_spaced { run(text, at + 1, |b| b == b' ') } else { at + 1 };
@@ -459,7 +484,8 @@ fn yaml_value(here: &Cursor<'_>) -> Option<Range<usize>> {
         return None;
     }
     let escaped = text[..name.start].trim_end_matches([' ', '-']).ends_with("\\n");
-    let is_alone = here.is_first_word(name.start) || escaped;
+    let begins_string = text[..name.start].ends_with('"') && named.contains("passw");
+    let is_alone = here.is_first_word(name.start) || escaped || begins_string;
     // `{name: value, ...}` stands on one line.
     let is_flow = text[here.line..name.start].trim_end().ends_with(['{', ',']);
     let is_header = named.starts_with("x-")

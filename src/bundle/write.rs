@@ -1,6 +1,6 @@
-//! Writing a bundle.
+//! Writing a bundle. Values that may be secrets are withheld here.
 
-use super::{FOLDER, MANIFEST, MERGED, Merged, NODES, SUMS, sums};
+use super::{FOLDER, MANIFEST, MERGED, Merged, NODES, SUMS, sums, withheld};
 use crate::error::ExpectedError;
 use facts::bundle::Bundle;
 use std::collections::BTreeSet;
@@ -17,6 +17,11 @@ pub fn write(bundle: &Bundle, path: &Path) -> Result<(), ExpectedError> {
 
 /// Writes the bundle of one machine to a stream.
 pub fn write_to(bundle: &Bundle, out: impl Write) -> io::Result<()> {
+    send_to(&withheld(bundle), out)
+}
+
+/// Sends the bundle of one machine with all its values, to the run on another node that judges it.
+pub(crate) fn send_to(bundle: &Bundle, out: impl Write) -> io::Result<()> {
     let mut archive = Archive::begin(out)?;
     archive.machine("", bundle)?;
     archive.end()?.flush()
@@ -88,7 +93,7 @@ impl Writer {
     }
 
     fn machine_in(&mut self, folder: &str, bundle: &Bundle) -> io::Result<()> {
-        self.archive.as_mut().map_or(Ok(()), |archive| archive.machine(folder, bundle))
+        self.archive.as_mut().map_or(Ok(()), |archive| archive.machine(folder, &withheld(bundle)))
     }
 
     /// The error that matters is the first; a file that cannot be removed either was likely never made.

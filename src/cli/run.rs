@@ -223,6 +223,9 @@ pub struct Collect {
     /// `merge --anonymize` gives the bundles of several nodes the same pseudonyms.
     #[arg(long, conflicts_with = "all_nodes")]
     pub anonymize: bool,
+    /// Send all values to stdout, for the run on another node that started this one
+    #[arg(long, hide = true)]
+    pub for_run: bool,
 }
 
 /// Arguments of `diff`.

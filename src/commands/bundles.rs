@@ -53,8 +53,8 @@ pub(super) fn collect(collect: &Collect) -> Result<ExitCode, ExpectedError> {
             collected = bundle::Pseudonyms::of(&collected).bundle(collected);
         }
         if is_stdout(&collect.file) {
-            let written = bundle::write_to(&collected, io::stdout().lock());
-            written
+            let write = if collect.for_run { bundle::send_to } else { bundle::write_to };
+            write(&collected, io::stdout().lock())
                 .map_err(|error| ExpectedError::usage(format!("cannot write to standard output: {error}")))?;
         } else {
             bundle::write(&collected, &collect.file)?;

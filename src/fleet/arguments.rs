@@ -34,5 +34,5 @@ pub(super) fn arguments(source: &Source, asked: &Asked, log_lines: Option<usize>
 
 /// The command that takes these arguments.
 pub(super) fn collecting(arguments: Vec<String>) -> Vec<String> {
-    std::iter::once("collect".to_owned()).chain(arguments).collect()
+    ["collect", "--for-run"].map(str::to_owned).into_iter().chain(arguments).collect()
 }

@@ -227,6 +227,7 @@ fn concluded(
     let mut judged = Vec::new();
     let mut causes = Vec::new();
     for (mut out, took) in looked.drain(..) {
+        crate::bundle::leave_unknown(&mut out, manifest);
         out.unknown.sort();
         out.unknown.dedup();
         if let Some(severity) = policy.severities.get(out.meta.id.as_ref()) {

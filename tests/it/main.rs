@@ -17,4 +17,5 @@ mod rules;
 mod scale;
 mod side_effects;
 mod support;
+mod withheld;
 mod wording;

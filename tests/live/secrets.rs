@@ -27,6 +27,7 @@ MIIplantedpem
     lab/busybox:1 sh -c 'exec sleep 100000 # redis-cli -a planted-redis; curl -fsSu bot:planted-cluster -H "Authorization: Bearer planted-bearer" x'
 create --name listed --health-interval 1h --health-cmd 'redis-cli -a planted-health ping' \
     lab/busybox:1 sleep 100000 mysql -pplanted-attached -p planted-apart --requirepass planted-requirepass https://bot:planted-argument-url@example.com/ -H 'X-Api-Key: planted-header'
+create --name shapes --env SFTP=bob:unlisted1:1001 --label note=unlisted2 --env AUTH_URL=http://web:8080 lab/busybox:1 sleep 100000 unlisted3
 create --name dies lab/busybox:1 sh -c 'exit 3 # sshpass -p planted-dying'
 create --name broken --env TOKEN=planted-broken lab/busybox:1 /none --token=planted-refused
 printf planted-secret | docker secret create s1 - > /dev/null
@@ -140,6 +141,13 @@ fn no_secret_is_written_anywhere() {
         ])
     {
         assert!(all(name), "nothing tells of {name}");
+    }
+    assert!(all("AUTH_URL=http://web:8080"));
+    for (name, text) in written.iter().filter(|(name, _)| name.contains(".tar.zst: ")) {
+        assert!(
+            !String::from_utf8_lossy(text).contains("unlisted"),
+            "{name} holds a secret of no known shape"
+        );
     }
     let secrets: Vec<&str> =
         unknown.lines().chain(["planted", "PLANTED", "252 113 94", "49082bafec6d"]).collect();

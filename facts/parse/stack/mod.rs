@@ -7,6 +7,7 @@ mod redact;
 mod refused;
 mod schema;
 mod service;
+mod withhold;
 mod yaml;
 
 use super::{Stored, source};
@@ -18,6 +19,7 @@ use crate::stack::{
 use crate::{Fact, Seen, Text};
 pub use redact::redact;
 use std::collections::BTreeMap;
+pub use withhold::withhold;
 use yaml::{Notes, Yaml, parse_noting};
 
 /// The keys at the top whose values may hold variables.

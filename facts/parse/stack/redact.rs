@@ -23,17 +23,22 @@ pub fn redact(text: &str) -> Cow<'_, str> {
 }
 
 fn clean_yaml(text: &str) -> Cow<'_, str> {
-    let clean = match values(text) {
-        Some(values) => replaced(text, &values),
-        None => return by_line(text),
-    };
+    let value = |levels: &[Level], value: &str| clean(levels.last(), value);
+    let comment = |comment: &str| redact_text(comment).into_owned();
+    edited(text, value, comment).unwrap_or_else(|| by_line(text))
+}
+
+/// The text with other values and comments; `None` where it is no YAML, or would get another structure.
+pub(super) fn edited(
+    text: &str,
+    value: impl FnMut(&[Level], &str) -> Option<String>,
+    comment: fn(&str) -> String,
+) -> Option<Cow<'_, str>> {
+    let clean = replaced(text, &values(text, value, comment)?);
     if clean == text {
-        return Cow::Borrowed(text);
+        return Some(Cow::Borrowed(text));
     }
-    match (parse_yaml(text), parse_yaml(&clean)) {
-        (Ok(before), Ok(after)) if same_shape(&before, &after) => Cow::Owned(clean),
-        _ => by_line(text),
-    }
+    same_shape(&parse_yaml(text).ok()?, &parse_yaml(&clean).ok()?).then_some(Cow::Owned(clean))
 }
 
 /// A value that is replaced: its bytes in the file, and the text that takes its place.
@@ -44,18 +49,22 @@ struct Replacement {
 }
 
 /// An open list or mapping.
-struct Level {
-    mapping: bool,
+pub(super) struct Level {
+    pub(super) mapping: bool,
     /// The key whose value comes next; in a list, the item before.
-    last: Option<String>,
-    /// The last items of a list, as JSON: a program and its flags tell which item is a password.
-    items: Vec<String>,
+    pub(super) last: Option<String>,
+    /// The last items of a list: a program and its flags tell which item is a password.
+    pub(super) items: Vec<String>,
     /// Whether the next scalar is a key.
     expects_key: bool,
 }
 
-/// The values that hold secrets, in their order; `None` where the text is no YAML.
-fn values(text: &str) -> Option<Vec<Replacement>> {
+/// The values and comments that are replaced, in their order; `None` where the text is no YAML.
+fn values(
+    text: &str,
+    mut clean: impl FnMut(&[Level], &str) -> Option<String>,
+    comment: fn(&str) -> String,
+) -> Option<Vec<Replacement>> {
     let bytes: Vec<usize> = text.char_indices().map(|(at, _)| at).chain([text.len()]).collect();
     let byte = |index: usize| bytes.get(index).copied().unwrap_or(text.len());
     let mut levels: Vec<Level> = Vec::new();
@@ -67,11 +76,10 @@ fn values(text: &str) -> Option<Vec<Replacement>> {
             Event::Scalar(value, style, ..) => {
                 let (start, end) = (byte(span.start.index()), byte(span.end.index()));
                 let start = value_start(text, end_of_last, start, style);
-                comments(text, end_of_last, start, &mut values);
+                comments(text, end_of_last, start, comment, &mut values);
                 end_of_last = end;
-                let clean = clean(levels.last(), &value);
                 let is_key = levels.last().is_some_and(|level| level.mapping && level.expects_key);
-                if let Some(clean) = clean.filter(|_| !is_key) {
+                if let Some(clean) = (!is_key).then(|| clean(&levels, &value)).flatten() {
                     let end = start + text.get(start..end).unwrap_or_default().trim_end().len();
                     let value = quoted(&clean, lines(text, start, end), span);
                     values.push(Replacement { start, end, value });
@@ -92,7 +100,7 @@ fn values(text: &str) -> Option<Vec<Replacement>> {
             _ => {}
         }
     }
-    comments(text, end_of_last, text.len(), &mut values);
+    comments(text, end_of_last, text.len(), comment, &mut values);
     Some(values)
 }
 
@@ -124,7 +132,7 @@ fn next(levels: &mut [Level], text: Option<String>) {
         if level.items.len() == MAX_ITEMS {
             level.items.remove(0);
         }
-        level.items.push(serde_json::Value::from(text).to_string());
+        level.items.push(text.to_owned());
     }
     level.last = text;
 }
@@ -134,8 +142,7 @@ const MAX_ITEMS: usize = 16;
 
 /// The value as the items before it make it: `redis-cli`, `-a` and a password, or `curl`, `-u` and `user:***`.
 fn argument(items: &[String], value: &str) -> Option<String> {
-    let item = serde_json::Value::from(value).to_string();
-    let list = format!("[{},{item}]", items.join(","));
+    let list = serde_json::Value::from_iter(items.iter().map(String::as_str).chain([value])).to_string();
     let clean: Vec<String> = serde_json::from_str(&redact_text(&list)).ok()?;
     clean.into_iter().next_back().filter(|clean| clean != value)
 }
@@ -176,8 +183,10 @@ fn clean(level: Option<&Level>, value: &str) -> Option<String> {
         None => false,
     };
     let of_list = || level.filter(|level| !level.mapping).and_then(|level| argument(&level.items, value));
-    let clean =
-        if whole { masked(value) } else { of_list().unwrap_or_else(|| redact_text(value).into_owned()) };
+    let clean = match whole {
+        true => server(value).unwrap_or_else(|| masked(value)),
+        false => of_list().unwrap_or_else(|| redact_text(value).into_owned()),
+    };
     let clean = with_hash(value, clean);
     (clean != value).then_some(clean)
 }
@@ -200,6 +209,15 @@ fn with_hash(value: &str, clean: String) -> String {
         }
         _ => clean,
     }
+}
+
+/// A URL under the name of a secret, without its login and its path.
+fn server(value: &str) -> Option<String> {
+    let is_url = value.contains("://")
+        && !value.contains(['$', '"', '\'', '\\'])
+        && !value.contains(char::is_whitespace);
+    let entry = redact_text(&format!("'SECRET={value}'")).into_owned();
+    Some(entry.strip_prefix("'SECRET=")?.strip_suffix('\'')?.to_owned()).filter(|_| is_url)
 }
 
 /// A mark in place of the value. References to variables stay, because the checks ask whether they are set.
@@ -243,7 +261,7 @@ fn masked(value: &str) -> String {
 }
 
 /// The comments between two scalars. They bear no structure, and people comment passwords out.
-fn comments(text: &str, start: usize, end: usize, values: &mut Vec<Replacement>) {
+fn comments(text: &str, start: usize, end: usize, clean: fn(&str) -> String, values: &mut Vec<Replacement>) {
     let Some(between) = text.get(start..end) else { return };
     let mut at = start;
     for line in between.split_inclusive('\n') {
@@ -251,10 +269,12 @@ fn comments(text: &str, start: usize, end: usize, values: &mut Vec<Replacement>)
             line[..*hash].ends_with([' ', '\t']) || (*hash == 0 && (at == 0 || text[..at].ends_with('\n')))
         });
         if let Some(hash) = comment {
-            let comment = &line[hash..];
-            if let Cow::Owned(clean) = redact_text(comment) {
-                values.push(Replacement { start: at + hash, end: at + line.len(), value: clean });
-            }
+            let comment = line[hash..].trim_end();
+            values.push(Replacement {
+                start: at + hash,
+                end: at + hash + comment.len(),
+                value: clean(comment),
+            });
         }
         at += line.len();
     }

@@ -4,6 +4,7 @@
 
 mod addresses;
 mod filter;
+mod hosts;
 mod names;
 
 use addresses::Addresses;
@@ -14,7 +15,18 @@ use names::Names;
 use serde_json::Value;
 
 /// Below these members of an object stand names as keys.
-const KEYED_BY_NAME: [&str; 5] = ["named", "Networks", "Services", "Labels", "paths"];
+const KEYED_BY_NAME: [&str; 10] = [
+    "IndexConfigs",
+    "Labels",
+    "Networks",
+    "Options",
+    "Services",
+    "named",
+    "paths",
+    "servers",
+    "sizes",
+    "variables",
+];
 
 /// Who is called what.
 #[derive(Default)]

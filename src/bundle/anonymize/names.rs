@@ -1,7 +1,10 @@
 //! Names under pseudonyms. They are numbered in the order of the alphabet, so that what is sorted stays so.
 
+use super::hosts;
+use crate::bundle::withhold::{hosts_in_values, is_setting};
 use facts::app::PROGRAMS;
 use facts::bundle::Bundle;
+use facts::stack::{Kind, Stack};
 use facts::{Need, Snapshot};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -143,6 +146,8 @@ pub(super) struct Names {
     images: BTreeSet<String>,
     domains: BTreeSet<String>,
     others: BTreeSet<String>,
+    /// Hosts that are no nodes, with or without a domain.
+    hosts: BTreeSet<String>,
     /// By their first byte, the longest first.
     pseudonyms: BTreeMap<u8, Vec<(String, String)>>,
 }
@@ -179,6 +184,9 @@ impl Names {
             // An alias may be a template.
             self.others.extend(service.aliases().filter(|alias| !alias.contains('{')).map(ToOwned::to_owned));
         }
+        snapshot.stack.get().iter().for_each(|stack| self.stack(stack));
+        self.hosts.extend(hosts_in_values(bundle, snapshot));
+        self.hosts.extend(hosts::named_in(bundle, snapshot));
         for entry in bundle.entries(Need::ResolvConf).chain(bundle.entries(Need::TaskNetns)) {
             let content = bundle.artifacts.get(&entry.artifact).map(|it| String::from_utf8_lossy(it));
             for line in content.iter().flat_map(|text| text.lines()) {
@@ -195,6 +203,26 @@ impl Names {
         }
     }
 
+    /// The names in a stack file.
+    fn stack(&mut self, stack: &Stack) {
+        self.stacks.extend(stack.name.clone());
+        if let Ok(known) = stack.surroundings.get() {
+            self.others.extend(known.secrets.iter().chain(&known.configs).flatten().cloned());
+        }
+        let Ok(compose) = &stack.parsed else { return };
+        for service in &compose.services {
+            self.service(&service.name.value);
+            service.image.iter().for_each(|image| self.image(&image.value));
+            let hostname = service.hostname.iter().map(|it| &it.value);
+            self.hosts.extend(service.aliases.iter().chain(&service.hosts).chain(hostname).cloned());
+            self.networks.extend(service.networks().map(str::to_owned));
+        }
+        for resource in &compose.resources {
+            let names = if resource.kind == Kind::Network { &mut self.networks } else { &mut self.others };
+            names.extend(resource.name.iter().chain([&resource.key.value]).cloned());
+        }
+    }
+
     /// Names that are in no fact: of all networks, secrets and configs, and of stacks in labels.
     fn json(&mut self, artifact: &str, value: &Value) {
         match value {
@@ -205,6 +233,10 @@ impl Names {
                         ("com.docker.stack.namespace", Some(name)) => drop(self.stacks.insert(name.into())),
                         ("com.docker.swarm.service.name", Some(name)) => self.service(name),
                         ("SecretName" | "ConfigName", Some(name)) => drop(self.others.insert(name.into())),
+                        ("Search" | "DnsSearch", None) => {
+                            let domains = value.as_array().into_iter().flatten().filter_map(Value::as_str);
+                            self.domains.extend(domains.map(str::to_owned));
+                        }
                         ("Name", Some(name))
                             if artifact.starts_with("engine/networks") && map.contains_key("IPAM") =>
                         {
@@ -255,6 +287,20 @@ impl Names {
                 .collect::<Vec<_>>(),
         );
         self.others.extend(of_stacks.iter().map(|(_, _, own)| own.clone()));
+        // A host in a domain keeps both parts, because checks compare each of them.
+        let (mut hosts, mut in_domains) = (BTreeSet::new(), Vec::new());
+        for name in self.hosts.iter().filter(|name| hosts::is_private(name)) {
+            match name.split_once('.') {
+                Some((host, domain)) if domain.contains('.') => {
+                    self.domains.insert(domain.to_owned());
+                    in_domains.push((name, host, domain));
+                }
+                Some(_) if redaction::is_domain(name) => drop(self.domains.insert(name.clone())),
+                _ => {
+                    hosts.extend(name.split('.').filter(|it| !redaction::is_ordinary(it)).map(str::to_owned))
+                }
+            }
+        }
         let kinds = [
             ("node", &self.nodes),
             ("stack", &self.stacks),
@@ -263,19 +309,33 @@ impl Names {
             ("domain", &self.domains),
             ("image", &self.images),
             ("name", &self.others),
+            ("host", &hosts),
         ];
         for (kind, names) in kinds {
             let names: Vec<&String> = names.iter().filter(|name| is_identifying(name)).collect();
             let width = names.len().to_string().len();
             for (at, name) in names.into_iter().enumerate() {
                 let number = at + 1;
-                all.entry(name.clone()).or_insert_with(|| format!("{kind}-{number:0width$}"));
+                let top = if kind == "domain" && name.contains('.') { ".example" } else { "" };
+                all.entry(name.clone()).or_insert_with(|| format!("{kind}-{number:0width$}{top}"));
             }
+        }
+        for (number, (name, host, domain)) in (hosts.len() + 1..).zip(in_domains) {
+            let own = || if is_identifying(host) { format!("host-{number}") } else { host.to_owned() };
+            let host = all.get(host).cloned().unwrap_or_else(own);
+            let whole = format!("{host}.{}", all.get(domain).map_or(domain, String::as_str));
+            all.entry(name.clone()).or_insert(whole);
         }
         for (name, stack, own) in of_stacks {
             let of = |part: &String| all.get(part).unwrap_or(part).clone();
             let whole = format!("{}_{}", of(&stack), of(&own));
             all.insert(name, whole);
+        }
+        // `SHOP_URL` names the service shop; `DB_HOST` names nothing.
+        for (name, pseudonym) in all.clone().iter().filter(|(name, _)| !redaction::is_ordinary(name)) {
+            for capitals in [name.to_uppercase(), name.to_uppercase().replace('-', "_")] {
+                all.entry(capitals).or_insert_with(|| pseudonym.to_uppercase());
+            }
         }
         self.services = services;
         self.pseudonyms.clear();
@@ -304,6 +364,7 @@ impl Names {
                     bytes[at..].starts_with(name.as_bytes())
                         && !bytes.get(ends).is_some_and(u8::is_ascii_alphanumeric)
                         && !inner
+                        && !is_in_setting(text, at, ends)
                 })
             });
             match found {
@@ -319,6 +380,14 @@ impl Names {
         replaced.push_str(&text[copied..]);
         replaced
     }
+}
+
+/// Whether a range is a part of the name of a variable that checks read, such as `KAFKA_ZOOKEEPER_CONNECT`.
+fn is_in_setting(text: &str, start: usize, end: usize) -> bool {
+    let is_of_name = |char: char| char.is_ascii_uppercase() || char.is_ascii_digit() || char == '_';
+    let first = text[..start].trim_end_matches(is_of_name).len();
+    let last = text.len() - text[end..].trim_start_matches(is_of_name).len();
+    last - first > end - start && is_setting(&text[first..last])
 }
 
 /// Whether what stands before is the letter of an escaped line end, as in `\nname`.

@@ -1,0 +1,325 @@
+//! Keeps the parts of a value that cannot be a secret, and withholds all others.
+//!
+//! A value is split into words. A word stays if its form is harmless (`forms`), or if the name before it expects a host or a
+//! choice (`kind`). Nothing here knows what a secret looks like.
+
+mod forms;
+mod kind;
+mod word;
+
+pub(crate) use forms::is_random;
+pub use forms::{is_domain, is_ordinary, is_plain};
+
+use forms::{is_among, is_identifier, runs};
+use kind::Kind;
+use std::collections::BTreeSet;
+
+/// What stands in the place of a value that may be a secret. That of a known secret has three asterisks.
+pub const WITHHELD: &str = "****";
+
+/// Stands for a variable, a template or a mark while the words around it are judged.
+const ATOM: char = '\u{e000}';
+/// What separates words, beside blanks.
+const DELIMITERS: &str = "\"'`,;=()[]{}<>|&\\?#";
+/// The longest variable with its default, and the longest template.
+const LONGEST_ATOM: usize = 400;
+
+/// Takes all but the harmless parts out of values, and remembers what it saw. Applying it twice gives the same as once.
+pub struct Harmless {
+    /// Names that are no secrets, in lower case.
+    names: BTreeSet<String>,
+    is_setting: fn(&str) -> bool,
+    withheld: BTreeSet<String>,
+    hosts: BTreeSet<String>,
+}
+
+/// How a text is read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Syntax {
+    Value,
+    /// A command line, which begins with a program.
+    Command,
+    /// A configuration file, in which a line may begin with a directive.
+    File,
+}
+
+/// What the words so far say about the next one.
+struct Context {
+    /// The kind of the whole value.
+    outer: Kind,
+    /// The kind that a name or an option gives to what follows it.
+    named: Option<Kind>,
+    /// The next word is a program or a directive.
+    is_first: bool,
+    syntax: Syntax,
+}
+
+impl Harmless {
+    /// `names` are those of services, hosts and the like, which stay wherever they stand. `is_setting` tells the names whose
+    /// values are plain words.
+    pub fn new(names: impl IntoIterator<Item = String>, is_setting: fn(&str) -> bool) -> Self {
+        let names = names.into_iter().filter(|name| !name.is_empty()).map(|name| name.to_ascii_lowercase());
+        Self { names: names.collect(), is_setting, withheld: BTreeSet::new(), hosts: BTreeSet::new() }
+    }
+
+    /// The value of a variable, a label or an option.
+    pub fn value(&mut self, name: &str, value: &str) -> String {
+        let kind = Kind::of(name, self.is_setting);
+        // A whole file is more than its name says.
+        let is_file = kind != Kind::Secret && value.trim().contains('\n');
+        self.text(if is_file { Kind::Other } else { kind }, value, Syntax::Value)
+    }
+
+    /// The name of a variable, a label or an option.
+    pub fn name(&mut self, name: &str) -> String {
+        if is_identifier(name.trim()) { name.to_owned() } else { self.value("", name) }
+    }
+
+    /// `NAME=value`, or a name alone.
+    pub fn entry(&mut self, entry: &str) -> String {
+        match entry.split_once('=') {
+            // Base64 ends in equals signs.
+            Some((name, value)) if !value.trim_matches('=').is_empty() || is_variable(name) => {
+                format!("{}={}", self.name(name), self.value(name.trim(), value))
+            }
+            None if is_variable(entry) => entry.to_owned(),
+            _ => self.value("", entry),
+        }
+    }
+
+    /// A command line, or the first item of a command.
+    pub fn command(&mut self, line: &str) -> String {
+        self.text(Kind::Other, line, Syntax::Command)
+    }
+
+    /// An argument, behind these other ones.
+    pub fn argument(&mut self, before: &[String], argument: &str) -> String {
+        let is_shell =
+            |program: &str| is_among("sh bash ash dash zsh", program.rsplit('/').next().unwrap_or(""));
+        match before {
+            [first] if is_among("CMD CMD-SHELL", first) => self.command(argument),
+            [.., shell, flag] if is_shell(shell) && flag.starts_with('-') => self.command(argument),
+            [.., flag] if flag.starts_with('-') && !flag.contains(['=', ' ']) => {
+                let kind = Kind::of(flag.trim_start_matches('-'), self.is_setting);
+                let is_flag = argument.starts_with("--") || argument.starts_with('-') && argument.len() == 2;
+                self.text(if is_flag { Kind::Other } else { kind }, argument, Syntax::Value)
+            }
+            _ => self.value("", argument),
+        }
+    }
+
+    /// A configuration file of any format. Its lines keep their numbers.
+    pub fn file(&mut self, text: &str) -> String {
+        self.text(Kind::Other, text, Syntax::File)
+    }
+
+    /// Output of a program, without the words that were withheld from values so far: programs repeat their arguments.
+    pub fn output(&self, text: &str) -> String {
+        crate::output::replaced(text, WITHHELD, |run| self.withheld.contains(run)).into_owned()
+    }
+
+    /// The words that were kept as names of hosts.
+    pub fn hosts(&self) -> impl Iterator<Item = &str> {
+        self.hosts.iter().map(String::as_str).filter(|host| !host.contains(ATOM))
+    }
+
+    fn text(&mut self, outer: Kind, text: &str, syntax: Syntax) -> String {
+        let (text, atoms) = self.without_atoms(outer, text);
+        let mut context = Context { outer, named: None, is_first: syntax == Syntax::Command, syntax };
+        let mut kept = String::with_capacity(text.len());
+        for line in text.split_inclusive('\n') {
+            if syntax == Syntax::File {
+                let mut words = line.split_whitespace();
+                context.is_first = words.next().is_some_and(|it| it.starts_with(char::is_alphabetic))
+                    && words.next().is_some();
+            }
+            let mut rest = line;
+            while let Some(start) = rest.find(|char: char| !char.is_whitespace()) {
+                let end = rest[start..].find(char::is_whitespace).map_or(rest.len(), |length| start + length);
+                let chunk = self.chunk(&mut context, &rest[start..end], &rest[end..]);
+                // One mark for several words hides how many there are.
+                if !(chunk == WITHHELD && kept.ends_with(WITHHELD)) {
+                    kept.push_str(&rest[..start]);
+                    kept.push_str(&chunk);
+                }
+                rest = &rest[end..];
+            }
+            kept.push_str(rest);
+        }
+        let mut atoms = atoms.into_iter();
+        let mut parts = kept.split(ATOM);
+        let first = parts.next().unwrap_or_default().to_owned();
+        parts.fold(first, |whole, part| whole + &atoms.next().unwrap_or_default() + part)
+    }
+
+    /// What stands between two blanks; `after` is the rest of its line.
+    fn chunk(&mut self, context: &mut Context, chunk: &str, after: &str) -> String {
+        let is_delimiter = |char: char| DELIMITERS.contains(char);
+        let inner = chunk.trim_matches(is_delimiter);
+        if context.syntax == Syntax::Command && is_among("&& || | ; exec", chunk) {
+            (context.is_first, context.named) = (true, None);
+            return chunk.to_owned();
+        }
+        let start = chunk.len() - chunk.trim_start_matches(is_delimiter).len();
+        let (mut kept, mut rest) = (String::new(), &chunk[start..]);
+        let (mut has_value, mut has_marks, mut has_meaning) = (false, false, false);
+        while rest.len() > chunk.len() - start - inner.len() {
+            let (word, behind) = rest.split_at(rest.find(is_delimiter).unwrap_or(rest.len()));
+            let next = behind.trim_start_matches(is_delimiter);
+            let is_tag = chunk[..chunk.len() - rest.len()].ends_with('<');
+            let judged = match self.key(context, word, behind, after, is_tag) {
+                Some(key) => Some(key),
+                None => {
+                    let kind = context.kind();
+                    // The other members of `gcomm://db1,db2`.
+                    if word.contains("://") && behind.starts_with(',') && !chunk.contains('@') {
+                        context.named = Some(Kind::Host);
+                    }
+                    has_value |= runs(word).next().is_some() || word.contains(ATOM);
+                    // The value of an attribute or an option ends here.
+                    if behind[..behind.len() - next.len()].contains(['>', '&', '|', '}', ')']) {
+                        context.named = None;
+                    }
+                    self.word(kind, word)
+                }
+            };
+            has_marks |= judged.is_none();
+            has_meaning |= judged.as_ref().is_some_and(|word| word.len() > 2);
+            kept += &judged.unwrap_or_else(|| self.mark(word));
+            if !next.is_empty() {
+                kept.push_str(&behind[..behind.len() - next.len()]);
+            }
+            rest = next;
+        }
+        if has_value && !chunk.ends_with(',') && !chunk.ends_with('=') && !chunk.ends_with(':') {
+            context.named =
+                context.named.filter(|_| kept.split(is_delimiter).next_back().is_some_and(is_flag));
+        }
+        // The marks and digits between withheld words are part of the same secret.
+        let kept = if has_marks && !has_meaning { self.mark(inner) } else { kept };
+        format!("{}{kept}{}", &chunk[..start], &chunk[start + inner.len()..])
+    }
+
+    /// A word that is not a value: a program, a directive, an option, or the name of the value that follows.
+    fn key(
+        &mut self,
+        context: &mut Context,
+        word: &str,
+        behind: &str,
+        after: &str,
+        is_tag: bool,
+    ) -> Option<String> {
+        let is_first = std::mem::take(&mut context.is_first);
+        let follows =
+            if behind.is_empty() { after.trim_start() } else { behind.trim_start_matches(['"', '\'', '\\']) };
+        let is_assigned = follows.starts_with('=');
+        if context.kind() == Kind::Secret
+            && (context.outer == Kind::Secret || !word.starts_with("--") && word.len() > 2 && !is_assigned)
+        {
+            return None;
+        }
+        if let Some(flag) = self.flag(word, is_assigned) {
+            let name = word.trim_start_matches('-');
+            let name = name.strip_prefix(['D', 'E']).filter(|name| name.contains('.')).unwrap_or(name);
+            context.named = Some(Kind::of(name, self.is_setting));
+            return Some(flag);
+        }
+        let name = word.strip_suffix(':').unwrap_or(word);
+        let has_value = || {
+            runs(behind).chain(runs(after)).next().is_some() || behind.contains(ATOM) || after.contains(ATOM)
+        };
+        let is_key = is_assigned && (has_value() || is_variable(name))
+            || !behind.is_empty() && follows.starts_with(':')
+            || name.len() < word.len() && behind.is_empty()
+            || behind.starts_with('(') && name.starts_with(char::is_uppercase)
+            || behind.starts_with('>') && (is_tag || name.starts_with('/'));
+        if !(is_key || is_first)
+            || !is_identifier(name)
+            || name.contains(':') && !is_assigned
+            || name.contains("://")
+        {
+            return None;
+        }
+        if is_key || context.syntax == Syntax::File {
+            context.named = Some(Kind::of(name, self.is_setting));
+        }
+        (is_key || name.split('/').all(|part| part.is_empty() || is_plain(part))).then(|| word.to_owned())
+    }
+
+    /// The text with [`ATOM`] for each variable, template and mark, and what each stands for.
+    fn without_atoms(&mut self, kind: Kind, text: &str) -> (String, Vec<String>) {
+        let (mut plain, mut atoms) = (String::with_capacity(text.len()), Vec::new());
+        let mut rest = text;
+        while let Some(at) = rest.find(['$', '{', '*', ATOM]) {
+            plain.push_str(&rest[..at]);
+            rest = &rest[at..];
+            let in_word = plain.ends_with(|char: char| char.is_ascii_alphanumeric());
+            let (length, atom) = self.atom(kind, rest, in_word).unzip();
+            let length = length.unwrap_or(1);
+            plain.push_str(&atom.as_ref().map_or_else(|| rest[..length].to_owned(), |_| ATOM.to_string()));
+            atoms.extend(atom);
+            rest = &rest[length..];
+        }
+        (plain + rest, atoms)
+    }
+
+    /// The length of the variable, template or mark that a text begins with, and what is kept of it.
+    fn atom(&mut self, kind: Kind, text: &str, in_word: bool) -> Option<(usize, String)> {
+        let whole = |length: usize| Some((length, text[..length].to_owned()));
+        let near = &text[..crate::redact::floor(text, LONGEST_ATOM)];
+        if text.starts_with(ATOM) {
+            return whole(ATOM.len_utf8());
+        }
+        if text.starts_with("***") {
+            return whole(text.len() - text.trim_start_matches('*').len());
+        }
+        if let Some(template) = near.strip_prefix("{{") {
+            let inner = template.split_once("}}")?.0;
+            let is_harmless =
+                !inner.contains('\n') && runs(inner).all(|run| is_identifier(run) && run.len() < 24);
+            return whole(inner.len() + 4).filter(|_| is_harmless);
+        }
+        let name = near.strip_prefix("$$").or_else(|| near.strip_prefix('$'))?;
+        let length =
+            |text: &str| text.find(|it: char| !it.is_ascii_alphanumeric() && it != '_').unwrap_or(text.len());
+        let Some(braced) = name.strip_prefix('{') else {
+            let variable = &name[..length(name)];
+            let is_harmless =
+                is_variable(variable) || !in_word && variable.len() > 2 && is_ordinary(variable);
+            return whole(near.len() - name.len() + variable.len()).filter(|_| is_harmless);
+        };
+        let inner = braced.split_once('}')?.0;
+        let (variable, default) = inner.split_at(length(inner));
+        let operator = [":-", ":?", "-", "?"].into_iter().find(|it| default.starts_with(it)).unwrap_or("");
+        let start = near.len() - braced.len() + variable.len() + operator.len();
+        let default = &default[operator.len()..];
+        if !is_identifier(variable) {
+            return None;
+        }
+        let kind = match (kind, Kind::of(variable, self.is_setting)) {
+            (Kind::Secret, _) | (_, Kind::Other) => kind,
+            (_, own) => own,
+        };
+        Some((
+            start + default.len() + 1,
+            format!("{}{}}}", &text[..start], self.text(kind, default, Syntax::Value)),
+        ))
+    }
+}
+
+impl Context {
+    fn kind(&self) -> Kind {
+        self.named.filter(|_| self.outer != Kind::Secret).unwrap_or(self.outer)
+    }
+}
+
+fn is_flag(word: &str) -> bool {
+    word.starts_with('-')
+}
+
+/// Whether it is written as the variables of an environment are.
+fn is_variable(word: &str) -> bool {
+    word.starts_with(|char: char| char.is_ascii_uppercase())
+        && !word.contains(|char: char| char.is_ascii_lowercase())
+        && is_plain(word)
+}

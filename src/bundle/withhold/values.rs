@@ -1,0 +1,125 @@
+//! Where values stand in the artifacts that are JSON.
+
+use super::json::Editor;
+use redaction::Harmless;
+use std::collections::BTreeMap;
+
+/// Objects and lists of named values, as the engine's API and daemon.json call them.
+const NAMED: [&str; 15] = [
+    "Annotations",
+    "DriverOpts",
+    "Env",
+    "Labels",
+    "Options",
+    "Opts",
+    "StorageOpt",
+    "Sysctls",
+    "Tmpfs",
+    "default-network-opts",
+    "labels",
+    "log-opts",
+    "options",
+    "storage-opts",
+    "variables",
+];
+/// Lists that begin with a program, and lists of its arguments.
+const COMMANDS: [&str; 5] = ["Command", "Entrypoint", "Path", "Test", "args"];
+const ARGUMENTS: [&str; 3] = ["Args", "Cmd", "runtimeArgs"];
+/// Single values that may hold a login.
+const SINGLE: [&str; 7] = ["HttpProxy", "HttpsProxy", "Mirrors", "NoProxy", "Output", "URL", "value"];
+/// Messages, which may repeat a value.
+const MESSAGES: [&str; 9] = ["Err", "Error", "Message", "body", "health", "lines", "log", "stderr", "stdout"];
+/// Labels and options that Docker and this program set.
+const OWN: [&str; 4] = ["com.docker.swarm.", "com.docker.stack.", "com.docker.network.", "swarm-doctor."];
+
+/// Withholds the values of one artifact after the other.
+pub(super) struct Values {
+    pub(super) harmless: Harmless,
+    /// Every string is a value, as in daemon.json.
+    pub(super) everywhere: bool,
+    /// The values of the open container specification that were changed.
+    changed: Vec<String>,
+    /// A number for each such list. Tasks are compared with their service, and may differ in a withheld value only.
+    variants: BTreeMap<Vec<String>, usize>,
+}
+
+impl Values {
+    pub(super) fn new(harmless: Harmless) -> Self {
+        Self { harmless, everywhere: false, changed: Vec::new(), variants: BTreeMap::new() }
+    }
+
+    fn kept(&mut self, path: &[String], before: &[String], text: &str) -> Option<String> {
+        let harmless = &mut self.harmless;
+        let (key, above) = path.split_last()?;
+        let key = key.as_str();
+        Some(match key {
+            _ if is_named(above) && OWN.iter().any(|own| key.starts_with(own)) => return None,
+            _ if is_named(above) => harmless.value(key, text),
+            _ if NAMED.contains(&key) => harmless.entry(text),
+            _ if COMMANDS.contains(&key) && before.is_empty() => harmless.command(text),
+            _ if COMMANDS.contains(&key) || ARGUMENTS.contains(&key) => harmless.argument(before, text),
+            // The setting of an application follows its name.
+            "value" => harmless.value(before.last().map_or("", String::as_str), text),
+            _ if self.everywhere || SINGLE.contains(&key) => harmless.value(key, text),
+            _ => return None,
+        })
+    }
+}
+
+/// Whether the object below this path maps names to values.
+fn is_named(path: &[String]) -> bool {
+    match path {
+        [.., log, config] if log == "LogConfig" => config == "Config",
+        [.., last] => NAMED.contains(&last.as_str()),
+        [] => false,
+    }
+}
+
+impl Editor for Values {
+    fn key(&mut self, path: &[String], key: &str) -> Option<String> {
+        is_named(path).then(|| self.harmless.name(key))
+    }
+
+    fn string(&mut self, path: &[String], before: &[String], text: &str) -> Option<String> {
+        let kept = self.kept(path, before, text).filter(|kept| kept != text)?;
+        if path.iter().any(|key| key == "ContainerSpec") {
+            self.changed.push(text.to_owned());
+        }
+        Some(kept)
+    }
+
+    fn stray(&mut self, text: &str) -> Option<String> {
+        Some(self.harmless.value("", text))
+    }
+
+    fn end(&mut self, path: &[String]) -> Option<String> {
+        if self.changed.is_empty() || path.last()? != "ContainerSpec" {
+            return None;
+        }
+        let mut changed = std::mem::take(&mut self.changed);
+        changed.sort();
+        let next = self.variants.len();
+        Some(format!(",\"Withheld\":{}", self.variants.entry(changed).or_insert(next)))
+    }
+}
+
+/// Takes the withheld values out of messages.
+pub(super) struct Messages<'a>(pub(super) &'a Harmless);
+
+impl Editor for Messages<'_> {
+    fn key(&mut self, _: &[String], _: &str) -> Option<String> {
+        None
+    }
+
+    fn string(&mut self, path: &[String], _: &[String], text: &str) -> Option<String> {
+        MESSAGES.contains(&path.last()?.as_str()).then(|| self.0.output(text))
+    }
+
+    fn stray(&mut self, _: &str) -> Option<String> {
+        None
+    }
+
+    fn end(&mut self, _: &[String]) -> Option<String> {
+        None
+    }
+}
