@@ -109,6 +109,13 @@ impl Check for BuiltIn {
             },
             Run::Remaining(_) => self.judge_after(view, &[], out),
         }
+        // What was not found may be in the lines that are missing.
+        if self.meta.needs.contains(&Need::EngineLog) && out.found.is_empty() && out.unknown.is_empty() {
+            for host in &view.snapshot.hosts {
+                let whole = host.log.get().map_or(Ok(()), |log| facts::log::Log::recent_gap(log, host.taken));
+                note(Subject::Node(host.name.clone()), whole, out);
+            }
+        }
     }
 }
 

@@ -46,6 +46,11 @@ impl Log {
             None => Ok(()),
         }
     }
+
+    /// A gap where lines of the last hour may be missing: then a check that found nothing in the log has not seen all of it.
+    pub fn recent_gap(seen: &Seen<Self>, taken: Timestamp) -> Result<(), Gap> {
+        Self::gap_since(seen, seen.now(taken).checked_sub(jiff::SignedDuration::from_hours(1)).ok())
+    }
 }
 
 /// One message without its outer layers.

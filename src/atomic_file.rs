@@ -23,6 +23,7 @@ pub(crate) fn write(path: &Path, content: impl FnOnce(&mut dyn Write) -> io::Res
         return out.flush();
     }
     let (file, beside) = beside(&place)?;
+    let _guard = crate::watchdog::Guard::file(&beside);
     let written = fill(file, content, old.map(|old| old.permissions()))
         .and_then(|()| fs::rename(&beside, &place))
         .and_then(|()| File::open(folder(&place))?.sync_all());

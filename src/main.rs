@@ -37,6 +37,9 @@ fn main() -> process::ExitCode {
         }
     };
     let plugin = command.output().is_some_and(|output| output.format == Format::Nagios);
+    if plugin {
+        swarm_doctor::watchdog::exit_as_plugin();
+    }
     let code = execute(command, began).unwrap_or_else(|error| {
         notice(&error.to_string());
         error.exit()

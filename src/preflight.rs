@@ -4,6 +4,7 @@ use crate::cli::{self, Preflight};
 use crate::collect::{Secret, StackFile, Target};
 use crate::error::ExpectedError;
 use crate::examine::{judged, live, offline};
+use crate::input;
 use crate::judge::{Diagnosis, Member};
 use crate::policy::Policy;
 use crate::request::Asked;
@@ -11,13 +12,9 @@ use checks::{Severity, Step, shell_quote};
 use facts::join::Found;
 use facts::swarm::LocalState;
 use facts::{Host, Snapshot};
-use std::io::Read as _;
 
 /// What is printed in place of a token.
 const MASKED: &str = "SWMTKN-1-***";
-
-/// The largest stack file that is read, in bytes.
-const MOST_OF_STACK: u64 = 1 << 20;
 
 /// Examines this host, or bundles, for a join or a deployment.
 pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnosis, ExpectedError> {
@@ -68,7 +65,7 @@ fn target(join: &cli::Join) -> Result<Option<Target>, ExpectedError> {
     let token = match (&join.token, &join.token_file) {
         (Some(token), _) => Some(token.clone()),
         (None, Some(file)) => {
-            let read = std::fs::read_to_string(file);
+            let read = input::TOKEN.text(file);
             Some(read.map_err(|error| ExpectedError::file("read", file, &error))?)
         }
         (None, None) => std::env::var("SWARM_JOIN_TOKEN").ok(),
@@ -81,13 +78,7 @@ fn stack(stack: &cli::Stack) -> Result<Option<StackFile>, ExpectedError> {
     let Some(file) = &stack.file else { return Ok(None) };
     let failed = |error: &std::io::Error| ExpectedError::file("read", file, error);
     let path = std::path::absolute(file).map_err(|error| failed(&error))?;
-    let mut content = Vec::new();
-    let read =
-        std::fs::File::open(&path).and_then(|file| file.take(MOST_OF_STACK + 1).read_to_end(&mut content));
-    read.map_err(|error| failed(&error))?;
-    if content.len() as u64 > MOST_OF_STACK {
-        return Err(failed(&std::io::Error::other("it is larger than 1 MiB")));
-    }
+    let content = input::STACK.bytes(&path).map_err(|error| failed(&error))?;
     Ok(Some(StackFile { path, content, name: stack.name.clone() }))
 }
 

@@ -2,10 +2,11 @@ use super::{compose, edit, line, subject};
 use crate::model::swarm_ports::is_swarm_port;
 use crate::{Evidence, Findings, Judged, Severity, View};
 use facts::Host;
-use facts::host::{Owner, Protocol};
-use facts::service::Service;
+use facts::host::{Listener, Owner, Protocol};
+use facts::service::{PublishedPort, Service};
 use facts::stack::{At, Stack, StackPort, StackService};
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 check! {
     /// A port that the stack publishes is in use.
@@ -29,95 +30,150 @@ check! {
     for each Host: run
 }
 
+/// What a port conflicts with.
+#[derive(Clone, Copy, PartialEq)]
+enum Holder<'a> {
+    /// A service of the file, on this line.
+    Stack(&'a str, u32),
+    /// The swarm itself.
+    Swarm,
+    /// A service that is deployed.
+    Service(&'a str),
+    /// A program of this node.
+    Program(&'a Owner, IpAddr),
+}
+
+/// Consecutive ports of one line that have the same holder.
+struct Conflict<'a> {
+    holder: Holder<'a>,
+    port: &'a At<StackPort>,
+    first: u16,
+    last: u16,
+}
+
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let stack = view.snapshot.stack.get()?;
-    let compose = compose(stack)?;
     let services = view.snapshot.services.get();
     let listeners = host.listeners.get();
-    let mut seen: BTreeMap<(Option<Protocol>, u16), (&StackService, u32, bool)> = BTreeMap::new();
-    for service in &compose.services {
-        for At { line: number, value: port } in &service.ports {
-            let Some(published) = port.published else { continue };
-            let what = match port.protocol {
-                Some(protocol) => format!("{published}/{protocol}"),
-                None => format!("{published}/sctp"),
-            };
-            let name = &service.name.value;
-            let instruction = format!("line {number}: publish another port for {name}");
-            if let Some((first, at, ingress)) =
-                seen.insert((port.protocol, published), (service, *number, port.ingress))
-            {
-                if ingress || port.ingress {
-                    let summary = format!(
-                        "{what} is published twice: by {} on line {at}, and by {name} on line {number}",
-                        first.name.value
-                    );
-                    out.report(subject(service), summary, line(stack, at))
-                        .with(line(stack, *number))
-                        .remedy(edit(stack, format!("Publish {what} once"), instruction));
-                }
-                continue;
-            }
-            if port.ingress && is_swarm_port(published, port.protocol) {
-                let summary = format!(
-                    "{name} publishes {what}, which the swarm uses: the routing mesh sends the connections of the nodes to {name}"
-                );
-                out.report(subject(service), summary, line(stack, *number)).remedy(edit(
-                    stack,
-                    format!("Publish another port for {name}"),
-                    instruction,
-                ));
-                continue;
-            }
-            // Where no swarm is known, the file alone is judged.
-            let (Ok(services), Ok(listeners)) = (&services, &listeners) else { continue };
+    let mut deployed: BTreeMap<u16, Vec<(&Service, &PublishedPort)>> = BTreeMap::new();
+    for service in services.iter().flat_map(|all| all.iter()) {
+        service
+            .ports
+            .iter()
+            .for_each(|port| deployed.entry(port.published).or_default().push((service, port)));
+    }
+    let mut seen = BTreeMap::new();
+    for service in &compose(stack)?.services {
+        let name = service.name.value.as_str();
+        let mut conflicts: Vec<Conflict<'_>> = Vec::new();
+        for port in &service.ports {
+            let StackPort { published: Some(number), protocol, ingress, .. } = port.value else { continue };
             let holder =
-                services.iter().find(|other| !same(stack, service, other) && holds(other, port, published));
-            if let Some(other) = holder {
-                let summary = format!("service {} publishes {what}, which {name} publishes", other.name);
-                let shown = format!("{}: publishes {what}", other.name);
-                out.report(subject(service), summary, line(stack, *number))
-                    .with(Evidence::value(services, shown))
-                    .remedy(edit(stack, format!("Publish another port for {name}"), instruction));
-                continue;
-            }
-            // The engine itself listens on published ports; those of services are compared above.
-            let program = listeners.iter().find(|l| {
-                Some(l.protocol) == port.protocol
-                    && l.port == published
-                    && !l.addr.is_loopback()
-                    && !of_swarm(&l.owner, services, published)
-            });
-            if let Some(listener) = program {
-                let holder = match &listener.owner {
-                    Owner::Process { pid, name } => format!("{name} (pid {pid})"),
-                    _ => "a program".to_owned(),
+                match (seen.insert((protocol, number), (name, port.line, ingress)), &services, &listeners) {
+                    (Some((first, line, theirs)), ..) => {
+                        (theirs || ingress).then_some(Holder::Stack(first, line))
+                    }
+                    _ if ingress && is_swarm_port(number, protocol) => Some(Holder::Swarm),
+                    (None, Ok(_), Ok(listeners)) => match deployed.get(&number) {
+                        Some(deployed) => deployed_holder(stack, service, &port.value, deployed),
+                        None => program(listeners, protocol, number),
+                    },
+                    // Where no swarm is known, the file alone is judged.
+                    _ => None,
                 };
-                let effect = match port.ingress {
-                    true => format!("; the routing mesh takes its connections from outside on {}", host.name),
-                    false => String::new(),
-                };
-                let summary =
-                    format!("{holder} on {} listens on {what}, which {name} publishes{effect}", host.name);
-                let shown =
-                    format!("{holder} listens on {}:{published}/{}", listener.addr, listener.protocol);
-                let finding = out
-                    .report(subject(service), summary, line(stack, *number))
-                    .with(Evidence::value(listeners, shown))
-                    .remedy(edit(stack, format!("Publish another port for {name}"), instruction));
-                // Losing the remote login of every node is worse than a task that does not start.
-                if port.ingress && !holder.starts_with("sshd") && listener.port != 22 {
-                    finding.severity(Severity::Warning);
-                }
+            let Some(holder) = holder else { continue };
+            let continues = |open: &&mut Conflict<'_>| {
+                (open.holder, open.port.line, open.port.value.protocol) == (holder, port.line, protocol)
+                    && open.last.checked_add(1) == Some(number)
+            };
+            match conflicts.last_mut().filter(continues) {
+                Some(open) => open.last = number,
+                None => conflicts.push(Conflict { holder, port, first: number, last: number }),
             }
         }
+        conflicts.iter().try_for_each(|conflict| report(host, view, service, conflict, out))?;
     }
     services.and(listeners.map(drop))
 }
 
-fn of_swarm(owner: &Owner, services: &[Service], published: u16) -> bool {
-    let engine = matches!(owner, Owner::Process { name, .. } if name.starts_with("dockerd"));
-    engine || services.iter().any(|service| service.ports.iter().any(|port| port.published == published))
+/// The service of another stack that publishes the port.
+fn deployed_holder<'a>(
+    stack: &Stack,
+    service: &StackService,
+    port: &StackPort,
+    deployed: &[(&'a Service, &PublishedPort)],
+) -> Option<Holder<'a>> {
+    let holds = |theirs: &PublishedPort| theirs.protocol == port.protocol && (theirs.ingress || port.ingress);
+    let (other, _) = deployed.iter().find(|(other, theirs)| !same(stack, service, other) && holds(theirs))?;
+    Some(Holder::Service(&other.name))
+}
+
+/// The program that listens on a port. The engine itself listens on published ports.
+fn program(listeners: &[Listener], protocol: Option<Protocol>, port: u16) -> Option<Holder<'_>> {
+    let is_engine =
+        |owner: &Owner| matches!(owner, Owner::Process { name, .. } if name.starts_with("dockerd"));
+    let holds = |it: &&Listener| Some(it.protocol) == protocol && it.port == port && !it.addr.is_loopback();
+    listeners
+        .iter()
+        .filter(holds)
+        .find(|it| !is_engine(&it.owner))
+        .map(|it| Holder::Program(&it.owner, it.addr))
+}
+
+fn report(
+    host: &Host,
+    view: &View<'_>,
+    service: &StackService,
+    conflict: &Conflict<'_>,
+    out: &mut Findings<'_>,
+) -> Judged {
+    let stack = view.snapshot.stack.get()?;
+    let Conflict { holder, port: At { line: number, value: port }, first, last } = *conflict;
+    let (name, number) = (&service.name.value, *number);
+    let protocol = port.protocol.map_or_else(|| "sctp".to_owned(), |protocol| protocol.to_string());
+    let what =
+        if first == last { format!("{first}/{protocol}") } else { format!("{first}-{last}/{protocol}") };
+    let mut title = format!("Publish another port for {name}");
+    let finding = match holder {
+        Holder::Stack(other, at) => {
+            title = format!("Publish {what} once");
+            let summary =
+                format!("{what} is published twice: by {other} on line {at}, and by {name} on line {number}");
+            out.report(subject(service), summary, line(stack, at)).with(line(stack, number))
+        }
+        Holder::Swarm => {
+            let summary = format!(
+                "{name} publishes {what}, which the swarm uses: the routing mesh sends the connections of the nodes to {name}"
+            );
+            out.report(subject(service), summary, line(stack, number))
+        }
+        Holder::Service(other) => {
+            let shown = Evidence::value(view.snapshot.services.get()?, format!("{other}: publishes {what}"));
+            let summary = format!("service {other} publishes {what}, which {name} publishes");
+            out.report(subject(service), summary, line(stack, number)).with(shown)
+        }
+        Holder::Program(owner, addr) => {
+            let holder = match owner {
+                Owner::Process { pid, name } => format!("{name} (pid {pid})"),
+                _ => "a program".to_owned(),
+            };
+            let effect = match port.ingress {
+                true => format!("; the routing mesh takes its connections from outside on {}", host.name),
+                false => String::new(),
+            };
+            let summary =
+                format!("{holder} on {} listens on {what}, which {name} publishes{effect}", host.name);
+            let shown = Evidence::value(host.listeners.get()?, format!("{holder} listens on {addr}:{what}"));
+            let finding = out.report(subject(service), summary, line(stack, number)).with(shown);
+            // Losing the remote login of every node is worse than a task that does not start.
+            if port.ingress && !holder.starts_with("sshd") && !(first..=last).contains(&22) {
+                finding.severity(Severity::Warning);
+            }
+            finding
+        }
+    };
+    finding.remedy(edit(stack, title, format!("line {number}: publish another port for {name}")));
+    Ok(())
 }
 
 /// Whether a running service is this one, from an earlier deployment.
@@ -127,10 +183,4 @@ fn same(stack: &Stack, service: &StackService, other: &Service) -> bool {
         (None, Some(theirs)) => other.name == format!("{theirs}_{}", service.name.value),
         (_, None) => false,
     }
-}
-
-fn holds(other: &Service, port: &StackPort, published: u16) -> bool {
-    other.ports.iter().any(|theirs| {
-        theirs.published == published && theirs.protocol == port.protocol && (theirs.ingress || port.ingress)
-    })
 }

@@ -2,19 +2,37 @@
 
 use super::Stored;
 use crate::engine::{DaemonJson, Fault};
-use crate::{Fact, Text};
+use crate::{Fact, Gap, Seen, Text, Why};
 use serde_json::Value;
+
+/// The most keys of a file and of its groups. dockerd has about a hundred options.
+const MOST_KEYS: usize = 500;
 
 pub(crate) fn daemon_json(file: Stored<'_>) -> Fact<Option<DaemonJson>> {
     let entry = file.bundle.entries(file.need).next();
     let path = entry.map(|entry| entry.origin.clone()).unwrap_or_default();
     let written = entry.and_then(|entry| entry.written);
-    file.content().map(|bytes| {
+    let fact = file.content().map(|bytes| {
         bytes.map(|bytes| {
             let text = decoded(bytes);
             DaemonJson { path, written, parsed: read(&text), text: Text(text) }
         })
-    })
+    });
+    match fact {
+        Fact::Seen(Seen { value: Some(DaemonJson { parsed: Ok(options), .. }), source })
+            if keys(&options) > MOST_KEYS =>
+        {
+            Fact::Unseen(Gap {
+                source,
+                why: Why::Undecidable { what: format!("it has more than {MOST_KEYS} keys") },
+            })
+        }
+        fact => fact,
+    }
+}
+
+fn keys(options: &serde_json::Map<String, Value>) -> usize {
+    options.len() + options.values().filter_map(Value::as_object).map(serde_json::Map::len).sum::<usize>()
 }
 
 /// Decodes the text by its byte order mark: dockerd accepts UTF-8 and, since 23.0, UTF-16 in both byte orders.

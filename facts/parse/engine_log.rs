@@ -53,7 +53,8 @@ pub(crate) fn engine_log(log: Stored<'_>) -> Fact<Log> {
 /// the lines before the first one are missing.
 fn unread(entry: &Entry, first_of: &dyn Fn(&str) -> Option<Timestamp>) -> Option<LostLines> {
     let ArtifactStatus::Failed { why } = &entry.status else { return None };
-    let at = first_of(&entry.origin);
+    // Damage may be anywhere in a file.
+    let at = first_of(&entry.origin).filter(|_| !matches!(why, Why::Malformed { .. }));
     let text = why.to_string();
     Some(LostLines { file: entry.origin.clone(), number: 0, at, program: None, count: None, text })
 }

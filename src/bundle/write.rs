@@ -2,6 +2,7 @@
 
 use super::{FOLDER, MANIFEST, MERGED, Merged, NODES, SUMS, sums, withheld};
 use crate::error::ExpectedError;
+use crate::watchdog::Guard;
 use facts::bundle::Bundle;
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -33,6 +34,7 @@ pub struct Writer {
     path: PathBuf,
     partial: PathBuf,
     folders: BTreeSet<String>,
+    _guard: Guard,
 }
 
 impl Writer {
@@ -40,7 +42,9 @@ impl Writer {
         let mut partial = path.as_os_str().to_owned();
         partial.push(format!(".{}.partial", std::process::id()));
         let partial = PathBuf::from(partial);
-        let mut writer = Self { archive: None, path: path.to_owned(), partial, folders: BTreeSet::new() };
+        let _guard = Guard::file(&partial);
+        let mut writer =
+            Self { _guard, archive: None, path: path.to_owned(), partial, folders: BTreeSet::new() };
         let archive = create(&writer.partial).and_then(Archive::begin);
         writer.archive = Some(archive.map_err(|error| writer.failed(&error))?);
         Ok(writer)

@@ -18,9 +18,9 @@ use crate::exit::ExitCode;
 use crate::fleet;
 use crate::report::{MATRIX_SCHEMA, SCHEMA};
 use crate::rules::{answer_schema, facts_schema};
+use crate::watchdog;
 use std::io::{self, Write};
 use std::time::Instant;
-use tokio::signal::unix::{SignalKind, signal};
 
 /// Runs a command and returns its exit code. `began` is when the process started.
 pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedError> {
@@ -37,11 +37,11 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
         Command::History(receipts) => report::history(&receipts),
         Command::Preflight(preflight) => report::preflight(&preflight, began),
         Command::Demo(output) => report::demo(&output, began),
-        Command::Merge(merge) => report::merge(&merge, began),
+        Command::Merge(merge) => interruptible(async { report::merge(&merge, began) }),
         Command::Serve(serve) => report::serve(&serve),
         Command::Matrix(matrix) => bundles::matrix(&matrix),
         Command::Collect(collect) => bundles::collect(&collect),
-        Command::Diff(diff) => bundles::diff(&diff),
+        Command::Diff(diff) => interruptible(async { bundles::diff(&diff) }),
         Command::List { verbose, json, rules: folders } => info::list(verbose, json, &folders.rules),
         Command::Explain { check: Some(check), log: None, rules: folders } => {
             info::explain(&check, &folders.rules)
@@ -80,29 +80,25 @@ fn reserve_descriptors() {
 fn interruptible(
     work: impl Future<Output = Result<ExitCode, ExpectedError>>,
 ) -> Result<ExitCode, ExpectedError> {
+    interruptible_with(ExitCode::Terminated, work)
+}
+
+/// The same, with another exit code where SIGTERM finds the work busy.
+fn interruptible_with(
+    busy: ExitCode,
+    work: impl Future<Output = Result<ExitCode, ExpectedError>>,
+) -> Result<ExitCode, ExpectedError> {
+    let failed = |error| ExpectedError::usage(format!("cannot handle signals: {error}"));
+    watchdog::start(busy).map_err(failed)?;
     to_the_end(async {
-        let failed = |error| ExpectedError::usage(format!("cannot handle signals: {error}"));
-        let mut interrupted = signal(SignalKind::interrupt()).map_err(failed)?;
-        let mut terminated = signal(SignalKind::terminate()).map_err(failed)?;
-        let mut hung_up =
-            (!ignores_hangup()).then(|| signal(SignalKind::hangup())).transpose().map_err(failed)?;
+        let signalled = watchdog::signalled().map_err(failed)?;
         // Where the work is dropped, it removes what it has created.
         tokio::select! {
             biased;
             outcome = work => outcome,
-            Some(()) = interrupted.recv() => Ok(ExitCode::Interrupted),
-            Some(()) = terminated.recv() => Ok(ExitCode::Terminated),
-            Some(()) = async { hung_up.as_mut()?.recv().await } => Ok(ExitCode::HungUp),
+            code = signalled => Ok(code),
         }
     })
-}
-
-/// Whether the process is meant to outlive its terminal, as under `nohup`.
-fn ignores_hangup() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask =
-        status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
-    mask.is_some_and(|mask| mask & (1 << (libc::SIGHUP - 1)) != 0)
 }
 
 /// Waits for the end of some work that handles signals itself.

@@ -1,6 +1,6 @@
 //! Commands that end in a report: run, fix, preflight, merge, demo, serve.
 
-use super::{interruptible, to_the_end};
+use super::{interruptible, interruptible_with, to_the_end};
 use crate::check_id;
 use crate::cli::{Confirmation, Fix, Merge, Output, Preflight, Receipts, Run, Serve, Source, Via, When};
 use crate::error::{ExpectedError, notice};
@@ -228,7 +228,7 @@ pub(super) fn demo(output: &Output, began: Instant) -> Result<ExitCode, Expected
 
 /// Serves until the service manager ends it (SIGTERM), which is not an error, or the user interrupts it.
 pub(super) fn serve(serve: &Serve) -> Result<ExitCode, ExpectedError> {
-    interruptible(async {
+    interruptible_with(ExitCode::Healthy, async {
         let failed = |error| ExpectedError::usage(format!("cannot handle SIGTERM: {error}"));
         let mut ended = signal(SignalKind::terminate()).map_err(failed)?;
         let serving = server::serve(serve, |address| {

@@ -62,6 +62,7 @@ pub async fn gather(
     asked: Asked,
     wanted: Wanted<'_>,
 ) -> Result<Gathered, ExpectedError> {
+    let _guard = crate::watchdog::Guard::remote();
     let arguments = arguments(source, &asked, wanted.log_lines);
     let timeout = fleet.node_timeout.saturating_add(source.listen.unwrap_or_default());
     let first = First::of(source, asked, &arguments, fleet.keep).await?;

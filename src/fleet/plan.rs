@@ -5,11 +5,8 @@ use facts::link::Peer;
 use facts::swarm::{Node, NodeState};
 use facts::{NodeId, NodeName, Snapshot};
 use glob::Pattern;
-use std::io::Read as _;
 use std::path::Path;
 
-/// The largest file of hosts that is read, in bytes.
-const MOST_OF_HOSTS: u64 = 1 << 20;
 /// The most nodes that are examined.
 const MOST_NODES: usize = 10_000;
 
@@ -52,9 +49,7 @@ impl Plan {
     /// The hosts in a file, one per line; `#` starts a comment.
     pub(super) fn of_hosts(path: &Path, only: &[Pattern]) -> Result<Self, ExpectedError> {
         let failed = |error: &std::io::Error| ExpectedError::file("read", path, error);
-        let mut text = String::new();
-        let file = std::fs::File::open(path).map_err(|error| failed(&error))?;
-        file.take(MOST_OF_HOSTS).read_to_string(&mut text).map_err(|error| failed(&error))?;
+        let text = crate::input::HOSTS.text(path).map_err(|error| failed(&error))?;
         let mut plan = Self { fixed: true, ..Self::new(only) };
         for (at, line) in text.lines().enumerate() {
             let host = line.split('#').next().unwrap_or_default().trim();

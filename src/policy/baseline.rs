@@ -2,6 +2,7 @@
 
 use super::Excuse;
 use crate::error::ExpectedError;
+use crate::input;
 use checks::{Finding, Severity, Subject};
 use facts::Timestamp;
 use serde::Deserialize;
@@ -62,8 +63,9 @@ enum SavedSubject {
 impl Baseline {
     /// Reads a report that `-o json` wrote.
     pub(super) fn read(path: &Path) -> Result<Self, ExpectedError> {
-        let text =
-            std::fs::read(path).map_err(|error| ExpectedError::file("read the baseline", path, &error))?;
+        let text = input::BASELINE
+            .bytes(path)
+            .map_err(|error| ExpectedError::file("read the baseline", path, &error))?;
         let refused = |why: String| {
             let file = path.display();
             ExpectedError::usage(format!(

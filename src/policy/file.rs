@@ -5,18 +5,16 @@ use crate::check_id;
 use crate::cli::CONFIGURATION;
 use crate::error::ExpectedError;
 use crate::exit::FailOn;
+use crate::input;
 use crate::rules::Catalogue;
 use crate::toml_place::{place, wrong};
 use checks::{Severity, Thresholds};
 use clap::ValueEnum as _;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{ErrorKind, Read as _};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use toml::Spanned;
-
-/// The largest file that is read.
-const MOST: u64 = 1 << 20;
 
 /// The content of the file.
 #[derive(Default)]
@@ -65,7 +63,7 @@ impl File {
         catalogue: &Catalogue,
     ) -> Result<(Self, PathBuf), ExpectedError> {
         let path = named.unwrap_or(Path::new(CONFIGURATION));
-        let text = match read(path) {
+        let text = match input::CONFIGURATION.text(path) {
             Ok(text) => text,
             Err(error) if named.is_none() && error.kind() == ErrorKind::NotFound => String::new(),
             Err(error) => return Err(ExpectedError::file("read", path, &error)),
@@ -78,7 +76,9 @@ impl File {
 
     pub(super) fn parse(text: &str, path: &Path, catalogue: &Catalogue) -> Result<Self, Wrong> {
         let written: Written = toml::from_str(text).map_err(|error| wrong(&error))?;
-        let at_line = |at: usize| format!("{}:{}", path.display(), place(text, at).0);
+        let line_ends: Vec<usize> = text.match_indices('\n').map(|(at, _)| at).collect();
+        let at_line =
+            |at: usize| format!("{}:{}", path.display(), line_ends.partition_point(|end| *end < at) + 1);
         let mut file =
             Self { allow_unknown: written.allow_unknown, baseline: written.baseline, ..Self::default() };
         if let Some(value) = written.fail_on {
@@ -118,14 +118,5 @@ impl File {
             .map(|checks| (at_line(checks.span().start), checks.into_inner()))
             .map(|(by, checks)| (checks, by));
         Ok(file)
-    }
-}
-
-fn read(path: &Path) -> std::io::Result<String> {
-    let mut text = String::new();
-    std::fs::File::open(path)?.take(MOST + 1).read_to_string(&mut text)?;
-    match text.len() as u64 > MOST {
-        true => Err(std::io::Error::other("larger than 1 MiB")),
-        false => Ok(text),
     }
 }

@@ -1,5 +1,6 @@
-//! One CEL expression: parsed with limits, its fields compared with the facts' schema, and evaluated with a limit of steps.
+//! One CEL expression: parsed with limits, its fields compared with the facts' schema, and evaluated within a budget.
 
+use super::budget;
 use super::schema::{Fields, Shape};
 use crate::spelling::hint;
 use cel::common::ast::{CallExpr, EntryExpr, Expr, IdedExpr, LiteralValue, operators};
@@ -8,7 +9,6 @@ use cel::{Context, Env, ExecutionError, Value};
 use facts::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock};
 
 /// The longest expression in bytes, and how deep its parser may recurse.
@@ -20,10 +20,20 @@ const DEEPEST_TREE: usize = 64;
 /// itself in each of several loops grows with the power of their number.
 const MOST_LOOPS: usize = 4;
 const MOST_ADDITIONS: usize = 32;
-/// How many elements all loops of one rule may visit, over all subjects. Tests are not optimised.
-const MOST_STEPS: u64 = if cfg!(test) { 20_000 } else { 2_000_000 };
-/// Counts a step of a loop. No name in an expression begins so.
-const COUNT_STEP: &str = "@count_step";
+/// The fields with values that a bundle may withhold.
+const VALUES: [&str; 11] = [
+    "args",
+    "command",
+    "container_labels",
+    "engine_labels",
+    "env",
+    "health_test",
+    "labels",
+    "options",
+    "parsed",
+    "sysctls",
+    "value",
+];
 
 /// The functions that an expression may call.
 const FUNCTIONS: [&str; 13] = [
@@ -130,7 +140,8 @@ impl Expression {
             return Err(reader.wrong);
         }
         let (facts, values, parts) = (reader.facts, reader.values.into_values().collect(), reader.parts);
-        limit(&mut tree);
+        let is_value = |step: &Step| matches!(step, Step::Field(name) if VALUES.contains(&name.as_str()));
+        budget::count(&mut tree, parts.keys().flat_map(|path| &path.steps).any(is_value));
         Ok(Self { text: text.to_owned(), facts, values, parts, tree })
     }
 
@@ -140,21 +151,16 @@ impl Expression {
     }
 }
 
-/// The functions of an expression, with a limit of steps for all evaluations in this context. `now` is when the facts were
+/// The functions of an expression, with one budget for all evaluations in this context. `now` is when the facts were
 /// taken.
 pub(super) fn context<'a>(now: Timestamp) -> Context<'a, 'a> {
     let mut context = Context::with_env(ENVIRONMENT.clone());
-    let steps = AtomicU64::new(0);
-    let count = move || match steps.fetch_add(1, Ordering::Relaxed) {
-        ..MOST_STEPS => Ok(true),
-        _ => Err(ExecutionError::function_error(COUNT_STEP, format!("more than {MOST_STEPS} loop steps"))),
-    };
+    budget::add_functions(&mut context);
     let age = move |time: Arc<String>| match time.parse::<Timestamp>() {
         Ok(time) => Ok(now.duration_since(time).as_secs()),
         Err(_) => Err(ExecutionError::function_error("age", format!("{time:?} is not a time"))),
     };
-    // Neither name is declared by the standard library, which is all that adding one can fail for.
-    drop(context.add_function(COUNT_STEP, count));
+    // The standard library does not declare the name, which is all that adding one can fail for.
     drop(context.add_function("age", age));
     context
 }
@@ -186,19 +192,6 @@ fn byte_of(text: &str, (line, column): (isize, isize)) -> usize {
     (before + inside).min(text.len())
 }
 
-/// Makes each loop count its steps.
-fn limit(node: &mut IdedExpr) {
-    children(node).into_iter().for_each(limit);
-    if let Expr::Comprehension(comprehension) = &mut node.expr {
-        let call = |func_name: &str, args| {
-            let call = CallExpr { func_name: func_name.to_owned(), target: None, args };
-            IdedExpr { id: node.id, expr: Expr::Call(call) }
-        };
-        let condition = std::mem::take(&mut comprehension.loop_cond);
-        comprehension.loop_cond = call(operators::LOGICAL_AND, vec![call(COUNT_STEP, Vec::new()), condition]);
-    }
-}
-
 /// How deep a tree is.
 fn depth(root: &mut IdedExpr) -> usize {
     let mut level = vec![root];
@@ -222,7 +215,7 @@ fn additions(node: &mut IdedExpr) -> usize {
     own + children(node).into_iter().map(additions).sum::<usize>()
 }
 
-fn children(node: &mut IdedExpr) -> Vec<&mut IdedExpr> {
+pub(super) fn children(node: &mut IdedExpr) -> Vec<&mut IdedExpr> {
     match &mut node.expr {
         Expr::Call(call) => call.target.iter_mut().map(AsMut::as_mut).chain(&mut call.args).collect(),
         Expr::Select(select) => vec![select.operand.as_mut()],

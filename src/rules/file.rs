@@ -18,14 +18,11 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::io::Read as _;
 use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 use toml::Spanned;
 
-/// The largest file, in bytes.
-const MOST: u64 = 64 << 10;
 /// How long a program may run where its file does not say it.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The longest time that a file may say.
@@ -117,7 +114,7 @@ pub enum Declared {
 
 /// Reads the check in a file; `taken` is whether another check has an id.
 pub fn read(path: &Path, taken: &dyn Fn(&str) -> bool) -> Result<Declared, Vec<Fault>> {
-    let text = text(path).map_err(|error| {
+    let text = crate::input::RULE.text(path).map_err(|error| {
         let what = format!("cannot read the file: {error}");
         vec![Fault { file: path.display().to_string(), line: 0, column: 0, what, id: None }]
     })?;
@@ -136,15 +133,6 @@ fn names_program(text: &str) -> bool {
         program: Option<IgnoredAny>,
     }
     toml::from_str::<Kind>(text).is_ok_and(|kind| kind.program.is_some())
-}
-
-fn text(path: &Path) -> std::io::Result<String> {
-    let mut text = String::new();
-    std::fs::File::open(path)?.take(MOST + 1).read_to_string(&mut text)?;
-    match text.len() as u64 > MOST {
-        true => Err(std::io::Error::other("larger than 64 KiB")),
-        false => Ok(text),
-    }
 }
 
 pub(super) fn parse(text: &str, file: &str, taken: &dyn Fn(&str) -> bool) -> Result<Rule, Vec<Fault>> {

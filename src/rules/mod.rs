@@ -2,6 +2,7 @@
 
 mod answer;
 mod broken;
+mod budget;
 mod catalogue;
 mod expression;
 mod facts;

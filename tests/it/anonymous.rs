@@ -32,8 +32,17 @@ fn the_same_causes_are_named_on_the_pseudonyms() {
     let mut differ = Vec::new();
     for (at, bundle) in bundles() {
         let pseudonyms = Pseudonyms::of(&bundle);
-        let expected = said(&diagnose(&bundle), &|text| pseudonyms.text(text));
-        let now = said(&diagnose(&pseudonyms.bundle(bundle)), &|text| text.to_owned());
+        let mut expected = said(&diagnose(&bundle), &|text| pseudonyms.text(text));
+        let anonymous = diagnose(&pseudonyms.bundle(bundle));
+        let mut now = said(&anonymous, &|text| text.to_owned());
+        // These judge how a name is written, and say so where a pseudonym hides it.
+        for check in ["stack/malformed", "stack/app-address"] {
+            let mut gaps = anonymous.verdicts.iter().filter(|it| it.check == check).flat_map(|it| it.open());
+            if gaps.any(|(_, gap)| gap.source.artifact.starts_with("withheld/")) {
+                expected.retain(|line, _| !line.contains(check));
+                now.retain(|line, _| !line.contains(check));
+            }
+        }
         if expected != now {
             differ.push(format!("{at}\n  expected {expected:#?}\n  now {now:#?}"));
         }

@@ -7,6 +7,8 @@ mod coverage;
 mod damaged;
 mod formats;
 mod imports;
+mod isolated;
+mod limits;
 #[path = "../live/mod.rs"]
 mod live;
 mod merged;

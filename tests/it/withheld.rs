@@ -79,7 +79,7 @@ fn no_place_keeps_a_secret() {
     let daemon = "{\"labels\": [\"a=planted11\"], // planted12\n\"log-opts\": {\"thing\": \"planted13\"}}";
     put(&mut bundle, Need::DaemonJson, "files/daemon.json", "/etc/docker/daemon.json", daemon);
     let compose = "x-env: &env {A: planted14}\nservices:\n  a: # planted15\n    image: x\n    env_file: a.env\n    \
-                   environment: {<<: *env, B: '${B}', C: '${C:-planted16}'}\n    command: tool planted17\n    \
+                   environment: {<<: *env, B: '${B}', test: planted24, C: '${C:-planted16}'}\n    command: tool planted17\n    \
                    labels:\n      name: |\n        first\n        planted18\n";
     put_stack(&mut bundle, compose, json!({"B": "planted19"}));
     put(&mut bundle, Need::Stack, "stack/files/0", "/s/a.env", "A=planted20\n# planted21\n");
@@ -93,7 +93,7 @@ fn no_place_keeps_a_secret() {
 fn a_result_that_depends_on_a_withheld_value_is_unknown() {
     let mut bundle = manager();
     // The word tells the check that the servers replicate.
-    let compose = "services:\n  db:\n    image: postgres:16\n    environment: {A: xreplx9}\n    deploy: {replicas: 3}\n";
+    let compose = "services:\n  db:\n    image: postgres:16\n    environment: {A: xreplx9}\n    volumes: [data:/data]\n    deploy: {replicas: 3}\n";
     put_stack(&mut bundle, compose, json!({}));
     let status = |bundle: &Bundle| {
         diagnose(bundle).verdicts.iter().find(|it| it.check == "stack/database-replicas").unwrap().status

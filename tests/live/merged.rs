@@ -6,7 +6,7 @@ use crate::live::needs_a_lab;
 use lab::{Lab, Node};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 use std::time::Duration;
 
 /// Bundles of nodes, copied to the host.
@@ -52,12 +52,8 @@ impl Bundles {
 /// A root cause: check, displayed subject, summary.
 type Finding = (String, String, String);
 
-#[expect(
-    clippy::disallowed_methods,
-    reason = "the program under test reads bundles on this machine, in no node"
-)]
 fn started(words: &[PathBuf]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_swarm-doctor")).args(words).output().unwrap()
+    crate::isolated::doctor().args(words).output().unwrap()
 }
 
 fn doctor(words: &[PathBuf]) -> Value {

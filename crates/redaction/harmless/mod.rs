@@ -79,8 +79,11 @@ impl Harmless {
     pub fn entry(&mut self, entry: &str) -> String {
         match entry.split_once('=') {
             // Base64 ends in equals signs.
-            Some((name, value)) if !value.trim_matches('=').is_empty() || is_variable(name) => {
-                format!("{}={}", self.name(name), self.value(name.trim(), value))
+            Some((name, value))
+                if is_identifier(name.trim())
+                    && (!value.trim_matches('=').is_empty() || is_variable(name)) =>
+            {
+                format!("{name}={}", self.value(name.trim(), value))
             }
             None if is_variable(entry) => entry.to_owned(),
             _ => self.value("", entry),

@@ -124,6 +124,7 @@ pub fn compose(text: &str, variables: &BTreeMap<String, Option<String>>) -> Resu
         column: 0,
         what: "it has no key services".into(),
     })?;
+    limit_ports(services)?;
     let mut judged = schema::judge(&root);
     for (name, line, value) in services.entries() {
         judged.faults.extend(refused::of_service(name, *line, value));
@@ -174,6 +175,23 @@ pub fn compose(text: &str, variables: &BTreeMap<String, Option<String>>) -> Resu
         repeated: notes.repeated,
         variables: met,
     })
+}
+
+/// Refuses a file whose ranges hold more ports than are spelled out.
+fn limit_ports(services: &Yaml) -> Result<(), Fault> {
+    const MOST: usize = 500_000;
+    let mut ports = 0;
+    for entry in services.entries().iter().filter_map(|(_, _, it)| it.get("ports")).flat_map(Yaml::items) {
+        ports += service::ports(entry).len();
+        if ports > MOST {
+            return Err(Fault {
+                line: entry.line,
+                column: 0,
+                what: format!("it has more than {MOST} ports"),
+            });
+        }
+    }
+    Ok(())
 }
 
 /// The secrets and configs of the file, and the networks that a service is attached to: docker creates no other network.

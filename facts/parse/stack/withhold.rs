@@ -34,7 +34,9 @@ fn kept(harmless: &mut Harmless, levels: &[Level], value: &str) -> Option<String
     let is_value = keys.iter().skip(own).any(|key| is_among(VALUES, key));
     let key = keys.last().copied().unwrap_or_default();
     let items = levels.last().filter(|level| !level.mapping).map(|level| level.items.as_slice());
+    let is_named = keys.iter().skip(own).rev().skip(1).any(|key| is_among(VALUES, key));
     Some(match (key, items) {
+        (_, None) if is_named => harmless.value(key, value),
         ("entrypoint" | "test", None | Some([])) => harmless.command(value),
         ("command" | "entrypoint" | "test", _) => harmless.argument(items.unwrap_or_default(), value),
         _ if !is_value && keys.iter().rev().take(2).any(|key| matches!(*key, "extra_hosts" | "ulimits")) => {

@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 
 /// The most values that a file may hold once its aliases are followed. A real stack has some hundreds.
 const MOST_VALUES: usize = 100_000;
+/// The most bytes of text, counted likewise.
+const MOST_BYTES: usize = 16 << 20;
 /// How deep lists and mappings may lie in one another.
 const MOST_DEPTH: usize = 64;
 /// How many lines [`indented`] moves.
@@ -83,12 +85,28 @@ impl Yaml {
             _ => &[],
         }
     }
+}
 
-    fn size(&self) -> usize {
-        match &self.kind {
-            Kind::Scalar(..) => 1,
-            Kind::List(items) => items.iter().map(Self::size).sum::<usize>() + 1,
-            Kind::Map(entries) => entries.iter().map(|(_, _, value)| value.size()).sum::<usize>() + 1,
+/// What a file holds once its aliases are followed.
+#[derive(Default)]
+struct Size {
+    values: usize,
+    bytes: usize,
+}
+
+impl Size {
+    /// Counts a value with all in it.
+    fn add(&mut self, value: &Yaml) {
+        self.values += 1;
+        match &value.kind {
+            Kind::Scalar(text, _) => self.bytes += text.len(),
+            Kind::List(items) => items.iter().for_each(|item| self.add(item)),
+            Kind::Map(entries) => {
+                for (key, _, value) in entries {
+                    self.bytes += key.len();
+                    self.add(value);
+                }
+            }
         }
     }
 }
@@ -137,7 +155,7 @@ pub(super) fn parse(text: &str) -> Result<Yaml, Fault> {
 pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, Fault> {
     let mut open: Vec<Open> = Vec::new();
     let mut anchors: BTreeMap<usize, Yaml> = BTreeMap::new();
-    let mut values = 0;
+    let mut size = Size::default();
     let text = indented(text);
     for event in Parser::new_from_str(&text) {
         let (event, span) = event.map_err(|error| {
@@ -156,7 +174,7 @@ pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, Fault>
                 let of = "an alias of what is not complete yet";
                 let mut value = anchors.get(&id).cloned().ok_or_else(|| at(span, of))?;
                 value.line = line;
-                values += value.size();
+                size.add(&value);
                 (value, 0)
             }
             Event::SequenceStart(anchor, _) | Event::MappingStart(anchor, _) => {
@@ -175,13 +193,16 @@ pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, Fault>
             Event::DocumentEnd | Event::StreamEnd => break,
             Event::Nothing | Event::StreamStart | Event::DocumentStart(_) => continue,
         };
-        values += 1;
-        if values > MOST_VALUES {
+        size.values += 1;
+        if size.bytes > MOST_BYTES {
+            return Err(at(span, "it is larger than 16 MiB once its aliases are followed"));
+        }
+        if size.values > MOST_VALUES {
             return Err(at(span, "it holds too many values once its aliases are followed"));
         }
         if anchor > 0 {
             anchors.insert(anchor, done.clone());
-            values += done.size();
+            size.add(&done);
         }
         match open.last_mut() {
             Some(parent) => parent.items.push(done),

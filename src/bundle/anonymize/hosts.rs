@@ -65,6 +65,9 @@ fn is_property(word: &str) -> bool {
 
 /// Whether an address is part of a name, as in `ip-198-51-100-80`.
 fn has_address(word: &str) -> bool {
+    if word.len() < "a-0-0-0-0".len() || !word.contains('-') {
+        return false;
+    }
     let parts: Vec<&str> = word.split('.').next().unwrap_or_default().splitn(16, '-').collect();
     parts.len() > 4 && parts.windows(4).any(|four| four.join(".").parse::<Ipv4Addr>().is_ok())
 }
@@ -74,7 +77,9 @@ pub(super) fn is_private(name: &str) -> bool {
     let is_below =
         |domain: &&str| name.strip_suffix(*domain).is_some_and(|it| it.is_empty() || it.ends_with('.'));
     let is_name = name.chars().all(|char| char.is_ascii_alphanumeric() || "-._".contains(char));
+    let is_container_id = name.len() == 12 && name.chars().all(|char| char.is_ascii_hexdigit());
     is_name
+        && !is_container_id
         && name.contains(char::is_alphabetic)
         && !["localhost", "ip6-", "tasks.", "_"].iter().any(|start| name.starts_with(start))
         && !PUBLIC.iter().any(is_below)

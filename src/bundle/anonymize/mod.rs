@@ -7,10 +7,11 @@ mod filter;
 mod hosts;
 mod names;
 
+use super::withhold::note_changes;
 use addresses::Addresses;
 use facts::artifact::{self, Artifact as _};
 use facts::bundle::{ArtifactStatus, Bundle};
-use facts::{NodeName, Why};
+use facts::{Need, NodeName, Why};
 use names::Names;
 use serde_json::Value;
 
@@ -63,6 +64,9 @@ impl Pseudonyms {
 
     /// A bundle with pseudonyms.
     pub fn bundle(&self, mut bundle: Bundle) -> Bundle {
+        // Checks of a stack file judge how names are written, which a pseudonym does not keep.
+        let before =
+            bundle.artifacts.contains_key(artifact::Stack::PATH).then(|| facts::Snapshot::of(&bundle));
         let manifest = &mut bundle.manifest;
         manifest.host = NodeName(self.text(manifest.host.as_str()));
         manifest.root = manifest.root.as_deref().map(|root| self.text(root));
@@ -74,6 +78,9 @@ impl Pseudonyms {
         }
         for (name, content) in &mut bundle.artifacts {
             *content = self.artifact(name, content);
+        }
+        if let Some(before) = before {
+            note_changes(&before, &[Need::Stack].into(), &mut bundle, &|name| self.text(name));
         }
         bundle
     }

@@ -24,6 +24,7 @@ const COMMON: &[&str] = &[
     "bool",
     "bridge",
     "busybox",
+    "cifs",
     "complete",
     "config",
     "container",
@@ -81,6 +82,7 @@ const COMMON: &[&str] = &[
     "name",
     "network",
     "networks",
+    "nfs",
     "node",
     "nodes",
     "none",
@@ -289,7 +291,12 @@ impl Names {
         self.others.extend(of_stacks.iter().map(|(_, _, own)| own.clone()));
         // A host in a domain keeps both parts, because checks compare each of them.
         let (mut hosts, mut in_domains) = (BTreeSet::new(), Vec::new());
-        for name in self.hosts.iter().filter(|name| hosts::is_private(name)) {
+        // `search-1` keeps its number behind the pseudonym of the service search.
+        let is_numbered = |name: &str| {
+            name.rsplit_once('-')
+                .is_some_and(|(service, slot)| services.contains(service) && slot.parse::<u32>().is_ok())
+        };
+        for name in self.hosts.iter().filter(|name| hosts::is_private(name) && !is_numbered(name)) {
             match name.split_once('.') {
                 Some((host, domain)) if domain.contains('.') => {
                     self.domains.insert(domain.to_owned());
@@ -397,18 +404,26 @@ fn escaped(bytes: &[u8], at: usize) -> bool {
 
 /// Parts of public images that checks know by name, beside those of [`PROGRAMS`].
 const PUBLIC: &[&str] = &[
+    "adguardhome",
     "agent",
+    "bind9",
     "bitnami",
     "bitnamilegacy",
-    "redis-sentinel",
+    "caddy",
+    "caddy-docker-proxy",
     "clickhouse-server",
     "containrrr",
+    "coredns",
     "couchdb",
     "diun",
+    "dnsmasq",
     "docker",
+    "docker.io",
+    "ghcr.io",
     "gitea",
     "gitlab-ce",
     "gitlab-ee",
+    "haproxy",
     "influxdb",
     "library",
     "mariadb-galera",
@@ -416,19 +431,33 @@ const PUBLIC: &[&str] = &[
     "mysql",
     "nats",
     "neo4j",
+    "nginx",
+    "nginx-unprivileged",
     "nickfedor",
+    "ollama",
+    "openresty",
     "opensearch",
+    "openvpn",
+    "pihole",
     "portainer",
     "portainer-ce",
     "portainer-ee",
     "postgis",
     "postgres",
     "postgresql",
+    "prometheus",
+    "qdrant",
+    "quay.io",
+    "redis-sentinel",
+    "statsd",
     "swarmpit",
     "timescaledb",
     "traefik",
+    "unbound",
     "vault",
     "watchtower",
+    "wg-easy",
+    "wireguard",
 ];
 
 /// Whether this part of an image's name is that of a public program.

@@ -5,11 +5,12 @@ mod results;
 mod values;
 
 pub(crate) use results::leave_unknown;
+pub(super) use results::note_changes;
 
 use crate::redact::edit_text;
 use facts::app::PROGRAMS;
 use facts::artifact::{self, Artifact as _};
-use facts::bundle::Bundle;
+use facts::bundle::{Bundle, Entry};
 use facts::stack::MOUNTED_FILES;
 use facts::{Need, Snapshot};
 use redaction::Harmless;
@@ -30,7 +31,10 @@ pub fn withheld(bundle: &Bundle) -> Bundle {
             _ => {}
         }
     }
-    results::note_changes(bundle, &before, &mut stored);
+    let differs =
+        |entry: &&Entry| bundle.artifacts.get(&entry.artifact) != stored.artifacts.get(&entry.artifact);
+    let changed = bundle.manifest.entries.iter().filter(differs).map(|entry| entry.need).collect();
+    note_changes(&before, &changed, &mut stored, &str::to_owned);
     stored
 }
 

@@ -10,11 +10,14 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 /// How the path of a note begins. The check and a number follow, and the origin is the subject.
 const NOTES: &str = "withheld/";
 
-/// Notes the subjects on which a check has another result in `stored` than in `whole`.
-pub(super) fn note_changes(whole: &Bundle, before: &Snapshot, stored: &mut Bundle) {
-    let differs =
-        |entry: &&Entry| whole.artifacts.get(&entry.artifact) != stored.artifacts.get(&entry.artifact);
-    let changed: BTreeSet<Need> = whole.manifest.entries.iter().filter(differs).map(|it| it.need).collect();
+/// Notes the subjects on which a check that needs a changed artifact has another result in `stored` than before. `renamed` is what
+/// became of a name.
+pub(in crate::bundle) fn note_changes(
+    before: &Snapshot,
+    changed: &BTreeSet<Need>,
+    stored: &mut Bundle,
+    renamed: &dyn Fn(&str) -> String,
+) {
     if changed.is_empty() {
         return;
     }
@@ -22,7 +25,7 @@ pub(super) fn note_changes(whole: &Bundle, before: &Snapshot, stored: &mut Bundl
     let (before, after) = (View::of(before), View::of(&after));
     for check in checks::built_in().filter(|check| check.meta.needs.iter().any(|need| changed.contains(need)))
     {
-        let (before, after) = (results(check, &before), results(check, &after));
+        let (before, after) = (results(check, &before, renamed), results(check, &after, &str::to_owned));
         let subjects: BTreeSet<_> =
             before.symmetric_difference(&after).map(|(subject, ..)| subject).collect();
         for subject in subjects {
@@ -31,7 +34,7 @@ pub(super) fn note_changes(whole: &Bundle, before: &Snapshot, stored: &mut Bundl
                 // Every run collects it, and nothing reads its other entries.
                 need: Need::Ping,
                 artifact: format!("{NOTES}{}/{}", check.meta.id, entries.len()),
-                origin: subject.to_string(),
+                origin: subject.clone(),
                 status: ArtifactStatus::Absent,
                 written: None,
                 took_us: 0,
@@ -41,14 +44,19 @@ pub(super) fn note_changes(whole: &Bundle, before: &Snapshot, stored: &mut Bundl
 }
 
 /// The findings of a check, numbered within their subject, and without a severity what it leaves open.
-fn results(check: &dyn Check, view: &View<'_>) -> BTreeSet<(Subject, Option<Severity>, usize)> {
+fn results(
+    check: &dyn Check,
+    view: &View<'_>,
+    renamed: &dyn Fn(&str) -> String,
+) -> BTreeSet<(String, Option<Severity>, usize)> {
     let mut out = Findings::of(check.meta());
     // The judge reports a check that panics.
     drop(catch_unwind(AssertUnwindSafe(|| check.judge(view, &mut out))));
-    let mut found: Vec<_> = out.found.into_iter().map(|it| (it.subject, Some(it.severity))).collect();
+    let mut found: Vec<_> =
+        out.found.into_iter().map(|it| (renamed(&it.subject.to_string()), Some(it.severity))).collect();
     found.sort();
     let numbered = found.chunk_by(PartialEq::eq).flat_map(|same| same.iter().cloned().enumerate());
-    let open = out.unknown.into_iter().map(|(subject, _)| (subject, None, 0));
+    let open = out.unknown.into_iter().map(|(subject, _)| (renamed(&subject.to_string()), None, 0));
     numbered.map(|(number, (subject, severity))| (subject, severity, number)).chain(open).collect()
 }
 
@@ -64,7 +72,7 @@ pub(crate) fn leave_unknown(out: &mut Findings<'_>, manifest: &Manifest) {
         let need = meta.needs.first().copied().unwrap_or(entry.need);
         let source = Source { need, artifact: entry.artifact.clone(), origin: "the bundle".into() };
         let what = format!(
-            "the result for {} depends on a value that is not stored, because it may be a secret; run the check on the node",
+            "the result for {} depends on a value that the bundle withholds or replaces; run the check on the node",
             entry.origin
         );
         out.inconclusive(Subject::Cluster, Gap { source, why: Why::Undecidable { what } });

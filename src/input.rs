@@ -1,0 +1,34 @@
+//! Files that the user names. Each kind has a limit, which docs/limits.md states.
+
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::path::Path;
+
+/// The most bytes of one kind of file.
+#[derive(Clone, Copy)]
+pub(crate) struct Limit(u64);
+
+pub(crate) const BASELINE: Limit = Limit(64 << 20);
+pub(crate) const CONFIGURATION: Limit = Limit(1 << 20);
+pub(crate) const HOSTS: Limit = Limit(1 << 20);
+pub(crate) const RULE: Limit = Limit(64 << 10);
+pub(crate) const STACK: Limit = Limit(1 << 20);
+pub(crate) const TOKEN: Limit = Limit(64 << 10);
+
+impl Limit {
+    /// The whole content of a file, or an error where it is larger. A pipe has no size, so the bytes are counted.
+    pub(crate) fn bytes(self, path: &Path) -> io::Result<Vec<u8>> {
+        let mut content = Vec::new();
+        File::open(path)?.take(self.0 + 1).read_to_end(&mut content)?;
+        match self.0 >> 20 {
+            _ if content.len() as u64 <= self.0 => Ok(content),
+            0 => Err(io::Error::other(format!("larger than {} KiB", self.0 >> 10))),
+            mebibytes => Err(io::Error::other(format!("larger than {mebibytes} MiB"))),
+        }
+    }
+
+    /// The same as text.
+    pub(crate) fn text(self, path: &Path) -> io::Result<String> {
+        io::read_to_string(self.bytes(path)?.as_slice())
+    }
+}
