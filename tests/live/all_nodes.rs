@@ -63,7 +63,7 @@ fn one_command_examines_every_node_over_ssh_and_leaves_nothing() {
     assert_eq!((not_examined(&report), report.exit), (vec![], 0));
     assert_eq!(report.json["nodes"], serde_json::json!(["node1", "node2"]));
     assert!(!absent(node2) && left(node2).is_empty());
-    let report = all_nodes(node1, &["--hosts", "/root/hosts"]);
+    let report = all_nodes(node1, &["--hosts", "/root/hosts", "--node-timeout", "60s"]);
     assert_eq!((not_examined(&report), report.exit), (vec![], 0));
     node2.remove_file("/root/.cache/swarm-doctor").unwrap();
 
