@@ -30,7 +30,7 @@ pub struct Fault {
     /// It needs a swarm in which no other fault was injected.
     #[serde(default)]
     pub new_lab: bool,
-    /// Engines with which the fault exists; all if empty.
+    /// Engines with which the fault exists, such as `26.1.5`, or `29.6+` for that release and all later ones; all if empty.
     #[serde(default)]
     pub engines: Vec<String>,
     /// It needs a kernel that encrypts overlays (ESP).
@@ -271,6 +271,16 @@ impl Fault {
         Some(Self { expect: vec![Expect { from, run, fix: None, ..expect.clone() }], ..self.clone() })
     }
 
+    /// Whether the fault exists with an engine of this version.
+    pub(crate) fn exists_with(&self, version: &str) -> bool {
+        let numbers = |text: &str| text.split('.').map_while(|part| part.parse().ok()).collect::<Vec<u32>>();
+        let names = |engine: &String| match engine.strip_suffix('+') {
+            Some(first) => numbers(version) >= numbers(first),
+            None => engine == version,
+        };
+        self.engines.is_empty() || self.engines.iter().any(names)
+    }
+
     /// Its name as the name of a folder.
     pub(crate) fn folder(&self) -> String {
         self.name.replace(|char: char| !char.is_ascii_alphanumeric(), "-")
@@ -338,6 +348,16 @@ mod tests {
     fn every_fault_file_is_valid() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../live/faults");
         assert!(!faults(&folder).unwrap().is_empty());
+    }
+
+    #[test]
+    fn an_engine_with_a_plus_stands_for_all_later_ones() {
+        let fault: Fault = toml::from_str("say = 'x'\nexpect = []\nengines = ['26.1.5', '29.6+']").unwrap();
+        let versions = ["26.1.5", "28.5.2", "29.5.3", "29.6.0", "29.10.1", "30.0.0"];
+        assert_eq!(
+            versions.map(|version| fault.exists_with(version)),
+            [true, false, false, true, true, true]
+        );
     }
 
     #[test]

@@ -11,8 +11,8 @@ use crate::fault::{Expect, Fault};
 use crate::report::Report;
 use crate::run::Outcome;
 
-/// Where a run saves its bundle in the node.
-const BUNDLE: &str = "/run/lab/judged.tar.zst";
+/// Where a run saves its bundle in the node: on a file system that no fault fills.
+const BUNDLE: &str = "/dev/shm/judged.tar.zst";
 
 /// A report with the bundle that it judged.
 pub(crate) struct Recording {

@@ -30,7 +30,7 @@ const PAUSE: Duration = Duration::from_millis(300);
 pub struct Bench {
     /// The program under test.
     pub doctor: PathBuf,
-    /// Engines, assigned to the nodes round-robin; if empty, the engine installed on this host.
+    /// Engines, assigned to the nodes round-robin; if empty, [`Engine::standard`].
     pub engines: Vec<String>,
     /// Number of labs at the same time.
     pub jobs: usize,
@@ -214,14 +214,13 @@ impl Bench {
 
     fn supports(&self, fault: &Fault) -> Result<bool> {
         let used: Vec<Engine> = match self.engines.as_slice() {
-            [] => vec![Engine::host().context("there is no engine here")?],
+            [] => vec![Engine::standard().context("there is no engine here")?],
             engines => engines.iter().map(|engine| Engine::find(engine)).collect::<Result<_>>()?,
         };
         if fault.esp && !lab::encrypts()? {
             return Ok(false);
         }
-        let has_fault = |engine: &Engine| fault.engines.iter().any(|version| version == engine.version());
-        Ok(fault.engines.is_empty() || used.iter().all(has_fault))
+        Ok(used.iter().all(|engine| fault.exists_with(engine.version())))
     }
 
     /// Runs the doctor until its report matches the expectation, or until the time limit.

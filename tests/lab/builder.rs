@@ -43,7 +43,7 @@ impl Builder {
         self
     }
 
-    /// Engines by version, Debian suite or folder of programs, assigned to the nodes round-robin; the engine of the host if empty.
+    /// Engines by version, Debian suite or folder of programs, assigned to the nodes round-robin; [`Engine::standard`] if empty.
     pub fn engines(mut self, versions: &[&str]) -> Self {
         self.engines = versions.iter().map(|&version| version.to_owned()).collect();
         self
@@ -82,7 +82,7 @@ impl Builder {
         let mut engines =
             self.engines.iter().map(|version| Engine::find(version)).collect::<Result<Vec<_>>>()?;
         if engines.is_empty() {
-            engines.push(Engine::host()?);
+            engines.push(Engine::standard()?);
         }
         let image = if self.without_engine { None } else { Some(image::tar()?) };
         switch::widen_neighbour_table(roles.len())?;

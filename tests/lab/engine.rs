@@ -1,5 +1,6 @@
 //! The engines: the host's own, those of other Debian releases, unpacked beside it, and those in a folder of programs.
 
+use std::env;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -28,6 +29,11 @@ impl Engine {
         let printed =
             run(Command::new("dockerd").arg("--version")).context("failed to find the host's engine")?;
         Ok(Self { version: version(&printed)?, root: "/".to_owned() })
+    }
+
+    /// The engine of a lab that names none: the one that `SWARM_LAB_ENGINE` names, else that of the host.
+    pub fn standard() -> Result<Self> {
+        env::var("SWARM_LAB_ENGINE").map_or_else(|_| Self::host(), |wanted| Self::find(&wanted))
     }
 
     /// The engine of this version or of this Debian suite; fetched, if neither the host nor the cache has it. A text with a
