@@ -26,6 +26,8 @@ pub enum Step {
         pointer: String,
         /// The new value as JSON, or none to remove the key.
         to: Option<String>,
+        /// The reason is that dockerd rejects the key with its value. A fix lets dockerd confirm that first.
+        rejected: bool,
     },
     /// Repair the syntax of a JSON file.
     RepairJson {

@@ -169,6 +169,8 @@ pub struct Placement {
     pub constraints: Vec<String>,
     /// The most tasks on one node; 0 is no limit.
     pub max_replicas: u64,
+    /// The labels of its placement preferences, such as `node.labels.rack`.
+    pub spread_over: Vec<String>,
     /// The platforms the image was built for; empty where they are not known.
     pub platforms: Vec<Platform>,
 }

@@ -1,9 +1,9 @@
 use super::exit_cause::exit_cause;
 use super::exit_reason::{exit_reason, is_oom_kill, is_panic};
-use super::panic::package;
-use super::regressions::fixed_panic;
+use super::panic::{frames, package};
 use crate::model::copied_log::is_copy;
 use crate::model::engine_version::EngineVersion;
+use crate::model::regressions::fixed_panic;
 use crate::model::state_files::is_exhaustion;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
 use facts::log::{Line, Program};
@@ -86,8 +86,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let commands = cause.commands(&reason.message, &host.engine_service(), &host.daemon_json_path());
         ("Find out what exhausts the resources of dockerd", cause.text.to_owned(), commands)
     } else {
-        let target = match package.and_then(|package| fixed_panic(package, version.as_ref())) {
-            Some(row) => format!("upgrade to {}, which fixes it ({})", row.fixed_in, row.source),
+        let target = match fixed_panic(&frames(&log.lines, reason), version.as_ref()) {
+            Some((row, fixed_in)) => format!("upgrade to {fixed_in}, which fixes it ({})", row.source),
             None => "upgrade to the newest release; if it crashes again, report the goroutine to moby/moby"
                 .to_owned(),
         };

@@ -1,9 +1,10 @@
 use super::directives::{NEWEST, closest, directive, equally_close, flattened, known};
 use super::exit_reason::exit_message;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};
+use crate::model::engine_version::EngineVersion;
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
 use facts::engine::{DaemonJson, Process};
 use facts::log::Line;
-use facts::{Host, Seen};
+use facts::{Gap, Host, Seen, Why};
 
 check! {
     /// `daemon.json` is valid JSON and contains options that dockerd rejects.
@@ -18,8 +19,9 @@ check! {
     /// has `-H fd://`, so `hosts` in the file needs a drop-in whose `ExecStart` has no `-H`.
     ///
     /// ## When it is wrong
-    /// When the engine is newer than this doctor and knows the key; the confidence is low then. An engine that was started
-    /// after the file was last written has accepted it, and there is no finding.
+    /// When a distribution added the key to its build. A fix asks `dockerd --validate` first, and keeps a key that dockerd
+    /// accepts. Where the engine is newer than this doctor, a key that the doctor does not know makes the check unknown. An
+    /// engine that was started after the file was last written has accepted it, and there is no finding.
     ///
     /// Source: moby `daemon/config/config.go`, `findConfigurationConflicts`.
     "engine/daemon-json-refused": Error, "daemon.json has options that dockerd rejects";
@@ -32,14 +34,38 @@ check! {
 /// What to do about an unknown key.
 const REMOVE: &str = "remove the key";
 
+/// What is wrong with a key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reason {
+    /// The table of options does not have it.
+    Unlisted,
+    /// This version does not have it, or its value has the wrong type.
+    Invalid,
+    /// It is also set as a flag.
+    AlsoFlag,
+}
+
 /// A key that dockerd rejects, and why.
 struct Refusal {
     key: String,
     what: String,
     advice: String,
-    confidence: Confidence,
+    reason: Reason,
     /// The correction, if only one is possible: JSON pointers with new values, or `None` for keys to remove.
     edits: Vec<(String, Option<String>)>,
+}
+
+impl Refusal {
+    fn steps(&self, host: &Host, file: &DaemonJson) -> Vec<Step> {
+        let step = |(pointer, to): (String, Option<String>)| Step::EditJson {
+            node: host.name.clone().into(),
+            file: file.path.clone(),
+            pointer,
+            to,
+            rejected: self.reason != Reason::AlsoFlag,
+        };
+        self.edits.iter().cloned().map(step).collect()
+    }
 }
 
 fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
@@ -59,12 +85,23 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .ok()
             .and_then(|log| Some((log, exit_message(log).filter(|line| is_refusal(line))?))),
     };
-    let version = host.version.get().ok().and_then(|version| version.engine.split('.').next()?.parse().ok());
+    let version = host.version.get().ok().and_then(|version| EngineVersion::parse(&version.engine));
     let mut refusals = Vec::new();
     for (key, value) in flattened(config) {
         refusals.extend(refusal(key, value, config, version, process));
     }
-    if let Some(confidence) = refusals.iter().map(|refusal| refusal.confidence).max() {
+    if let Some(newer) = EngineVersion::of_host(host).filter(|version| *version > NEWEST) {
+        let is_named = |key: &str| exited.is_some_and(|(_, line)| line.message.contains(key));
+        for open in refusals.extract_if(.., |it| it.reason == Reason::Unlisted && !is_named(&it.key)) {
+            let what = format!(
+                "\"{}\" is not an option up to engine {NEWEST}, and this engine is {newer}; run dockerd --validate",
+                open.key
+            );
+            let gap = Gap { source: seen.source.clone(), why: Why::Undecidable { what } };
+            out.inconclusive(Subject::Node(host.name.clone()), gap);
+        }
+    }
+    if !refusals.is_empty() {
         let line = |refusal: &Refusal| file.text.line_of_key(&refusal.key);
         let one = |refusal: &Refusal| match line(refusal) {
             Some(line) => format!("line {line}: {}", refusal.what),
@@ -79,10 +116,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         for quote in quotes {
             finding.with(quote);
         }
-        finding.confidence(confidence);
-        if confidence == Confidence::Low {
-            finding.severity(Severity::Warning);
-        }
+        finding.confidence(Confidence::Medium);
         if let (Some(process), Ok(engine)) = (process, &engine) {
             let shown = format!("dockerd pid {} was started before the file was written", process.pid);
             finding.with(Evidence::value(engine, shown));
@@ -95,13 +129,12 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let editable = |refusal: &Refusal| !refusal.edits.is_empty() && config.contains_key(&refusal.key);
         let editable = refusals.iter().all(editable);
         let edits =
-            refusals.into_iter().filter(|_| editable).flat_map(|refusal| refusal.edits).collect::<Vec<_>>();
+            refusals.iter().filter(|_| editable).flat_map(|refusal| refusal.steps(host, file)).collect();
         finding.remedy(remedy(host, file, &advice, edits, process.is_some()));
         return Ok(());
     }
     // Errors that no table has, such as an unknown log level, are in the last message of dockerd.
     if let Some((log, line)) = exited
-        && refusals.is_empty()
         && !changed_since(file, line)
     {
         let message = line
@@ -126,7 +159,12 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             false,
         ));
     }
-    if refusals.is_empty() && !config.is_empty() && engine?.running().is_none() {
+    let depends_on_version =
+        |(key, _): &(&str, _)| directive(key).is_some_and(|it| !it.is_in_every_version());
+    if flattened(config).iter().any(depends_on_version) {
+        host.version.get()?;
+    }
+    if !config.is_empty() && engine?.running().is_none() {
         host.log.get()?;
     }
     Ok(())
@@ -149,11 +187,11 @@ fn refusal(
     key: &str,
     value: &serde_json::Value,
     config: &serde_json::Map<String, serde_json::Value>,
-    version: Option<u16>,
+    version: Option<EngineVersion>,
     process: Option<&Process>,
 ) -> Option<Refusal> {
-    let refused = |what: String, advice: String, confidence, edits| {
-        Some(Refusal { key: key.to_owned(), what, advice, confidence, edits })
+    let refused = |what: String, advice: String, reason, edits| {
+        Some(Refusal { key: key.to_owned(), what, advice, reason, edits })
     };
     let remove = || vec![(pointer(key), None)];
     let unknown = || format!("\"{key}\" is not an option of dockerd");
@@ -169,25 +207,22 @@ fn refusal(
             ),
             None => (unknown(), REMOVE.to_owned(), remove()),
         };
-        // A newer engine may have options that this table lacks.
-        let confidence =
-            if version.is_some_and(|major| major > NEWEST) { Confidence::Low } else { Confidence::Medium };
-        return refused(what, advice, confidence, edits);
+        return refused(what, advice, Reason::Unlisted, edits);
     };
-    if let Some(major) = version.filter(|major| *major < directive.since || *major >= directive.until) {
-        let when = if major < directive.since {
+    if let Some(version) = version.filter(|it| *it < directive.since || directive.is_removed(*it, value)) {
+        let when = if version < directive.since {
             format!("it was added in {}", directive.since)
         } else {
             format!("it was removed in {}", directive.until)
         };
-        let what = format!("dockerd {major} does not have the option \"{key}\": {when}");
-        return refused(what, REMOVE.to_owned(), Confidence::Medium, remove());
+        let what = format!("dockerd {version} does not have the option \"{key}\": {when}");
+        return refused(what, REMOVE.to_owned(), Reason::Invalid, remove());
     }
     if let Some(wanted) = directive.kind.rejects(value) {
         let what = format!("\"{key}\" must be {wanted}, and is {value}");
         let edits = directive.kind.corrected(value).into_iter();
         let edits = edits.map(|(suffix, to)| (pointer(key) + &suffix, Some(to.to_string()))).collect();
-        return refused(what, format!("make it {wanted}"), Confidence::Medium, edits);
+        return refused(what, format!("make it {wanted}"), Reason::Invalid, edits);
     }
     // dockerd merges the runtimes of both places.
     let flag = process.filter(|_| key != "runtimes").and_then(|process| flag_of(process, directive.flag));
@@ -200,7 +235,7 @@ fn refusal(
     refused(
         what,
         format!("remove \"{key}\" from the file, or {flag} from the unit that starts dockerd"),
-        Confidence::Medium,
+        Reason::AlsoFlag,
         if same && !value.is_array() { remove() } else { Vec::new() },
     )
 }
@@ -211,12 +246,12 @@ fn renamed(
     value: &serde_json::Value,
     closest: &'static str,
     config: &serde_json::Map<String, serde_json::Value>,
-    version: Option<u16>,
+    version: Option<EngineVersion>,
 ) -> Vec<(String, Option<String>)> {
     let fits = directive(closest).is_some_and(|directive| {
         directive.kind.rejects(value).is_none()
             && match version {
-                Some(major) => (directive.since..directive.until).contains(&major),
+                Some(version) => version >= directive.since && version.0 < directive.until,
                 // The version of an engine that does not run is unknown.
                 None => directive.is_in_every_version(),
             }
@@ -270,13 +305,7 @@ fn quote(seen: &Seen<Option<DaemonJson>>, file: &DaemonJson, key: &str, line: Op
 }
 
 /// The edits, or the advice for a person where not every key can be edited.
-fn remedy(
-    host: &Host,
-    file: &DaemonJson,
-    advice: &str,
-    edits: Vec<(String, Option<String>)>,
-    alive: bool,
-) -> Remedy {
+fn remedy(host: &Host, file: &DaemonJson, advice: &str, mut edits: Vec<Step>, alive: bool) -> Remedy {
     let start = if alive {
         ("validate it with dockerd (23.0 and later)", "dockerd --validate".to_owned())
     } else {
@@ -290,20 +319,14 @@ fn remedy(
         },
         Step::Manual { node: host.name.clone().into(), text: start.0.into(), commands: vec![start.1] },
     ];
-    let edit = |(pointer, to): (String, Option<String>)| Step::EditJson {
-        node: host.name.clone().into(),
-        file: file.path.clone(),
-        pointer,
-        to,
-    };
-    let by_hand = if edits.is_empty() { by_hand } else { Vec::new() };
-    let mut out: Vec<Step> = edits.into_iter().map(edit).collect();
-    out.extend((!alive).then(|| Step::StartEngine { node: host.name.clone().into() }));
+    if !edits.is_empty() && !alive {
+        edits.push(Step::StartEngine { node: host.name.clone().into() });
+    }
     Remedy {
         title: "Correct the options in daemon.json".into(),
         risk: Risk::Safe,
         impact: "None until the engine is started; a running engine keeps its configuration.".into(),
-        steps: if by_hand.is_empty() { out } else { by_hand },
+        steps: if edits.is_empty() { by_hand } else { edits },
     }
 }
 

@@ -1,6 +1,7 @@
 //! The options of daemon.json with the type of each value, as the engines 20.10.5, 20.10.24, 26.1.5 and 28.5.2 accepted or
-//! rejected them; those of 29 are from its source.
+//! rejected them; those of the other releases up to 29.7.2 are from their source.
 
+use crate::model::engine_version::EngineVersion;
 use serde_json::Value;
 
 /// A key of daemon.json.
@@ -11,8 +12,8 @@ pub(super) struct Directive {
     pub(super) flag: &'static str,
     /// The type of its value.
     pub(super) kind: Kind,
-    /// The first major version with it.
-    pub(super) since: u16,
+    /// The first release with it.
+    pub(super) since: EngineVersion,
     /// The first major version without it.
     pub(super) until: u16,
 }
@@ -20,7 +21,14 @@ pub(super) struct Directive {
 impl Directive {
     /// Whether every version has it.
     pub(super) fn is_in_every_version(&self) -> bool {
-        self.since == 0 && self.until == NEVER
+        self.since == FIRST && self.until == NEVER
+    }
+
+    /// Whether this version rejects the option with this value, because it was removed. The major version that removes an
+    /// option still accepts its empty value.
+    pub(super) fn is_removed(&self, version: EngineVersion, value: &Value) -> bool {
+        let is_empty = value.is_null() || *value == "" || *value == 0;
+        version.0 > self.until || (version.0 == self.until && !is_empty)
     }
 }
 
@@ -47,23 +55,26 @@ pub(super) enum Kind {
     Any,
 }
 
-/// The newest major version that this table was compared with.
-pub(super) const NEWEST: u16 = 29;
+/// The newest release that this table was compared with.
+pub(super) const NEWEST: EngineVersion = EngineVersion(29, 7, 2);
+
+/// Every version has had it.
+const FIRST: EngineVersion = EngineVersion(0, 0, 0);
 
 /// No version has removed it.
 const NEVER: u16 = u16::MAX;
 
 const fn one(key: &'static str, kind: Kind) -> Directive {
-    Directive { key, flag: key, kind, since: 0, until: NEVER }
+    Directive { key, flag: key, kind, since: FIRST, until: NEVER }
 }
 
 /// A list: its key is in the plural and its flag in the singular.
 const fn many(key: &'static str, flag: &'static str, kind: Kind) -> Directive {
-    Directive { key, flag, kind, since: 0, until: NEVER }
+    Directive { key, flag, kind, since: FIRST, until: NEVER }
 }
 
-const fn since(major: u16, directive: Directive) -> Directive {
-    Directive { since: major, ..directive }
+const fn since(major: u16, minor: u16, directive: Directive) -> Directive {
+    Directive { since: EngineVersion(major, minor, 0), ..directive }
 }
 
 const fn until(major: u16, directive: Directive) -> Directive {
@@ -73,16 +84,16 @@ const fn until(major: u16, directive: Directive) -> Directive {
 #[rustfmt::skip]
 const DIRECTIVES: &[Directive] = &[
     many("add-runtime", "add-runtime", Kind::Any),
-    since(28, one("allow-direct-routing", Kind::Switch)),
+    since(28, 2, one("allow-direct-routing", Kind::Switch)),
     one("allow-nondistributable-artifacts", Kind::Texts),
-    one("api-cors-header", Kind::Text),
+    until(28, one("api-cors-header", Kind::Text)),
     many("authorization-plugins", "authorization-plugin", Kind::Texts),
     one("bip", Kind::Text),
-    since(28, one("bip6", Kind::Text)),
+    since(28, 0, one("bip6", Kind::Text)),
     one("bridge", Kind::Text),
-    since(28, one("bridge-accept-fwmark", Kind::Text)),
+    since(29, 0, one("bridge-accept-fwmark", Kind::Text)),
     one("builder", Kind::Object),
-    since(24, many("cdi-spec-dirs", "cdi-spec-dir", Kind::Texts)),
+    since(25, 0, many("cdi-spec-dirs", "cdi-spec-dir", Kind::Texts)),
     one("cgroup-parent", Kind::Text),
     until(23, one("cluster-advertise", Kind::Text)),
     until(23, one("cluster-store", Kind::Text)),
@@ -101,9 +112,10 @@ const DIRECTIVES: &[Directive] = &[
     one("default-gateway", Kind::Text),
     one("default-gateway-v6", Kind::Text),
     one("default-ipc-mode", Kind::Text),
-    since(24, many("default-network-opts", "default-network-opt", Kind::Object)),
+    since(24, 0, many("default-network-opts", "default-network-opt", Kind::Object)),
     one("default-runtime", Kind::Text),
     one("default-shm-size", Kind::Text),
+    since(29, 7, one("default-stop-timeout", Kind::Number)),
     many("default-ulimits", "default-ulimit", Kind::Object),
     one("deprecated-key-path", Kind::Any),
     one("dns", Kind::Texts),
@@ -113,24 +125,24 @@ const DIRECTIVES: &[Directive] = &[
     one("exec-root", Kind::Text),
     one("experimental", Kind::Switch),
     many("features", "feature", Kind::Switches),
-    since(29, one("firewall-backend", Kind::Text)),
+    since(29, 0, one("firewall-backend", Kind::Text)),
     one("fixed-cidr", Kind::Text),
     one("fixed-cidr-v6", Kind::Text),
     until(23, one("graph", Kind::Text)),
     one("group", Kind::Text),
     one("help", Kind::Any),
     one("host-gateway-ip", Kind::Text),
-    since(28, many("host-gateway-ips", "host-gateway-ip", Kind::Texts)),
+    since(28, 0, many("host-gateway-ips", "host-gateway-ip", Kind::Texts)),
     many("hosts", "host", Kind::Texts),
-    since(23, one("http-proxy", Kind::Text)),
-    since(23, one("https-proxy", Kind::Text)),
+    since(23, 0, one("http-proxy", Kind::Text)),
+    since(23, 0, one("https-proxy", Kind::Text)),
     one("icc", Kind::Switch),
     one("init", Kind::Switch),
     one("init-path", Kind::Text),
     many("insecure-registries", "insecure-registry", Kind::Texts),
     one("ip", Kind::Text),
     one("ip-forward", Kind::Switch),
-    since(28, one("ip-forward-no-drop", Kind::Switch)),
+    since(28, 0, one("ip-forward-no-drop", Kind::Switch)),
     one("ip-masq", Kind::Switch),
     one("ip6tables", Kind::Switch),
     one("iptables", Kind::Switch),
@@ -138,20 +150,21 @@ const DIRECTIVES: &[Directive] = &[
     many("labels", "label", Kind::Texts),
     one("live-restore", Kind::Switch),
     one("log-driver", Kind::Text),
-    since(23, one("log-format", Kind::Text)),
+    since(25, 0, one("log-format", Kind::Text)),
     one("log-level", Kind::Text),
     many("log-opts", "log-opt", Kind::TextMap),
     one("max-concurrent-downloads", Kind::Number),
     one("max-concurrent-uploads", Kind::Number),
     one("max-download-attempts", Kind::Number),
     one("metrics-addr", Kind::Text),
-    since(29, one("min-api-version", Kind::Text)),
+    since(29, 0, one("min-api-version", Kind::Text)),
     one("mtu", Kind::Number),
     one("network-control-plane-mtu", Kind::Number),
     one("network-diagnostic-port", Kind::Number),
     one("no-new-privileges", Kind::Switch),
-    since(23, one("no-proxy", Kind::Text)),
+    since(23, 0, one("no-proxy", Kind::Text)),
     many("node-generic-resources", "node-generic-resource", Kind::Texts),
+    since(29, 2, one("nri-opts", Kind::Object)),
     until(25, one("oom-score-adjust", Kind::Number)),
     one("pidfile", Kind::Text),
     one("raw-logs", Kind::Switch),
@@ -175,7 +188,7 @@ const DIRECTIVES: &[Directive] = &[
     one("userland-proxy", Kind::Switch),
     one("userland-proxy-path", Kind::Text),
     one("userns-remap", Kind::Text),
-    since(23, one("validate", Kind::Any)),
+    since(23, 0, one("validate", Kind::Any)),
     one("version", Kind::Any),
 ];
 
@@ -187,6 +200,7 @@ const WHOLE: &[&str] = &[
     "default-ulimits",
     "features",
     "log-opts",
+    "nri-opts",
     "runtimes",
 ];
 

@@ -638,7 +638,6 @@ const CAUSES: &[ExitCause] = &[
             "containerd snapshotter is enabled but containerd is not configured",
             "snapshotter selection failed",
             "failed to get containerd plugins",
-            "configured driver \"",
         ],
         state: "the containerd image store is on, and its containerd cannot serve it",
         title: "Repair containerd's snapshotter and start the engine",
@@ -765,6 +764,20 @@ const CAUSES: &[ExitCause] = &[
         text: "after a change of the kernel, install its module for that driver, or boot the earlier kernel; to start without the old \
                images and containers, move the directory of the driver out of the data root",
         commands: &["ls /var/lib/docker", "uname -r", "grep -wE 'overlay|aufs|btrfs|zfs' /proc/filesystems"],
+    },
+    // From 29 on, a name that is no classic storage driver is taken for a snapshotter (moby `daemon/image_store_choice.go`).
+    ExitCause {
+        patterns: &["configured driver \""],
+        state: "its storage driver is unknown, or is a snapshotter that containerd cannot load",
+        title: "Set a storage driver or snapshotter that exists, and start the engine",
+        text: "remove \"storage-driver\" from daemon.json and from the flags, or correct it: aufs, overlay and devicemapper no longer \
+               exist. A snapshotter must be enabled in containerd; those of zfs and btrfs need a file system of that type below \
+               /var/lib/containerd",
+        commands: &[
+            "grep -n storage-driver CONFIG",
+            "ctr plugins ls | grep snapshotter",
+            "ls /var/lib/docker",
+        ],
     },
     ExitCause {
         patterns: &["driver not supported", "graphdriver"],
@@ -950,7 +963,7 @@ const CAUSES: &[ExitCause] = &[
         commands: &["stat -fc %T /sys/fs/cgroup", "dockerd --version"],
     },
     ExitCause {
-        patterns: &["create ID mappings"],
+        patterns: &["create ID mappings", "creating ID mappings"],
         state: "the user of its \"userns-remap\" has no range of subordinate IDs",
         title: "Add subordinate IDs for userns-remap and start the engine",
         text: "add a line `USER:START:65536` to both files, with a range that no other user has; the USER of the value default is \

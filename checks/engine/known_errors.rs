@@ -1,6 +1,7 @@
 //! Error lines of dockerd that need no separate finding: those of healthy engines, and those that another check
 //! judges.
 
+use crate::model::missing_image::is_missing_image;
 use facts::log::{Line, has_part};
 
 /// What is known about an error line.
@@ -63,6 +64,12 @@ const KNOWN: &[(&[&str], Known)] = &[
     (&["error deallocating attachment for network"], Routine),
     (&["error reallocating node", "cannot be found"], Routine),
     (&["Failed add IP alias"], Routine),
+    (&["Failed to remove IP alias"], Routine),
+    // A backend arrives for a network whose load balancer is not there yet, or was removed (libnetwork `service_linux.go`).
+    (&["addLBBackend "], RoutineUnlessRepeated),
+    (&["failed adding container name resolution"], RoutineUnlessRepeated),
+    // The containerd image store looks for signatures at each pull, load and tag; only an image with an index can have one.
+    (&["failed to validate image signature", "expected image index descriptor"], Routine),
     (&["set up rule failed", " -D "], Routine),
     (&["failed to remove node", "dispatcher is stopped"], Routine),
     // Each orchestrator of a new leader deletes the tasks of removed services (swarmkit `orchestrator/taskinit/init.go`).
@@ -205,6 +212,7 @@ const SHOWN: &[(&str, &str)] = &[
     ("task: non-zero exit", "service/crash-loop"),
     ("unhealthy container", "service/crash-loop"),
     ("No such image", "service/image-unavailable"),
+    ("failed to resolve reference ", "service/image-unavailable"),
     ("not manually attachable", "network/not-attachable"),
     ("is already part of a swarm", "swarm/already-a-member"),
     ("update out of sequence", "service/update-conflict"),
@@ -231,10 +239,13 @@ const SHOWN: &[(&str, &str)] = &[
     ("update paused due to failure", "service/update-paused"),
     ("incomplete log stream", "swarm/node-down"),
     ("Cannot connect to the Docker daemon", "engine/unreachable"),
+    ("failed to connect to the docker API at", "engine/unreachable"),
+    ("permission denied while trying to connect to the ", "engine/unreachable"),
     ("received message larger than max", "swarm/message-too-large"),
     ("conflicts with existing route", "network/subnet-overlap"),
     ("Failed to create a new service for vip", "host/ipvs-missing"),
-    ("Failed to add real server", "network/ipvs-backend-stale"),
+    ("Failed to create real server", "network/ipvs-backend-stale"),
+    ("Failed to add ingress", "host/ingress-rules-missing"),
     ("no destination available", "service/replicas-missing"),
     ("could not add neighbor entry", "network/fdb-stale"),
     ("vxlan: Cannot bind port", "network/port-taken"),
@@ -269,7 +280,11 @@ pub fn known_line(line: &Line) -> Option<Known> {
 /// What is known about an error line with this message and `error` field.
 pub(super) fn known(message: &str, error: &str) -> Option<Known> {
     let holds = |part: &&str| has_part(message, part) || has_part(error, part);
-    KNOWN.iter().find(|(parts, _)| parts.iter().all(holds)).map(|(_, known)| *known)
+    let of_image = || {
+        (message == "fatal task error" && is_missing_image(error))
+            .then_some(JudgedBy("service/image-unavailable"))
+    };
+    KNOWN.iter().find(|(parts, _)| parts.iter().all(holds)).map(|(_, known)| *known).or_else(of_image)
 }
 
 #[cfg(test)]

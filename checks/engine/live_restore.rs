@@ -1,3 +1,4 @@
+use crate::model::engine_version::EngineVersion;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};
 use facts::engine::DaemonJson;
 use facts::swarm::LocalState;
@@ -13,7 +14,8 @@ check! {
     ///
     /// ## How to fix it
     /// Set `"live-restore": false` in daemon.json and reload the engine. Removing the key is not enough while the engine
-    /// runs: a reload without the key keeps the old value. Remove the flag from the unit if it is set there.
+    /// runs: a reload without the key keeps the old value. Remove the flag from the unit if it is set there. Do not reload
+    /// 29.0.0 to 29.2.1 with `dns` or `host-gateway-ips`: a reload erases their addresses (moby#52060).
     ///
     /// ## When it is wrong
     /// On an engine that is not meant to join a swarm; there it is only a warning.
@@ -21,7 +23,7 @@ check! {
     /// Source: moby `daemon/config/config_linux.go` (`IsSwarmCompatible`), docker/docs#16059.
     "engine/live-restore": Error, "live restore is on, which swarm mode does not allow";
     healthy "live restore is off";
-    needs DaemonJson, EngineProcess, Info, SwarmState, EngineLog, Join;
+    needs DaemonJson, EngineProcess, Info, SwarmState, EngineLog, Join, Version;
     caused_by "engine/daemon-json-malformed", "engine/daemon-json-refused";
     for each Host: run
 }
@@ -123,6 +125,20 @@ fn member(host: &Host) -> Result<bool, Gap> {
     Ok(host.swarm_state.get()?.is_some())
 }
 
+/// Whether a reload gives new containers `invalid IP` in place of the addresses that the engine is configured with.
+fn reload_erases_addresses(host: &Host) -> bool {
+    let affected = EngineVersion(29, 0, 0)..EngineVersion(29, 3, 0);
+    let is_set = |option: &&str| match (host.daemon_json.get(), host.engine.get()) {
+        (Ok(file), Ok(engine)) => {
+            file.value.as_ref().is_some_and(|file| file.key(option).is_some())
+                || engine.running().is_some_and(|process| process.flag(option).is_some())
+        }
+        _ => true,
+    };
+    EngineVersion::of_host(host).is_some_and(|version| affected.contains(&version))
+        && ["dns", "host-gateway-ip", "host-gateway-ips"].iter().any(is_set)
+}
+
 fn remedy(host: &Host, by_flag: bool, running: bool) -> Remedy {
     let node = host.name.clone();
     let file = host.daemon_json.get().ok().and_then(|seen| seen.value.as_ref().map(|file| file.path.clone()));
@@ -131,6 +147,7 @@ fn remedy(host: &Host, by_flag: bool, running: bool) -> Remedy {
         file: file.unwrap_or_else(|| "/etc/docker/daemon.json".into()),
         pointer: "/live-restore".into(),
         to: Some("false".into()),
+        rejected: false,
     }];
     if by_flag {
         steps = vec![Step::Manual {
@@ -139,16 +156,21 @@ fn remedy(host: &Host, by_flag: bool, running: bool) -> Remedy {
             commands: vec!["systemctl cat docker".into(), "systemctl edit --full docker".into()],
         }];
     }
-    steps.push(match (running, by_flag) {
-        (true, false) => Step::ReloadEngine { node: node.into() },
-        (false, false) => Step::StartEngine { node: node.into() },
-        (_, true) => Step::RestartEngine { node: node.into() },
-    });
-    let reload = running && !by_flag;
+    let is_on_in_engine = !host.info.get().is_ok_and(|info| !info.live_restore);
+    let load = match (running, by_flag) {
+        (_, true) => Some(Step::RestartEngine { node: node.into() }),
+        (false, false) => Some(Step::StartEngine { node: node.into() }),
+        (true, false) if reload_erases_addresses(host) => {
+            is_on_in_engine.then(|| Step::RestartEngine { node: node.into() })
+        }
+        (true, false) => Some(Step::ReloadEngine { node: node.into() }),
+    };
+    let safe = matches!(load, None | Some(Step::ReloadEngine { .. }));
+    steps.extend(load);
     Remedy {
         title: "Turn off live restore".into(),
-        risk: if reload { Risk::Safe } else { Risk::Disruptive },
-        impact: if reload {
+        risk: if safe { Risk::Safe } else { Risk::Disruptive },
+        impact: if safe {
             "Running tasks are not affected.".into()
         } else {
             "The engine restarts, and with it the tasks of this node.".into()

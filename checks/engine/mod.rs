@@ -18,7 +18,6 @@ mod memory_high;
 mod nftables_backend;
 mod not_enabled;
 mod panic;
-mod regressions;
 mod second_engine;
 mod stop_signal_denied;
 mod task_database_large;

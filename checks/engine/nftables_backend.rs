@@ -1,6 +1,7 @@
 use super::exit_reason::exit_message;
+use crate::model::engine_version::EngineVersion;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};
-use facts::engine::DaemonJson;
+use facts::engine::{DaemonJson, Process};
 use facts::swarm::LocalState;
 use facts::{Gap, Host, Seen, Why};
 
@@ -17,29 +18,35 @@ check! {
     /// Set `"firewall-backend": "iptables"` in daemon.json, or remove the flag from the unit, and restart the engine.
     ///
     /// ## When it is wrong
-    /// With `"iptables": false` or the feature `swarm-nftables` there is no conflict, and no finding. On an engine that is
-    /// not meant to join a swarm it is only a warning.
+    /// With `"iptables": false` or, from 29.6, the feature `swarm-nftables` there is no conflict, and no finding. On an
+    /// engine that is not meant to join a swarm it is only a warning.
     ///
     /// Source: moby `daemon/config/config_linux.go` (`IsSwarmCompatible`, 29.0 and later); moby#50467.
     "engine/nftables-backend": Error, "the firewall backend is nftables, which swarm mode does not allow";
     healthy "the firewall backend is compatible with swarm mode";
-    needs DaemonJson, EngineProcess, Info, SwarmState, EngineLog, Join;
+    needs DaemonJson, EngineProcess, Info, SwarmState, EngineLog, Join, Version;
     caused_by "engine/daemon-json-malformed", "engine/daemon-json-refused";
     for each Host: run
 }
 
 /// The message with which dockerd exits.
 const MESSAGE: &str = "--firewall-backend=nftables is incompatible with swarm mode";
+/// The feature that allows nftables in a swarm.
+const FEATURE: &str = "swarm-nftables";
 
 fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let info = host.info.get();
     let engine = host.engine.get();
     let process = engine.as_ref().ok().and_then(|engine| engine.process.as_ref());
-    let file = in_file(host);
-    let mut evidence: Vec<Evidence> = file.iter().flatten().cloned().collect();
+    let exempt = is_exempt(host, process);
+    if exempt == Ok(true) {
+        return Ok(());
+    }
+    let mut evidence: Vec<Evidence> = in_file(host).into_iter().collect();
     let by_flag = process.is_some_and(|process| process.flag("firewall-backend") == Some("nftables"));
     if let (Ok(engine), Some(process)) = (&engine, process)
         && by_flag
+        && exempt.is_ok()
     {
         let shown = format!("dockerd (pid {}) was started with --firewall-backend=nftables", process.pid);
         evidence.push(Evidence::value(engine, shown));
@@ -51,14 +58,18 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     {
         evidence.push(Evidence::log(log, line));
     }
-    let in_use = info.as_ref().ok().and_then(|info| info.firewall_backend.as_deref()) == Some("nftables");
-    if let Ok(info) = &info
-        && in_use
+    // With firewalld, the driver is `nftables+firewalld`.
+    let driver = info.as_ref().ok().and_then(|info| info.firewall_backend.as_deref());
+    let driver = driver.filter(|driver| driver.starts_with("nftables"));
+    let in_use = driver.is_some();
+    // A member that runs with it has started without a conflict, so the driver alone says nothing against it.
+    if let (Ok(info), Some(driver)) = (&info, driver)
+        && (!evidence.is_empty() || (exempt.is_ok() && info.swarm.state == LocalState::Inactive))
     {
-        evidence.push(Evidence::value(info, "FirewallBackend.Driver: nftables"));
+        evidence.push(Evidence::value(info, format!("FirewallBackend.Driver: {driver}")));
     }
     let Some(first) = evidence.first().cloned() else {
-        return file.map(drop);
+        return exempt.map(drop);
     };
     let member = member(host)?;
     let summary = match (member, running) {
@@ -81,19 +92,35 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     Ok(())
 }
 
-/// The line of daemon.json that selects nftables, unless another option avoids the conflict.
-fn in_file(host: &Host) -> Result<Option<Evidence>, Gap> {
+/// Whether an option in daemon.json or a flag avoids the conflict.
+fn is_exempt(host: &Host, process: Option<&Process>) -> Result<bool, Gap> {
     let seen = host.daemon_json.get()?;
-    let Some(file) = &seen.value else { return Ok(None) };
-    let config = file.parsed.as_ref().map_err(|fault| Gap {
-        source: seen.source.clone(),
-        why: Why::Malformed { line: fault.line, what: fault.what.clone() },
-    })?;
-    let nftables = config.get("firewall-backend").and_then(|value| value.as_str()) == Some("nftables");
-    let rules = config.get("iptables").and_then(|value| value.as_bool()) != Some(false);
-    let feature = config.get("features").and_then(|features| features.get("swarm-nftables")?.as_bool());
-    let conflict = nftables && rules && feature != Some(true);
-    Ok(conflict.then(|| quote(seen, file)))
+    if let Some(Err(fault)) = seen.value.as_ref().map(|file| &file.parsed) {
+        let why = Why::Malformed { line: fault.line, what: fault.what.clone() };
+        return Err(Gap { source: seen.source.clone(), why });
+    }
+    let option = |key: &str| seen.value.as_ref()?.key(key);
+    let rules =
+        option("iptables").and_then(serde_json::Value::as_bool).or_else(|| process?.switched_on("iptables"));
+    let is_feature = |arg: &String| {
+        let value = arg.strip_prefix("--feature=").unwrap_or(arg);
+        value.strip_suffix("=true").unwrap_or(value) == FEATURE
+    };
+    let feature = option("features").is_some_and(|features| features[FEATURE] == true)
+        || process.is_some_and(|process| process.args.iter().any(is_feature));
+    let knows_feature = || match EngineVersion::of_host(host) {
+        Some(version) => Ok(version >= EngineVersion(29, 6, 0)),
+        // A build without a version number is taken for a new one.
+        None => host.version.get().map(|_| true),
+    };
+    Ok(rules == Some(false) || (feature && knows_feature()?))
+}
+
+/// The line of daemon.json that selects nftables.
+fn in_file(host: &Host) -> Option<Evidence> {
+    let seen = host.daemon_json.get().ok()?;
+    let file = seen.value.as_ref()?;
+    (*file.key("firewall-backend")? == "nftables").then(|| quote(seen, file))
 }
 
 fn quote(seen: &Seen<Option<DaemonJson>>, file: &DaemonJson) -> Evidence {
@@ -125,6 +152,7 @@ fn remedy(host: &Host, by_flag: bool, running: bool, latent: bool) -> Remedy {
             file: host.daemon_json_path(),
             pointer: "/firewall-backend".into(),
             to: Some("\"iptables\"".into()),
+            rejected: false,
         }
     }];
     let safe = latent && !by_flag;

@@ -5,12 +5,17 @@ use facts::log::Line;
 /// The most lines after a panic in which its goroutine is looked for.
 const MOST: usize = 40;
 
+/// The lines of the goroutine that panicked, the innermost call first.
+pub(super) fn frames<'a>(lines: &'a [Line], panic: &Line) -> Vec<&'a str> {
+    let from = lines.iter().skip_while(|line| line.number != panic.number || line.file != panic.file);
+    let after = from.skip(1).take(MOST).filter(|line| line.program == panic.program);
+    let is_frame = |line: &&str| !line.starts_with("goroutine ");
+    after.map(|line| line.message.as_str()).skip_while(is_frame).skip(1).take_while(is_frame).collect()
+}
+
 /// The package in which a panic happened, by the first frame of its goroutine that is not of the Go runtime.
 pub(super) fn package<'a>(lines: &'a [Line], panic: &Line) -> Option<&'a str> {
-    let at = lines.iter().position(|line| line.number == panic.number && line.file == panic.file)?;
-    let after = lines.get(at + 1..)?.iter().take(MOST).filter(|line| line.program == panic.program);
-    let mut frames = after.skip_while(|line| !line.message.starts_with("goroutine ")).skip(1);
-    frames.find_map(|line| package_of_frame(&line.message))
+    frames(lines, panic).into_iter().find_map(package_of_frame)
 }
 
 /// What bbolt panics with when it reads a damaged file (bbolt `internal/common/page.go`, `internal/freelist`, `db.go`).

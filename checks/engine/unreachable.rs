@@ -3,10 +3,10 @@ use super::exit_reason::{
     ExitReason, blocking_containerd_exit, containerd_exit, exit_reason, own_containerd_crash,
 };
 use super::lifecycle::{Phase, phase, unfinished_start};
-use super::panic::{is_of_database, package};
-use super::regressions::fixed_panic;
+use super::panic::{frames, is_of_database, package};
 use crate::model::copied_log::is_copy;
 use crate::model::engine_version::EngineVersion;
+use crate::model::regressions::fixed_panic;
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};
 use facts::engine::{EngineProcess, EngineService, Process};
@@ -544,11 +544,10 @@ fn panicked(host: &Host, gap: &Gap, log: &Seen<Log>, line: &Line, out: &mut Find
     let summary = format!("{engine} crashed{place}, an engine bug: {}", line.message);
     let finding = report_exit(host, gap, summary, log, line, out);
     finding.confidence(Confidence::Medium);
-    let fixed = package.and_then(|package| fixed_panic(package, version.as_ref()));
-    let target = match fixed {
-        Some(row) => {
+    let target = match fixed_panic(&frames(&log.lines, line), version.as_ref()) {
+        Some((row, fixed_in)) => {
             finding.with(Evidence::value(log, format!("known: {} ({})", row.effect, row.source)));
-            format!("version {} or later fixes it", row.fixed_in)
+            format!("version {fixed_in} or later fixes it")
         }
         None => {
             "install the newest release of the engine; if it crashes again, report it with the goroutine to \

@@ -57,6 +57,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             file: file.path.clone(),
             pointer: "/iptables".into(),
             to: None,
+            rejected: false,
         },
         _ => Step::Manual {
             node: node().into(),

@@ -1,5 +1,6 @@
 //! The version of an engine.
 
+use facts::Host;
 use facts::log::{Line, Log};
 use std::fmt;
 
@@ -12,6 +13,14 @@ impl EngineVersion {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut numbers = text.split(|char: char| !char.is_ascii_digit()).map(|part| part.parse().ok());
         Some(Self(numbers.next()??, numbers.next()??, numbers.next().flatten().unwrap_or(0)))
+    }
+
+    /// The version that the engine of a host answers with; where it does not answer, the one that it logged last.
+    pub(crate) fn of_host(host: &Host) -> Option<Self> {
+        match host.version.get() {
+            Ok(version) => Self::parse(&version.engine),
+            Err(_) => Self::of_log(host.log.get().ok()?),
+        }
     }
 
     /// The version that the engine logged when it last started.

@@ -749,7 +749,8 @@ const COMMON: &[LastWords] = &[
         patterns: &["Too many open files", "too many open files", "EMFILE"],
         name: &[],
         state: "its limit of open files is reached",
-        text: "raise the limit of the service, or \"default-ulimits\" in daemon.json of the nodes",
+        text: "raise the limit of the service, or \"default-ulimits\" in daemon.json of the nodes; from containerd 2.1.5, \
+               which came with engine 29, the default is 1024",
         command: Some("docker service update --ulimit-add nofile=65536:65536 SERVICE"),
     },
     LastWords {

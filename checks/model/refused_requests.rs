@@ -16,27 +16,34 @@ pub(crate) struct RefusedRequest<'a> {
 }
 
 /// The refused requests, oldest first. Engines log only answers of status 500 and above.
-///
-/// Engines up to 20.10 write `Handler for POST /v1.41/swarm/join returned error: <reason>`; later ones write the reason
-/// to a field.
 pub(crate) fn refused_requests(log: &Seen<Log>) -> impl DoubleEndedIterator<Item = RefusedRequest<'_>> {
     log.lines.iter().filter(|line| line.program == Program::Engine).filter_map(|line| {
-        let (request, rest) = line.message.strip_prefix("Handler for ")?.split_once(" returned error")?;
-        let inline = rest.strip_prefix(": ").filter(|reason| !reason.is_empty());
-        let field = || line.fields.get("error").or_else(|| line.fields.get("error-response"));
-        let reason = inline.or_else(|| field().map(String::as_str))?;
-        Some(RefusedRequest { line, at: line.at?, request: without_version(request), reason })
+        let (request, reason) = request_and_reason(line)?;
+        Some(RefusedRequest { line, at: line.at?, request, reason })
     })
 }
 
-fn without_version(request: &str) -> String {
-    let Some((method, path)) = request.split_once(' ') else { return request.to_owned() };
+/// The request that a line reports as refused, without the API version, and the reason.
+///
+/// Engines up to 29.2 write `Handler for POST /v1.41/swarm/join returned error: <reason>`. 29.4 and later write the route, such
+/// as `/services/{id}/update`, and have the path and the reason in fields.
+pub(crate) fn request_and_reason(line: &Line) -> Option<(String, &str)> {
+    let (request, rest) = line.message.strip_prefix("Handler for ")?.split_once(" returned error")?;
+    let (method, route) = request.split_once(' ')?;
+    let field = |name: &str| line.fields.get(name).map(String::as_str);
+    let path = field("request-url").and_then(|url| url.split('?').next()).unwrap_or(route);
+    let inline = rest.strip_prefix(": ").filter(|reason| !reason.is_empty());
+    let reason = inline.or_else(|| field("error")).or_else(|| field("error-response"))?;
+    Some((without_version(method, path), reason))
+}
+
+fn without_version(method: &str, path: &str) -> String {
     let rest = path.strip_prefix("/v").and_then(|path| path.split_once('/'));
     match rest {
         Some((version, rest)) if version.starts_with(|c: char| c.is_ascii_digit()) => {
             format!("{method} /{rest}")
         }
-        _ => request.to_owned(),
+        _ => format!("{method} {path}"),
     }
 }
 

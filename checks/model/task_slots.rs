@@ -1,5 +1,6 @@
 //! The slots of a service, and the tasks that filled each, the newest first.
 
+use super::missing_image::is_missing_image;
 use crate::View;
 use facts::service::{Service, Task};
 use facts::swarm::NodeState;
@@ -132,9 +133,7 @@ fn lost_a_race(task: &Task) -> bool {
 
 /// Whether the node lacks the image of a task and could not pull it.
 pub(crate) fn lacks_image(task: &Task) -> bool {
-    ["No such image", "pull access denied", "manifest unknown", "no matching manifest"]
-        .iter()
-        .any(|words| task.error.contains(words))
+    is_missing_image(&task.error)
 }
 
 /// Seconds from a time to now; 0 where the time is not known.

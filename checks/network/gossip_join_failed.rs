@@ -78,7 +78,7 @@ impl Reason {
         ("connection reset", Self::Reset),
         ("operation not permitted", Self::NotSent),
         ("permission denied", Self::NotSent),
-        ("No installed keys could decrypt", Self::Keys),
+        ("installed keys could decrypt", Self::Keys),
         ("state is encrypted", Self::Keys),
     ];
 

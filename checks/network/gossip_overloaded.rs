@@ -34,7 +34,7 @@ const TIMES: usize = 3;
 /// What memberlist logs, with the state in words. Older versions write `UDP handler queue full`.
 const SIGNS: [(&str, &str); 4] = [
     ("handler queue full, dropping message", "the queue of incoming messages is full"),
-    ("Remote node state is larger than limit", "the tables are larger than one exchange may be"),
+    ("node state is larger than limit", "the tables are larger than one exchange may be"),
     ("Remote node state size is (", "the tables are larger than one exchange may be"),
     ("Too many pending push/pull requests", "too many exchanges wait"),
 ];

@@ -1,6 +1,7 @@
 use super::advice;
 use crate::model::engine_version::EngineVersion;
 use crate::{Evidence, Findings, Judged, Subject, Target, View};
+use facts::Timestamp;
 
 check! {
     /// Nodes run an engine release that is not maintained any more.
@@ -26,7 +27,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let old: Vec<String> = nodes
         .iter()
         .filter(|node| {
-            !node.engine.contains("dfsg") && EngineVersion::parse(&node.engine).is_some_and(is_old)
+            !node.engine.contains("dfsg")
+                && EngineVersion::parse(&node.engine)
+                    .is_some_and(|version| is_old(version, view.snapshot.taken))
         })
         .map(|node| format!("{}: {}", node.name, node.engine))
         .collect();
@@ -43,7 +46,10 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     Ok(())
 }
 
-/// Whether a release gets no updates. 25.0 has long-term support.
-fn is_old(version: EngineVersion) -> bool {
-    version < EngineVersion(25, 0, 0) || (EngineVersion(26, 0, 0)..EngineVersion(28, 0, 0)).contains(&version)
+/// The end of 2026-12-04, the last day of the long-term support of 25.0.
+const END_OF_25: Timestamp = Timestamp::constant(1_796_428_800, 0);
+
+/// Whether a release gets no updates at this time.
+fn is_old(version: EngineVersion, now: Timestamp) -> bool {
+    version < EngineVersion(29, 0, 0) && (version.0 != 25 || now >= END_OF_25)
 }

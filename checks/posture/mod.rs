@@ -11,6 +11,7 @@ mod engine_end_of_life;
 mod external_ca_unpinned;
 mod image_not_pinned;
 mod kernel_too_old;
+mod known_regression;
 mod logs_unbounded;
 mod managers_run_tasks;
 mod mtu_not_applied;
@@ -53,6 +54,7 @@ pub const CHECKS: &[&BuiltIn] = &[
     &address_pools_not_applied::CHECK,
     &engine_end_of_life::CHECK,
     &kernel_too_old::CHECK,
+    &known_regression::CHECK,
     &published_ports_bypass_firewall::CHECK,
 ];
 

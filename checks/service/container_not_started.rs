@@ -1,5 +1,6 @@
 use super::pull_error::{PullError, UNEXPLAINED};
 use super::start_error::{Place, start_failure};
+use crate::model::missing_image::is_missing_image;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::Host;
 use facts::log::Line;
@@ -55,10 +56,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let now = log.now(view.snapshot.taken);
     let age = |line: &Line| line.at.map(|at| now.duration_since(at));
     // An image that cannot be pulled and is on the node is used as it is.
-    let lacks_image =
-        |line: &Line| line.message == "fatal task error" && line.error().contains("No such image");
-    let without_image: BTreeSet<_> =
-        log.lines.iter().filter(|line| lacks_image(line)).map(|line| line.fields.get("service.id")).collect();
+    let without_image = services_without_image(&log.lines);
     let starts = |line: &Line| {
         line.message == "pulling image failed" && !without_image.contains(&line.fields.get("service.id"))
     };
@@ -94,6 +92,25 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     Ok(())
 }
 
+/// The IDs of the services with a task that was rejected for its image, or that logs the error of its pull again and again.
+fn services_without_image(lines: &[Line]) -> BTreeSet<Option<&String>> {
+    let mut pulls: BTreeMap<&String, u32> = BTreeMap::new();
+    let mut services = BTreeSet::new();
+    for line in lines {
+        let lacks_image = match (line.message.as_str(), line.fields.get("task.id")) {
+            ("fatal task error", _) => is_missing_image(line.error()),
+            ("pulling image failed", Some(task)) => {
+                let count = pulls.entry(task).or_default();
+                *count += line.repeated;
+                *count >= OFTEN
+            }
+            _ => false,
+        };
+        services.extend(lacks_image.then(|| line.fields.get("service.id")));
+    }
+    services
+}
+
 /// The failure that the line reports, if it is one to start the container of a task.
 fn failure(line: &Line, host: &Host) -> Option<Failure> {
     let error = line.error();
@@ -125,9 +142,8 @@ fn failure(line: &Line, host: &Host) -> Option<Failure> {
 
 /// Whether the container had started, was removed by the engine, or lacks its image, of which an earlier line tells more.
 fn is_end_of_program(error: &str) -> bool {
-    ["task: non-zero exit", "unhealthy container", "No such container", "No such image", "unknown network"]
-        .iter()
-        .any(|words| error.contains(words))
+    let ends = ["task: non-zero exit", "unhealthy container", "No such container", "unknown network"];
+    is_missing_image(error) || ends.iter().any(|words| error.contains(words))
 }
 
 /// The service of the task, by name if one of its containers runs here.

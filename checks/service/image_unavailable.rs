@@ -11,12 +11,12 @@ check! {
     /// Each node pulls for itself. The tasks are rejected on every node that has no copy: where the image was only
     /// built on one node, the tag does not exist, the registry cannot be reached or does not trust the node, the
     /// login was not sent along, or the image is not built for the node's platform. Swarm tries again every few
-    /// seconds.
+    /// seconds. After a temporary error, such as a timeout, engine 29.7 does not: the task stays in the state `preparing`.
     ///
     /// ## How to fix it
     /// Pull the image by hand on one of the nodes named: docker prints the reason that the task's error leaves
     /// out. Push the image, send the login to the nodes with `--with-registry-auth`, or fix the node's trust in the
-    /// registry.
+    /// registry. Replace a task that stays `preparing` with `docker service update --force`.
     ///
     /// ## When it is wrong
     /// The image arrived after the snapshot: the next attempt starts the tasks.
@@ -35,7 +35,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     for service in services.iter() {
         let refused: Vec<&Task> = slots(service, tasks)
             .iter()
-            .flat_map(|slot| slot.refused(view))
+            .flat_map(|slot| {
+                slot.current().filter(|task| is_stalled(task)).into_iter().chain(slot.refused(view))
+            })
             .filter(|t| lacks_image(t))
             .collect();
         let Some(first) = refused.first() else { continue };
@@ -54,8 +56,11 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         let verb = if nodes.len() == 1 { "does" } else { "do" };
         let why = reason.map(|reason| format!(": {}", reason.text)).unwrap_or_default();
+        let stalled = refused.iter().any(|task| is_stalled(task));
+        let stall =
+            if stalled { "; the task stays preparing, and the engine does not pull again" } else { "" };
         let summary = format!(
-            "{} {verb} not have image {short} of {} and cannot pull it{why}",
+            "{} {verb} not have image {short} of {} and cannot pull it{why}{stall}",
             listed(&nodes),
             service.name
         );
@@ -72,8 +77,12 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let node = nodes.into_iter().next().map_or(Target::AnyManager, Target::Node);
         finding.remedy(Remedy {
             title: format!("Make {short} available to the nodes").into(),
-            risk: Risk::Safe,
-            impact: "Running tasks are not affected. The next attempt starts the missing tasks.".into(),
+            risk: if stalled { Risk::Disruptive } else { Risk::Safe },
+            impact: if stalled {
+                "The forced update replaces all tasks of the service. A pull on the node does not affect running tasks.".into()
+            } else {
+                "Running tasks are not affected. The next attempt starts the missing tasks.".into()
+            },
             steps: vec![
                 Step::Manual {
                     node,
@@ -84,7 +93,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                     node: Target::AnyManager,
                     text: reason.map_or(UNKNOWN, |it| it.advice).into(),
                     commands: vec![format!(
-                        "docker service update --with-registry-auth --image {} {}",
+                        "docker service update {}--with-registry-auth --image {} {}",
+                        if stalled { "--force " } else { "" },
                         shell_quote(short),
                         shell_quote(&service.name)
                     )],
@@ -93,6 +103,12 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         });
     }
     Ok(())
+}
+
+/// Whether the task waits for an image that is not pulled again: swarmkit retries after a temporary error, and the engine
+/// answers each retry with the error of the first pull.
+fn is_stalled(task: &Task) -> bool {
+    task.state == "preparing" && lacks_image(task)
 }
 
 /// Whether the image names a registry on localhost, which each node looks for on itself.

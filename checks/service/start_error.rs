@@ -98,8 +98,8 @@ const START_ERRORS: &[StartError] = &[
         state: "the engine there could not make the secrets and configs of the container read-only, because a program had them \
                 open (device or resource busy)",
         place: Place::Node,
-        text: "the next attempt usually succeeds; if the error returns, exclude /var/lib/docker/containers from the virus scanner, \
-               the backup and the monitoring of the node",
+        text: "the next attempt usually succeeds; if the error returns, upgrade to 29.4.1 or later, which waits for the program, or \
+               exclude /var/lib/docker/containers from the virus scanner, the backup and the monitoring of the node",
         commands: &["journalctl -u docker --since -1day | grep -c 'unable to remount dir as readonly'"],
     },
     StartError {

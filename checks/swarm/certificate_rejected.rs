@@ -1,9 +1,10 @@
 use crate::model::copied_log::is_copy;
+use crate::model::engine_version::EngineVersion;
 use crate::model::moved_manager::addresses;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
-use facts::Host;
 use facts::log::{Line, split_at_part};
 use facts::swarm::NodeState;
+use facts::{Gap, Host, Why};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
@@ -19,12 +20,13 @@ check! {
     /// Compare the clock of the host. If it is right, leave the swarm there and join with a present token.
     ///
     /// ## When it is wrong
-    /// When the host belongs to another swarm on purpose and knows a wrong address of a manager.
+    /// When the host belongs to another swarm on purpose and knows a wrong address of a manager. Engines from 23.0 do not log
+    /// the rejection, so the check is skipped there: run the doctor on the host that does not connect.
     ///
     /// Source: grpc-go `server.go`; Go `crypto/tls`, alert 42.
     "swarm/certificate-rejected": Warning, "a host rejects the certificate of this manager";
     healthy "no host rejects the certificate of this manager";
-    needs EngineLog, Nodes;
+    needs EngineLog, Nodes, Version;
     caused_by "swarm/foreign-gossip", "swarm/raft-lost", "swarm/clock-skew", "host/clock-not-synchronised",
         "swarm/root-rotation-stuck", "swarm/duplicate-node-identity";
     for each Host: run
@@ -54,6 +56,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Some(peer) = peer(&line.message) else { continue };
         let entry = by_peer.entry(peer).or_insert((0, line));
         *entry = (entry.0 + line.repeated.max(1), line);
+    }
+    if by_peer.is_empty() && EngineVersion::of_host(host).is_some_and(|version| version.0 >= 23) {
+        let reason = "engines from 23.0 do not log that a host rejects their certificate".to_owned();
+        return Err(Gap { source: log.source.clone(), why: Why::NotApplicable { reason } });
     }
     for (addr, (times, line)) in by_peer.into_iter().filter(|(_, (times, _))| *times >= ENOUGH) {
         let node = nodes.into_iter().flatten().find(|node| addresses(node).any(|own| own == addr));

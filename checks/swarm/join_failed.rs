@@ -1,10 +1,10 @@
 use crate::model::join_failure::{JoinFailure, is_about_raft, join_failure_through};
-use crate::model::refused_requests::within_minutes;
+use crate::model::refused_requests::{request_and_reason, within_minutes};
 use crate::remedies::rejoin::join_target;
 use crate::remedies::retry_join::retry_join;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::engine::Info;
-use facts::log::{Line, Log, Program, split_at_part};
+use facts::log::{Line, Log, Program};
 use facts::swarm::LocalState;
 use facts::{Host, Seen};
 
@@ -173,12 +173,9 @@ fn error_of_join(line: &Line, in_progress: bool) -> Option<&str> {
         return Some(reason);
     }
     // A hostname that cannot be resolved is refused immediately, before the join starts.
-    if let Some((request, rest)) = split_at_part(&line.message, " returned error")
-        && request.starts_with("Handler for POST")
-        && request.ends_with("/swarm/join")
+    if let Some((request, reason)) = request_and_reason(line)
+        && request == "POST /swarm/join"
     {
-        let inline = rest.strip_prefix(": ").filter(|reason| !reason.is_empty());
-        let reason = inline.or_else(|| line.fields.get("error").map(String::as_str))?;
         return reason.contains("dial udp: lookup ").then_some(reason);
     }
     let one_try =

@@ -1,7 +1,8 @@
 use crate::model::copied_log::may_be_manager;
+use crate::model::engine_version::EngineVersion;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
-use facts::Host;
 use facts::log::{Line, Program, split_at_part};
+use facts::{Gap, Host, Why};
 
 check! {
     /// The disk of a manager is too slow for the raft log.
@@ -15,12 +16,13 @@ check! {
     /// VMs at once for snapshots.
     ///
     /// ## When it is wrong
-    /// After a long stall that does not repeat, such as a VM snapshot. The check reports stalls of the last hour.
+    /// After a long stall that does not repeat, such as a VM snapshot. The check reports stalls of the last hour. Engines from 23.0 do
+    /// not log slow writes. There only the kernel reports a stall, after two minutes; without its line the check is skipped.
     ///
     /// Source: etcd `wal/wal.go` (the warning of engines up to 20.10), Linux `kernel/hung_task.c`; moby#36245, moby#35210.
     "swarm/raft-disk-slow": Warning, "the disk is too slow for the raft log";
     healthy "no slow write of the raft log in the last hour";
-    needs Info, EngineLog;
+    needs Info, EngineLog, Version;
     caused_by "host/disk-full", "host/disk-errors", "host/nfs-server-unreachable";
     for each Host: run
 }
@@ -45,6 +47,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let recent = |line: &&Line| recent(line) && (is_manager || line.program != Program::Kernel);
     let slow: Vec<(&Line, f64)> =
         log.lines.iter().filter(recent).filter_map(|line| Some((line, stall_seconds(line)?))).collect();
+    if slow.is_empty() && EngineVersion::of_host(host).is_some_and(|version| version.0 >= 23) {
+        let reason = "engines from 23.0 do not log slow writes of the raft log".to_owned();
+        return Err(Gap { source: log.source.clone(), why: Why::NotApplicable { reason } });
+    }
     let Some((last, _)) = slow.last() else { return Ok(()) };
     let longest = slow.iter().map(|(_, seconds)| *seconds).fold(0.0, f64::max);
     // One short stall is a busy moment, not a slow disk.

@@ -256,14 +256,13 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// The refusal in a line, with its reason. Engines write it as an answer of the API, and up to 20.10 also as `Error joining
 /// swarm: <reason>`; a client prints it behind `Error response from daemon: `.
-fn refusal(line: &Line) -> Option<(&str, &'static Refusal)> {
+fn refusal(line: &Line) -> Option<(String, &'static Refusal)> {
     let starts = ["Handler for ", "Error ", "Error response from daemon: "];
     if line.program != Program::Engine || !starts.iter().any(|start| line.message.starts_with(start)) {
         return None;
     }
     let field = line.fields.get("error").or_else(|| line.fields.get("error-response"));
-    let reasons = [Some(line.message.as_str()), field.map(String::as_str)];
-    reasons.into_iter().flatten().find_map(|reason| {
-        REFUSALS.iter().find(|refusal| reason.contains(refusal.contains)).map(|refusal| (reason, refusal))
-    })
+    let reason = field.map_or_else(|| line.message.clone(), |field| format!("{}: {field}", line.message));
+    let refusal = REFUSALS.iter().find(|refusal| reason.contains(refusal.contains))?;
+    Some((reason, refusal))
 }

@@ -97,6 +97,22 @@ struct PlacementSpec {
     max_replicas: u64,
     #[serde(default, deserialize_with = "or_default")]
     platforms: Vec<PlatformSpec>,
+    #[serde(default, deserialize_with = "or_default")]
+    preferences: Vec<PreferenceSpec>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct PreferenceSpec {
+    #[serde(default, deserialize_with = "or_default")]
+    spread: SpreadSpec,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct SpreadSpec {
+    #[serde(default, deserialize_with = "or_default")]
+    spread_descriptor: String,
 }
 
 #[derive(Default, Deserialize)]
@@ -435,6 +451,7 @@ fn placement(spec: PlacementSpec) -> Placement {
     Placement {
         constraints: spec.constraints,
         max_replicas: spec.max_replicas,
+        spread_over: spec.preferences.into_iter().map(|it| it.spread.spread_descriptor).collect(),
         platforms: spec.platforms.into_iter().map(Platform::from).collect(),
     }
 }

@@ -1,5 +1,5 @@
-//! Re-creating a cluster with `--force-new-cluster`: refused on a manager with an older raft log than another one, and the
-//! printed commands restore the previous swarm.
+//! Re-creating a cluster with `--force-new-cluster`: refused on a manager with an older raft log than another one, the
+//! printed commands restore the previous swarm, and gossip works afterwards.
 
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
@@ -78,4 +78,39 @@ fn an_older_raft_log_is_refused_and_the_printed_commands_restore_the_previous_sw
         Ok(whole && said.contains("early") && said.contains("late"))
     })
     .unwrap();
+}
+
+/// Holds 7946/tcp until the swarm has a leader and its engine has failed to take the port.
+const HOLD_GOSSIP_PORT: &str = r#"
+    openssl s_server -nocert -quiet -accept 7946 &
+    until docker node ls; do sleep 1; done
+    sleep 8
+    kill $!
+"#;
+
+#[test]
+fn an_engine_whose_gossip_is_dead_in_the_new_cluster_is_restarted() {
+    needs_a_lab!();
+    let lab = Lab::builder().managers(2).up().unwrap();
+    let node = lab.node("node1");
+    install(node);
+    let minute = Duration::from_secs(60);
+    lab.node("node2").power_off().unwrap();
+    node.stop_engine().unwrap();
+    node.shell(r#"setsid --fork sh -c "$1" < /dev/null > /dev/null 2>&1"#, &[HOLD_GOSSIP_PORT]).unwrap();
+    let listener = || node.shell("ss -Hltnp sport = 7946", &[]);
+    lab.wait("a taken port", minute, || Ok(listener()?.contains("openssl"))).unwrap();
+    node.start_engine(&[]).unwrap();
+    lab.wait("no leader", minute, || Ok(node.exec(&["docker", "node", "ls"])?.stderr.contains("leader")))
+        .unwrap();
+    let starts = || node.log().matches("msg=\"Starting up\"").count();
+    let before = starts();
+
+    let said = fix(node, &[]);
+    assert!(flat(&said).contains("The new cluster has one manager"), "{said}");
+    // One start follows the copy of the state, and one the dead gossip.
+    assert_eq!(starts() - before, 2, "{said}");
+    assert!(listener().unwrap().contains("dockerd"), "{said}");
+    node.docker(&["network", "create", "--driver", "overlay", "--attachable", "app"]).unwrap();
+    node.docker(&["run", "--rm", "--network", "app", lab::IMAGE, "true"]).unwrap();
 }

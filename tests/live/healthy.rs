@@ -68,7 +68,12 @@ fn managers_of_newer_engines() {
     let lab = Lab::builder().managers(3).engines(&["26.1.5", "28.5.2"]).up().unwrap();
     for node in lab.nodes() {
         install(node);
-        assert_healthy(&run(node), node, 2);
+        let report = run(node);
+        assert_healthy(&report, node, 2);
+        // These engines do not write the lines that the two checks read.
+        for check in ["swarm/certificate-rejected", "swarm/raft-disk-slow"] {
+            assert_eq!(report.status(check), "skipped", "{check}");
+        }
         assert_healthy(&run_as(node, &["--listen", "6s"], None), node, 2);
     }
 }

@@ -12,6 +12,7 @@ mod all_nodes;
 mod bundles;
 mod container;
 mod crash;
+mod daemon_json;
 mod doctor;
 mod engine_down;
 mod faults;

@@ -165,7 +165,10 @@ pub(super) const COMMON: &[LastWords] = &[
         command: Some("docker service update --constraint-add node.role==manager SERVICE"),
     },
     LastWords {
-        patterns: &["ermission denied while trying to connect to the Docker daemon socket"],
+        patterns: &[
+            "ermission denied while trying to connect to the Docker daemon socket",
+            "ermission denied while trying to connect to the docker API at",
+        ],
         name: &[],
         state: "its user may not use the socket of the engine",
         text: "add the group that owns /var/run/docker.sock on the nodes",

@@ -85,6 +85,13 @@ pub(in crate::fix) async fn start(context: &FixContext<'_>) -> Result<()> {
     answers(context).await
 }
 
+/// Restarts dockerd, and waits until it answers.
+pub(super) async fn restart(context: &FixContext<'_>) -> Result<()> {
+    context.system.reset_start_limit();
+    context.system.run(&argv(Action::Restart, context)?, LIMIT)?;
+    answers(context).await
+}
+
 /// Whether dockerd runs, or systemd may start it at any moment: at a connection to its socket, or after it has exited.
 fn may_run(context: &FixContext<'_>) -> bool {
     context.system.engine_pid().is_some()

@@ -1,5 +1,6 @@
 //! Replacing a configuration file.
 
+use super::daemon_json::Validation;
 use super::saved::Saved;
 use super::{Change, Operation, Planned, json};
 use crate::fix::error::{FixError, Result};
@@ -16,23 +17,32 @@ pub(in crate::fix) struct FileEdit {
     path: PathBuf,
     before: Saved,
     after: Saved,
+    /// What dockerd has to confirm, where the file is daemon.json. Only applying needs it, so no receipt has it.
+    #[serde(skip)]
+    validation: Option<Validation>,
 }
 
-/// Plans to set or remove a key of a JSON file.
+/// Plans to set or remove a key of daemon.json; `rejected` if the reason is that dockerd rejects the key.
 pub(super) fn plan_edit(
     planned: &mut Planned,
     path: &Path,
     pointer: &str,
     to: Option<&str>,
+    rejected: bool,
     context: &FixContext<'_>,
 ) -> Result<()> {
     edit(planned, path, context, |text| {
         json::edited(text, pointer, to)
             .map_err(|reason| FixError::Protected { path: path.to_owned(), reason })
-    })
+    })?;
+    if let Some(edit) = begun(planned, path) {
+        let key = json::names(pointer).next().filter(|_| rejected);
+        edit.validation.get_or_insert_default().rejected_keys.extend(key);
+    }
+    Ok(())
 }
 
-/// Plans to repair the syntax of a JSON file.
+/// Plans to repair the syntax of daemon.json.
 pub(super) fn plan_repair(
     planned: &mut Planned,
     path: &Path,
@@ -42,6 +52,18 @@ pub(super) fn plan_repair(
     edit(planned, path, context, |text| match facts::repair_json(text) {
         Some((repaired, found)) if found == *repairs => Ok(repaired),
         _ => Err(FixError::Changed { what: path.display().to_string() }),
+    })?;
+    if let Some(edit) = begun(planned, path) {
+        edit.validation.get_or_insert_default();
+    }
+    Ok(())
+}
+
+/// The change of a file that is planned already.
+fn begun<'a>(planned: &'a mut Planned, path: &Path) -> Option<&'a mut FileEdit> {
+    planned.operations.iter_mut().find_map(|operation| match operation {
+        Operation::File(edit) if edit.path == path => Some(edit),
+        _ => None,
     })
 }
 
@@ -58,19 +80,15 @@ pub(super) fn edit(
             reason: "its content is not UTF-8".into(),
         })
     };
-    let begun = planned.operations.iter_mut().find_map(|operation| match operation {
-        Operation::File(edit) if edit.path == path => Some(edit),
-        _ => None,
-    });
-    if let Some(begun) = begun {
+    if let Some(begun) = begun(planned, path) {
         begun.after = Saved::of(Some(change(&text(begun.after.planned())?)?.into_bytes()));
         return Ok(());
     }
     let before = context.system.config(path)?;
     let after = change(&text(before.as_deref())?)?.into_bytes();
     if before.as_ref() != Some(&after) {
-        let edit =
-            FileEdit { path: path.to_owned(), before: Saved::of(before), after: Saved::of(Some(after)) };
+        let (before, after) = (Saved::of(before), Saved::of(Some(after)));
+        let edit = FileEdit { path: path.to_owned(), before, after, validation: None };
         planned.push(Operation::File(edit));
     }
     Ok(())
@@ -112,7 +130,12 @@ impl Change for FileEdit {
     }
 
     async fn apply(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        replace(&self.path, &self.before, self.after.load(saved, context)?.as_deref(), context)
+        let write =
+            || replace(&self.path, &self.before, self.after.load(saved, context)?.as_deref(), context);
+        match &self.validation {
+            Some(validation) => validation.around(write, &self.path, saved, context),
+            None => write(),
+        }
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {

@@ -12,7 +12,7 @@ struct Member {
 
 /// The text with the value at the pointer set, or its key removed. The text has to be JSON.
 pub(super) fn edited(text: &str, pointer: &str, to: Option<&str>) -> Result<String, String> {
-    let names: Vec<String> = pointer.split('/').skip(1).map(unescaped).collect();
+    let names: Vec<String> = names(pointer).collect();
     let Some((last, path)) = names.split_last() else { return Err("the JSON pointer names no key".into()) };
     let body = text.strip_prefix('\u{feff}').unwrap_or(text);
     let start = text.len() - body.len();
@@ -60,8 +60,9 @@ fn expected(body: &str, names: &[String], to: Option<&str>) -> Result<Value, Str
     Ok(root)
 }
 
-fn unescaped(name: &str) -> String {
-    name.replace("~1", "/").replace("~0", "~")
+/// The keys in a JSON pointer, the outermost first.
+pub(super) fn names(pointer: &str) -> impl Iterator<Item = String> {
+    pointer.split('/').skip(1).map(|name| name.replace("~1", "/").replace("~0", "~"))
 }
 
 fn spliced(text: &str, span: Range<usize>, with: &str) -> String {

@@ -1,9 +1,11 @@
 //! The operations of a fix: one file each, with how it is planned, shown, applied, checked and reverted.
 
 mod address;
+mod daemon_json;
 mod engine;
 mod file;
 mod firewall;
+mod gossip;
 mod ingress;
 mod json;
 mod membership;
@@ -180,8 +182,8 @@ impl Planned {
 
     async fn step(&mut self, step: &Step, context: &FixContext<'_>) -> Result<()> {
         match step {
-            Step::EditJson { file, pointer, to, .. } => {
-                file::plan_edit(self, Path::new(file), pointer, to.as_deref(), context)
+            Step::EditJson { file, pointer, to, rejected, .. } => {
+                file::plan_edit(self, Path::new(file), pointer, to.as_deref(), *rejected, context)
             }
             Step::RepairJson { file, repairs, .. } => {
                 file::plan_repair(self, Path::new(file), repairs, context)

@@ -2,7 +2,7 @@
 
 use super::membership::Init;
 use super::membership::{COPY, forget, json_file, known_managers, plan_backup, recorded};
-use super::{Change, Operation, Planned, Reversal, engine, items, raft_compare, swarm_state, text};
+use super::{Change, Operation, Planned, Reversal, engine, gossip, items, raft_compare, swarm_state, text};
 use crate::fix::error::{FixError, Result};
 use crate::fix::{FixContext, Level};
 use checks::shell_quote;
@@ -83,6 +83,9 @@ pub(super) async fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Res
     }
     planned.notes.push(raft_compare::ensure_newest(&info, context).await?);
     plan_backup(planned, &info, None, context)?;
+    planned.notes.push(
+        "If gossip or the overlay networks do not work in the new cluster, dockerd is restarted.".into(),
+    );
     planned.push(Operation::NewCluster(NewCluster {}));
     Ok(())
 }
@@ -227,16 +230,17 @@ impl Change for NewCluster {
             body["AdvertiseAddr"] = advertise.as_str().into();
         }
         context.change(Method::POST, "/swarm/init", &body).await?;
-        let deadline = context.system.uptime() + LEADER;
-        loop {
-            match context.get("/services").await {
-                Ok(_) => return Ok(()),
-                Err(error) if context.system.uptime() >= deadline => {
-                    return Err(FixError::Failed(format!("the new cluster has no leader: {error}")));
-                }
-                Err(_) => context.system.sleep(PAUSE).await,
-            }
+        wait_for_leader(context).await?;
+        if gossip::wait(context).await.is_ok() {
+            return Ok(());
         }
+        // The cluster exists by now, so no error from here on may count as a refusal.
+        let failed = |error| {
+            FixError::Failed(format!("the new cluster exists, and dockerd had to be restarted: {error}"))
+        };
+        engine::restart(context).await.map_err(failed)?;
+        wait_for_leader(context).await.map_err(failed)?;
+        gossip::wait(context).await.map_err(failed)
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
@@ -246,6 +250,19 @@ impl Change for NewCluster {
     async fn revert(&self, _saved: &Path, _context: &FixContext<'_>) -> Result<()> {
         // It is called only where it did not take effect.
         Ok(())
+    }
+}
+
+async fn wait_for_leader(context: &FixContext<'_>) -> Result<()> {
+    let deadline = context.system.uptime() + LEADER;
+    loop {
+        match context.get("/services").await {
+            Ok(_) => return Ok(()),
+            Err(error) if context.system.uptime() >= deadline => {
+                return Err(FixError::Failed(format!("the new cluster has no leader: {error}")));
+            }
+            Err(_) => context.system.sleep(PAUSE).await,
+        }
     }
 }
 

@@ -99,6 +99,7 @@ impl FakeSystem {
     pub fn for_steps(steps: &[Step], files: Vec<(PathBuf, Vec<u8>)>) -> Self {
         let mut state = State { engine_runs: true, ..State::default() };
         state.files.extend(files);
+        state.files.insert("/proc/net/tcp".into(), b"0: 00000000:1F0A 00000000:0000 0A".to_vec());
         state.files.insert(CERTIFICATE.into(), PEM.into());
         state.files.insert(format!("{STATE}/state.json").into(), b"[]".to_vec());
         state.files.insert(DOCKER_STATE.into(), br#"{"ListenAddr":"0.0.0.0:2377"}"#.to_vec());
@@ -386,6 +387,11 @@ impl State {
             // Without its socket unit, the next client starts the engine again.
             ["systemctl", "stop", units @ ..] => self.engine_runs = !units.contains(&"docker.socket"),
             ["systemctl", _, _] => self.engine_runs = true,
+            // This host has no such program; the live tests have the real one.
+            ["dockerd", ..] => {
+                let failure = CommandFailure::Start(ErrorKind::NotFound.into());
+                return Err(FixError::Command { command: argv.join(" "), failure });
+            }
             ["modprobe", "-r", name] => drop(self.modules.remove(*name)),
             ["modprobe", name] => drop(self.modules.insert((*name).into(), 0)),
             ["ip", "addr", verb, addr, "dev", _] => {
@@ -694,7 +700,7 @@ impl System for FakeSystem {
     }
 
     fn run(&self, argv: &[String], _limit: Duration) -> Result<String> {
-        let asks = ["--query-", "--list-all", "--get-", "-C", "-S", "--stateless", "show"];
+        let asks = ["--query-", "--list-all", "--get-", "-C", "-S", "--stateless", "show", "--validate"];
         let only_asks = argv.iter().any(|word| asks.iter().any(|ask| word.starts_with(ask)));
         if only_asks {
             return self.see(|state| state.clone().run(argv))?;
