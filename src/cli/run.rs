@@ -223,7 +223,7 @@ pub struct Collect {
     /// `merge --anonymize` gives the bundles of several nodes the same pseudonyms.
     #[arg(long, conflicts_with = "all_nodes")]
     pub anonymize: bool,
-    /// Send all values to stdout, for the run on another node that started this one
+    /// Send all values to stdout, for a run on another node
     #[arg(long, hide = true)]
     pub for_run: bool,
 }

@@ -56,6 +56,9 @@ impl Plan {
             if host.is_empty() {
                 continue;
             }
+            if plan.targets.len() == MOST_NODES {
+                return Err(failed(&std::io::Error::other(format!("more than {MOST_NODES} hosts"))));
+            }
             if !is_host(host) {
                 let what = format!("{}:{}: {host:?} is not a host", path.display(), at + 1);
                 return Err(ExpectedError::usage(what));
