@@ -103,7 +103,8 @@ fn ranges(view: &View<'_>, network: &Network) -> Vec<(String, String)> {
         let own = networks.iter().find(|other| other.name == network.name).unwrap_or(network);
         let config =
             own.config_from.as_ref().and_then(|name| networks.iter().find(|other| other.name == *name));
-        let source = config.unwrap_or(own);
+        // Engine 29 shows no subnet of a config-only network.
+        let source = config.filter(|config| !config.subnets.is_empty()).unwrap_or(own);
         if let Some(range) = source.ip_ranges.first().or(source.subnets.first()) {
             ranges.push((host.name.to_string(), range.clone()));
         }

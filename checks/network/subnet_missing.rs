@@ -1,3 +1,4 @@
+use crate::model::engine_version::EngineVersion;
 use crate::model::free_subnet::free_subnet;
 use crate::remedies::remove_network::create_with_subnet;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
@@ -21,7 +22,7 @@ check! {
     /// Source: swarmkit `manager/allocator/network.go`.
     "network/subnet-missing": Error, "the swarm assigned no subnet to a network";
     healthy "every overlay has a subnet";
-    needs Networks, Services, EngineLog;
+    needs Networks, Services, EngineLog, Version;
     caused_by "swarm/lost-quorum";
     for each Host: run
 }
@@ -93,7 +94,13 @@ fn remedy(host: &Host, network: &Network, all: &[Network], is_ipv6: bool) -> Rem
     } else {
         "on a manager: remove the services that use the network, then re-create the network with a free subnet, such as this one"
     };
-    let commands = create_with_subnet(network, &free_subnet(all, &[], 24));
+    let mut commands = create_with_subnet(network, &free_subnet(all, &[], 24));
+    // From API 1.52 on, inspecting a network without a subnet fails with "not found".
+    if let Some(save) = commands.first_mut()
+        && EngineVersion::of_host(host).is_some_and(|version| version.0 >= 29)
+    {
+        save.insert_str(0, "DOCKER_API_VERSION=1.51 ");
+    }
     Remedy {
         title: format!("Re-create {} with a free subnet", network.name).into(),
         risk: Risk::Safe,

@@ -130,7 +130,7 @@ pub(super) async fn secrets_and_configs(
     (secrets.map(|secrets| secrets.into_keys().collect()), configs)
 }
 
-/// All networks, and details of the ingress network and of overlay networks to which a local container is attached.
+/// All networks, and details of the ingress network and of the swarm networks to which a local container is attached.
 pub(super) async fn networks(session: &Session) -> Vec<Artifact> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
@@ -150,7 +150,9 @@ pub(super) async fn networks(session: &Session) -> Vec<Artifact> {
         Ok(ids) => ids.contains(&network.id),
         Err(_) => false,
     };
-    let wanted = listed.into_iter().filter(|it| it.driver == "overlay" && (it.ingress || is_attached(it)));
+    // A manager lists a macvlan network without the range of this node, and engine 29 lists its config-only network without one, too.
+    let has_details = |network: &Listed| matches!(network.driver.as_str(), "overlay" | "macvlan" | "ipvlan");
+    let wanted = listed.into_iter().filter(|it| has_details(it) && (it.ingress || is_attached(it)));
     let inspect = async |id: String| {
         let path = format!("/networks/{id}?verbose=true");
         answer(session, Place::member::<artifact::Networks>(&id, format!("GET {path}")), &path).await
