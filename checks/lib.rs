@@ -4,6 +4,7 @@
 mod check;
 mod finding;
 mod firewall_change;
+mod index;
 mod model;
 mod placement;
 mod port_option;
@@ -31,6 +32,7 @@ pub use check::{BuiltIn, Check, Judged, Meta, Run, Str};
 pub use facts::JsonRepair;
 pub use finding::{Confidence, Evidence, Finding, Findings, Flow, Severity, Subject};
 pub use firewall_change::FirewallChange;
+pub use index::Index;
 pub use remedy::{Remedy, Risk, shell_quote};
 pub use renamed::{RENAMED, renamed};
 pub use service_change::ServiceChange;

@@ -1,6 +1,7 @@
 //! The snapshot, with what checks join on.
 
 use crate::Thresholds;
+use crate::index::Index;
 use facts::link::Peer;
 use facts::swarm::Node;
 use facts::{Gap, Host, NodeId, NodeName, Snapshot};
@@ -15,12 +16,14 @@ pub struct View<'a> {
     pub thresholds: Thresholds,
     /// Machines by the address that they advertise, where several were looked at.
     pub names: Option<&'a BTreeMap<IpAddr, NodeName>>,
+    /// Look-ups in the lists of the snapshot.
+    pub index: Index,
 }
 
 impl<'a> View<'a> {
     /// A view of a snapshot.
     pub fn of(snapshot: &'a Snapshot) -> Self {
-        Self { snapshot, thresholds: Thresholds::default(), names: None }
+        Self { snapshot, thresholds: Thresholds::default(), names: None, index: Index::default() }
     }
 
     /// The entry of a host in the node list; `None` where the list has no such entry.

@@ -41,7 +41,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
     let tasks = view.snapshot.tasks.get()?;
     let unhealthy: Vec<Waiting<'_>> =
-        services.value.iter().filter_map(|service| Waiting::of(service, tasks, view)).collect();
+        services.value.iter().filter_map(|service| Waiting::of(service, view)).collect();
     // Rings with a common service are one deadlock.
     let mut deadlocks: Vec<Vec<(&Waiting<'_>, Mention)>> = Vec::new();
     let has = |ring: &[(&Waiting<'_>, Mention)], one: &Waiting<'_>| {
@@ -98,8 +98,8 @@ struct Mention {
 }
 
 impl<'a> Waiting<'a> {
-    fn of(service: &'a Service, tasks: &'a [Task], view: &View<'a>) -> Option<Self> {
-        let own = || tasks.iter().filter(|task| task.service == service.id);
+    fn of(service: &'a Service, view: &View<'a>) -> Option<Self> {
+        let own = || view.tasks_of(service);
         if service.replicas == Some(0) || service.job || own().any(|task| task.state == "running") {
             return None;
         }

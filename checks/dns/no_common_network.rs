@@ -33,7 +33,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if host_network {
             continue;
         }
-        let Some((variable, host, other)) = unreachable_service(service, services) else { continue };
+        let Some((variable, host, other)) = unreachable_service(service, view) else { continue };
         let names = |it: &Service| {
             if it.networks.is_empty() { "no overlay".to_owned() } else { network_names(it, view) }
         };
@@ -100,7 +100,7 @@ fn new_network(both: [&Service; 2]) -> Remedy {
 /// The first configured host that is a service on none of this service's networks.
 fn unreachable_service<'a>(
     service: &'a Service,
-    services: &'a [Service],
+    view: &View<'a>,
 ) -> Option<(&'a str, &'a str, &'a Service)> {
     // In arguments only `tasks.NAME` is known to be a host.
     let words =
@@ -109,10 +109,10 @@ fn unreachable_service<'a>(
     configured_hosts(service).chain(in_arguments).find_map(|(variable, host)| {
         let name = host.strip_prefix("tasks.").unwrap_or(host);
         let anywhere =
-            |other: &&Service| other.id != service.id && other.replicas != Some(0) && other.is_called(name);
+            |other: &&Service| other.id != service.id && other.replicas != Some(0);
         let shares = |other: &Service| service.networks.iter().any(|network| other.goes_by(name, network));
-        let other = services.iter().find(anywhere)?;
-        let resolvable = has_host_entry(service, host) || services.iter().any(shares);
+        let other = view.services_called(name).find(anywhere)?;
+        let resolvable = has_host_entry(service, host) || view.services_called(name).any(shares);
         (!resolvable).then_some((variable, host, other))
     })
 }

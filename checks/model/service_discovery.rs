@@ -29,6 +29,7 @@ pub(crate) struct Expected<'a> {
     pub(crate) services: &'a Seen<Vec<Service>>,
     taken: Timestamp,
     /// Where to find an entry, because each of many hosts is compared with all lists.
+    services_by_id: BTreeMap<&'a facts::ServiceId, &'a Service>,
     tasks_by_id: BTreeMap<&'a TaskId, &'a Task>,
     ready: BTreeMap<&'a NodeId, &'a Node>,
     node_addresses: BTreeSet<IpAddr>,
@@ -68,6 +69,7 @@ impl<'a> Expected<'a> {
             tasks,
             services,
             taken: snapshot.taken,
+            services_by_id: services.iter().map(|service| (&service.id, service)).collect(),
             tasks_by_id: tasks.iter().map(|task| (&task.id, task)).collect(),
             ready: ready.map(|node| (&node.id, node)).collect(),
             node_addresses: nodes.iter().flat_map(addresses).collect(),
@@ -84,7 +86,7 @@ impl<'a> Expected<'a> {
     }
 
     pub(crate) fn service_of(&self, task: &Task) -> Option<&'a Service> {
-        self.services.value.iter().find(|service| service.id == task.service)
+        self.services_by_id.get(&task.service).copied()
     }
 
     /// The node, if it is Ready.

@@ -16,24 +16,24 @@ pub(crate) struct Slot<'a> {
 }
 
 /// The slots of a service that should run a task, or should have until it failed. Those of a job are empty once it is complete.
-pub(crate) fn slots<'a>(service: &Service, tasks: &'a [Task]) -> Vec<Slot<'a>> {
-    let mut slots = all_slots(service, tasks);
+pub(crate) fn slots<'a>(service: &Service, view: &View<'a>) -> Vec<Slot<'a>> {
+    let mut slots = all_slots(service, view);
     slots.retain(Slot::is_wanted);
     slots
 }
 
 /// The last task of each of the other slots: it is complete or was shut down, and no task replaces it.
-pub(crate) fn not_replaced<'a>(service: &Service, tasks: &'a [Task]) -> Vec<&'a Task> {
-    let empty = all_slots(service, tasks).into_iter().filter(|slot| !slot.is_wanted());
+pub(crate) fn not_replaced<'a>(service: &Service, view: &View<'a>) -> Vec<&'a Task> {
+    let empty = all_slots(service, view).into_iter().filter(|slot| !slot.is_wanted());
     empty.filter_map(|slot| slot.tasks.first().copied()).filter(|task| task.desired == "shutdown").collect()
 }
 
-fn all_slots<'a>(service: &Service, tasks: &'a [Task]) -> Vec<Slot<'a>> {
+fn all_slots<'a>(service: &Service, view: &View<'a>) -> Vec<Slot<'a>> {
     if service.replicas == Some(0) {
         return Vec::new();
     }
     let mut slots: BTreeMap<(u64, Option<&NodeId>), Vec<&Task>> = BTreeMap::new();
-    for task in tasks.iter().filter(|task| task.service == service.id) {
+    for task in view.tasks_of(service) {
         let node = task.node.as_ref().filter(|_| task.slot == 0);
         slots.entry((task.slot, node)).or_default().push(task);
     }

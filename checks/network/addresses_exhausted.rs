@@ -44,7 +44,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     };
     let waits = |task: &&Task| task.state == "new" && task.desired == "running" && age(task) >= NEW_SECONDS;
     let running = |service: &Service| {
-        tasks.iter().filter(|task| task.service == service.id && task.state == "running").count() as u64
+        view.tasks_of(service).filter(|task| task.state == "running").count() as u64
     };
     let overlays = networks.iter().filter(|network| network.driver == "overlay");
     let demands: Vec<_> = overlays.filter_map(|network| Demand::of(network, services, nodes)).collect();

@@ -47,7 +47,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let lacks_address = |task: &Task| NO_ADDRESS.iter().any(|words| task.error.contains(words));
     for service in services.iter() {
         // A slot that runs a task again has recovered.
-        let refused = slots(service, tasks).into_iter().flat_map(|slot| slot.refused(view));
+        let refused = slots(service, view).into_iter().flat_map(|slot| slot.refused(view));
         let refused: Vec<&Task> = refused.filter(fresh).collect();
         let evicted = || refused.iter().find(|task| is_evicted_by_bug(task, service, nodes));
         let Some(task) = refused.iter().find(|task| lacks_address(task)).or_else(evicted) else { continue };

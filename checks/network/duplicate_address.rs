@@ -102,7 +102,7 @@ fn assigned_by_managers<'a>(view: &View<'a>, holders: &mut Holders<'a>, out: &mu
         (Err(gap), _) | (_, Err(gap)) => return out.inconclusive(Subject::Cluster, gap),
     };
     for task in tasks.value.iter().filter(|task| is_live(task)) {
-        let service = services.value.iter().find(|service| service.id == task.service);
+        let service = view.service(&task.service);
         for attachment in &task.attachments {
             for addr in &attachment.addresses {
                 let key = (attachment.network.clone(), *addr);

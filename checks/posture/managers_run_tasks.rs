@@ -28,13 +28,13 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let tasks = view.snapshot.tasks.get()?;
     let workers = nodes.iter().filter(|node| node.manager.is_none()).count();
     for node in nodes.iter().filter(|node| node.manager.is_some() && workers > 0) {
-        let here = |id| {
-            let mut own = tasks.iter().filter(|task| task.service == id && task.state == "running");
+        let here = |service| {
+            let mut own = view.tasks_of(service).filter(|task| task.state == "running");
             own.any(|task| task.node.as_ref() == Some(&node.id))
         };
         let run: Vec<_> = services
             .iter()
-            .filter(|service| service.replicas.is_some() && here(service.id.clone()))
+            .filter(|service| service.replicas.is_some() && here(*service))
             .collect();
         if run.is_empty() {
             continue;

@@ -47,7 +47,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let tasks = view.snapshot.tasks.get()?;
     view.snapshot.nodes.get()?;
     for service in services.iter() {
-        let slots = slots(service, tasks);
+        let slots = slots(service, view);
         let looping: Vec<Vec<&Task>> = slots.iter().filter_map(|slot| deaths(service, slot, view)).collect();
         let Some(worst) = looping.iter().max_by_key(|deaths| deaths.len()) else { continue };
         let (Some(last), Some(first)) = (worst.first(), worst.last()) else { continue };

@@ -33,7 +33,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let tasks = view.snapshot.tasks.get()?;
     view.snapshot.nodes.get()?;
     for service in services.iter() {
-        let refused: Vec<&Task> = slots(service, tasks)
+        let refused: Vec<&Task> = slots(service, view)
             .iter()
             .flat_map(|slot| {
                 slot.current().filter(|task| is_stalled(task)).into_iter().chain(slot.refused(view))

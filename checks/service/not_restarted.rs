@@ -38,7 +38,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let tasks = view.snapshot.tasks.get()?;
     let nodes = view.snapshot.nodes.get()?;
     for service in services.iter().filter(|service| !service.job && service.has_restart_limit()) {
-        let is_short = service.replicas.is_none_or(|wanted| (slots(service, tasks).len() as u64) < wanted);
+        let is_short = service.replicas.is_none_or(|wanted| (slots(service, view).len() as u64) < wanted);
         let is_wanted = |task: &&Task| {
             let needs_it = |node| has_to_run(service, node) && task.node.as_ref() == Some(&node.id);
             service.replicas.is_some() || nodes.iter().any(needs_it)
@@ -46,7 +46,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if !is_short || seconds_since(service.updated, view) <= SETTLE_SECONDS {
             continue;
         }
-        let found = not_replaced(service, tasks)
+        let found = not_replaced(service, view)
             .into_iter()
             .filter(is_wanted)
             .filter(|task| serves(service, task, view))

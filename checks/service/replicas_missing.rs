@@ -37,7 +37,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let tasks = view.snapshot.tasks.get()?;
     let nodes = view.snapshot.nodes.get()?;
     for service in services.iter() {
-        let slots = slots(service, tasks);
+        let slots = slots(service, view);
         let wanted = match service.replicas {
             _ if service.job => slots.len(),
             Some(wanted) => usize::try_from(wanted).unwrap_or(usize::MAX),

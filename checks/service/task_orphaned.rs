@@ -40,9 +40,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
     let nodes = view.snapshot.nodes.get()?;
     for service in services.iter().filter(|service| service.replicas.is_some() && !service.job) {
-        for old in tasks.iter().filter(|task| task.service == service.id && is_unwanted(task)) {
+        for old in view.tasks_of(service).filter(|task| is_unwanted(task)) {
             let on_open_node = nodes.iter().any(|node| old.node.as_ref() == Some(&node.id) && is_open(node));
-            let Some(new) = tasks.iter().find(|new| replaces(new, old, service, view)) else { continue };
+            let Some(new) = view.tasks_of(service).find(|new| replaces(new, old, service, view)) else { continue };
             if on_open_node {
                 report_replaced(service, old, new, tasks, view, out);
             }
@@ -61,7 +61,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             container.pid != 0
                 && !container.task.as_str().is_empty()
                 && seconds_since(container.created, view) > SETTLED
-                && !tasks.iter().any(|task| task.id == container.task)
+                && view.task(&container.task).is_none()
         };
         for container in containers.iter().filter(unknown) {
             report_unknown(host, container, containers, tasks, out);

@@ -45,7 +45,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let tasks = view.snapshot.tasks.get()?;
     view.snapshot.nodes.get()?;
     for service in services.iter() {
-        let slots = slots(service, tasks);
+        let slots = slots(service, view);
         let refused = slots.iter().flat_map(|slot| slot.refused(view)).filter(|task| !lacks_image(task));
         let mut by_state: BTreeMap<String, (StartFailure<'_>, Vec<&Task>)> = BTreeMap::new();
         for task in refused {

@@ -34,7 +34,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let tasks = view.snapshot.tasks.get()?;
     let nodes = view.snapshot.nodes.get()?;
     for service in services.iter().filter(|service| may_spread(service)) {
-        let own = || tasks.iter().filter(|task| task.service == service.id);
+        let own = || view.tasks_of(service);
         let running: Vec<&Task> =
             own().filter(|task| task.state == "running" && task.desired == "running").collect();
         let Some(first) = running.first().filter(|_| running.len() > 1) else { continue };

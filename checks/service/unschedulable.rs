@@ -41,7 +41,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if service.replicas.is_none() && !service.job {
             report_global(service, services, nodes, tasks, view, out);
         }
-        let slots = slots(service, tasks);
+        let slots = slots(service, view);
         let waiting: Vec<&Task> =
             slots.iter().filter_map(|slot| slot.current()).filter(|t| waits(t, view)).collect();
         let Some(first) = waiting.first() else { continue };

@@ -40,7 +40,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let rolled_back = matches!(update.state.as_str(), "rollback_started" | "rollback_completed");
         let failed = failed_since(service, tasks, update.started);
         let lately = failed.is_some() && seconds_since(update.started, view) < DAY;
-        if !(paused && !is_complete(service, tasks) || rolled_back && lately) {
+        if !(paused && !is_complete(service, view) || rolled_back && lately) {
             continue;
         }
         let what = match update.state.as_str() {
@@ -128,9 +128,9 @@ fn stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Option<Step> 
 }
 
 /// Whether every slot runs a task of the service's current specification, so that nothing is left to update.
-fn is_complete(service: &Service, tasks: &[Task]) -> bool {
+fn is_complete(service: &Service, view: &View<'_>) -> bool {
     let current = |task: &Task| task.template.is_some() && task.template == service.template;
-    let slots = slots(service, tasks);
+    let slots = slots(service, view);
     !slots.is_empty() && slots.iter().all(|slot| slot.running().is_some_and(current))
 }
 

@@ -38,9 +38,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             continue;
         }
         let limit = STALLED + i64::try_from(service.update_config.delay).unwrap_or(STALLED);
-        let own: Vec<&Task> = tasks.iter().filter(|task| task.service == service.id).collect();
+        let own: Vec<&Task> = view.tasks_of(service).collect();
         let quiet = own.iter().map(|task| seconds_since(task.since, view)).min().unwrap_or(0);
-        let old: Vec<&Task> = slots(service, tasks)
+        let old: Vec<&Task> = slots(service, view)
             .iter()
             .filter_map(|slot| slot.running())
             .filter(|task| is_old(service, task))

@@ -32,7 +32,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     for service in services.iter().filter(|service| service.replicas.is_some() && is_stateful(&service.image))
     {
         let Some(volume) = service.mounts.iter().find(|mount| is_local(mount)) else { continue };
-        for slot in slots(service, tasks) {
+        for slot in slots(service, view) {
             let Some(now) = slot.running() else { continue };
             let before = slot.before(now).find(|task| task.exit_code.is_some() && task.node != now.node);
             let Some(before) =

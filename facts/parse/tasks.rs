@@ -21,13 +21,28 @@ pub(crate) struct TaskAnswer {
     #[serde(default, deserialize_with = "or_default")]
     created_at: String,
     #[serde(default)]
-    spec: Value,
+    spec: Template,
     #[serde(default, deserialize_with = "or_default")]
     status: TaskStatus,
     #[serde(default, deserialize_with = "or_default")]
     desired_state: String,
     #[serde(default, deserialize_with = "or_default")]
     networks_attachments: Vec<Attachment>,
+}
+
+/// What stays of a specification. All of them together would take most of the memory of a run.
+#[derive(Default, Deserialize)]
+#[serde(from = "Value")]
+struct Template {
+    digest: Option<u64>,
+    image: String,
+}
+
+impl From<Value> for Template {
+    fn from(spec: Value) -> Self {
+        let image = spec["ContainerSpec"]["Image"].as_str().unwrap_or_default().to_owned();
+        Self { digest: digest(&spec), image }
+    }
 }
 
 #[derive(Default, Deserialize)]
@@ -51,19 +66,6 @@ struct ContainerStatus {
     id: ContainerId,
     #[serde(rename = "ExitCode", default, deserialize_with = "or_default")]
     exit_code: i64,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct TaskSpec {
-    #[serde(default, deserialize_with = "or_default")]
-    container_spec: TaskContainer,
-}
-
-#[derive(Default, Deserialize)]
-struct TaskContainer {
-    #[serde(rename = "Image", default, deserialize_with = "or_default")]
-    image: String,
 }
 
 #[derive(Deserialize)]
@@ -110,8 +112,6 @@ pub(crate) fn tasks(answers: Vec<TaskAnswer>) -> Vec<Task> {
     let one = |answer: TaskAnswer| {
         let attachments: Vec<TaskAttachment> =
             answer.networks_attachments.into_iter().map(TaskAttachment::from).collect();
-        let template = digest(&answer.spec);
-        let spec: TaskSpec = serde_json::from_value(answer.spec).unwrap_or_default();
         let error = error(&answer.status);
         let container = answer.status.container_status.filter(|it| !it.id.as_str().is_empty());
         Task {
@@ -127,8 +127,8 @@ pub(crate) fn tasks(answers: Vec<TaskAnswer>) -> Vec<Task> {
             container: container.map(|container| container.id),
             created: stamp(&answer.created_at),
             since: stamp(&answer.status.timestamp),
-            image: spec.container_spec.image,
-            template,
+            image: answer.spec.image,
+            template: answer.spec.digest,
             addresses: attachments.iter().flat_map(|it| it.addresses.iter().copied()).collect(),
             attachments,
         }

@@ -186,6 +186,59 @@ fn a_rule_over_many_tasks() {
     }
 }
 
+/// The manager of a healthy swarm with so many more services of nine tasks each.
+fn with_services(count: usize) -> Bundle {
+    let mut bundle = folder_bundle(&fixtures().join("healthy/one-manager/node1"));
+    let list = |name: &str| serde_json::from_slice::<Vec<Value>>(&bundle.artifacts[name]).unwrap();
+    let (services, tasks) = (list("engine/services.json"), list("engine/tasks.json"));
+    let info: Value = serde_json::from_slice(&bundle.artifacts["engine/info.json"]).unwrap();
+    let elsewhere = |task: &&Value| task["NodeID"] != info["Swarm"]["NodeID"] && task["Slot"].is_number();
+    let mut task = tasks.iter().find(elsewhere).unwrap().clone();
+    let mut service = services.iter().find(|service| service["ID"] == task["ServiceID"]).unwrap().clone();
+    service["Spec"]["TaskTemplate"]["Networks"] = json!([]);
+    service["Spec"]["Mode"]["Replicated"]["Replicas"] = 9.into();
+    service["Spec"]["EndpointSpec"] = json!({});
+    service["Endpoint"] = json!({});
+    task["Spec"] = service["Spec"]["TaskTemplate"].clone();
+    task["NetworksAttachments"] = json!([]);
+    // Written one by one: as values they would take more memory than the run that is measured.
+    let begin = |list: &[Value]| serde_json::to_string(list).unwrap().trim_end_matches(']').to_owned();
+    let (mut services, mut tasks) = (begin(&services), begin(&tasks));
+    for number in 0..count {
+        service["ID"] = format!("s{number:024}").into();
+        service["Spec"]["Name"] = format!("service{number}").into();
+        service["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"] = json!([format!("DB_HOST=db{number}")]);
+        services += &format!(",{service}");
+        for slot in 1..=9 {
+            task["ID"] = format!("t{number:022}{slot:02}").into();
+            task["ServiceID"] = service["ID"].clone();
+            task["Slot"] = slot.into();
+            tasks += &format!(",{task}");
+        }
+    }
+    bundle.artifacts.insert("engine/services.json".into(), (services + "]").into_bytes());
+    bundle.artifacts.insert("engine/tasks.json".into(), (tasks + "]").into_bytes());
+    bundle
+}
+
+#[test]
+#[ignore = "a benchmark"]
+fn many_services() {
+    let [tenth, whole] = [500, 5000].map(|count| {
+        let bundle = with_services(count);
+        let judge = |_| {
+            let began = Instant::now();
+            let diagnosis = swarm_doctor::examine::diagnose(&bundle);
+            assert!(diagnosis.verdicts.iter().all(|verdict| !verdict.is_open()));
+            began.elapsed()
+        };
+        let took = (0..5).map(judge).min().unwrap();
+        println!("{count} services, {} tasks: {took:.2?}, {} at most", count * 9, status("VmHWM:"));
+        took
+    });
+    println!("ten times the services take {:.1} times as long", whole.div_duration_f64(tenth));
+}
+
 #[test]
 #[ignore = "a benchmark"]
 fn many_nodes() {
