@@ -1,6 +1,6 @@
 //! What a check is.
 
-use crate::{Finding, Findings, Severity, Subject, View};
+use crate::{Finding, Findings, Role, Severity, Subject, View};
 use facts::swarm::Node;
 use facts::{Gap, Host, Need};
 use std::borrow::Cow;
@@ -40,10 +40,19 @@ pub struct Meta {
     pub explain: Str,
     /// The artifacts it reads.
     pub needs: Cow<'static, [Need]>,
-    /// Checks whose finding on the same subject makes this one a consequence.
+    /// What its findings say about conditions.
+    pub role: Role,
+    /// In a rule of a user: checks whose finding on the same subject makes this one a consequence.
     pub caused_by: Cow<'static, [Str]>,
     /// It runs after all other checks, with their findings.
     pub remaining: bool,
+}
+
+impl Meta {
+    /// The checks from whose findings its own may follow directly.
+    pub fn possible_causes(&self) -> Vec<&str> {
+        crate::conditions::possible_causes(self)
+    }
 }
 
 /// A check that comes with the doctor.
@@ -132,7 +141,9 @@ macro_rules! check {
         $id:literal: $severity:ident, $title:literal;
         $(healthy $healthy:literal;)?
         needs $($need:ident),+;
-        $(caused_by $($cause:literal),+;)?
+        $(shows $($shown:ident),+;)?
+        $(explains $($explained:ident),+;)?
+        $(may rest on $($rest:ident),+;)?
         for each $scope:ident: $run:path
     ) => {
         $(#[doc = $doc])+
@@ -144,7 +155,12 @@ macro_rules! check {
                 severity: $crate::Severity::$severity,
                 explain: std::borrow::Cow::Borrowed(concat!($($doc, "\n"),+)),
                 needs: std::borrow::Cow::Borrowed(&[$(facts::Need::$need),+]),
-                caused_by: std::borrow::Cow::Borrowed(&[$($(std::borrow::Cow::Borrowed($cause)),+)?]),
+                role: $crate::Role {
+                    shows: &[$($($crate::Condition::$shown),+)?],
+                    explains: &[$($($crate::Condition::$explained),+)?],
+                    may_rest_on: &[$($($crate::Condition::$rest),+)?],
+                },
+                caused_by: std::borrow::Cow::Borrowed(&[]),
                 remaining: matches!($crate::Run::$scope($run), $crate::Run::Remaining(_)),
             },
             run: $crate::Run::$scope($run),

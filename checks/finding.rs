@@ -1,6 +1,6 @@
 //! What a check says when something is wrong, and the evidence it has to bring.
 
-use crate::{Meta, Remedy, Str};
+use crate::{Condition, Meta, Remedy, Role, Str};
 use facts::host::Protocol;
 use facts::{Gap, NodeName, Seen, Source, Timestamp};
 use std::fmt;
@@ -81,7 +81,7 @@ impl Subject {
         }
     }
 
-    /// Whether what ails `self` may be felt at `other`: they are the same, one is the whole swarm, or one is
+    /// Whether a problem on `self` can show at `other`: they are the same, one is the whole swarm, or one is
     /// an end of the other.
     pub fn overlaps(&self, other: &Self) -> bool {
         match (self, other) {
@@ -213,16 +213,20 @@ pub struct Finding {
     felt: Vec<Subject>,
     /// What to do.
     pub remedy: Option<Remedy>,
-    /// The nodes on which it shows: what ails one of them may be its cause.
-    on_nodes: Vec<NodeName>,
+    /// The nodes on which it shows: a problem on one of them may be its cause.
+    pub(crate) on_nodes: Vec<NodeName>,
     /// The other ends of the paths that it is about, where its subject is the node at this end and other paths work.
     peers: Vec<NodeName>,
     /// The flows that it is about; empty for a finding that is not about a port.
-    flows: Vec<Flow>,
+    pub(crate) flows: Vec<Flow>,
     /// The only flows and pairs of nodes that it explains, each empty for all.
-    explained_flows: Vec<Flow>,
+    pub(crate) explained_flows: Vec<Flow>,
     explained_pairs: Vec<(NodeName, NodeName)>,
-    /// Checks whose findings may be its cause, besides those of its check.
+    /// What it says about conditions.
+    pub role: Role,
+    /// The conditions that its evidence points to, besides the needs of those that it shows.
+    pub(crate) rests_on: Vec<Condition>,
+    /// For a finding about what all others left: the checks that found something.
     causes: Vec<Str>,
     /// The service that its subject needs: an error of that service is its cause.
     needs: Option<Subject>,
@@ -231,7 +235,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// Whether what ails `subject` may be felt in this finding.
+    /// Whether a problem on `subject` can cause this finding.
     pub fn affected_by(&self, subject: &Subject) -> bool {
         subject.overlaps(&self.subject) || self.shows_on(subject)
     }
@@ -252,7 +256,7 @@ impl Finding {
         &self.evidence
     }
 
-    /// Whether what ails the subject of `self` may be felt in what `other` found.
+    /// Whether both are about a common node, path, network or service.
     pub fn overlaps(&self, other: &Self) -> bool {
         self.places().any(|mine| other.places().any(|theirs| mine.overlaps(theirs)))
     }
@@ -278,10 +282,17 @@ impl Finding {
         self
     }
 
-    /// Whether this finding may be the cause of `other`: they overlap, and if it explains only some flows or pairs of
-    /// nodes, the other is about one of them.
-    pub fn may_cause(&self, other: &Self) -> bool {
-        self.overlaps(other) && self.explains_flow_of(other) && self.explains_pair_of(other)
+    /// Says that its evidence points to a further condition, which its check lists under `may rest on`.
+    pub(crate) fn rests_on(&mut self, condition: Condition) -> &mut Self {
+        debug_assert!(self.role.may_rest_on.contains(&condition), "{}: {condition:?}", self.check);
+        self.rests_on.push(condition);
+        self
+    }
+
+    /// The time of its newest log line, if it has no other evidence.
+    pub(crate) fn last_logged(&self) -> Option<Timestamp> {
+        let logged = |piece: &Evidence| if let Evidence::Line { at, .. } = piece { *at } else { None };
+        self.evidence.iter().map(logged).collect::<Option<Vec<_>>>()?.into_iter().max()
     }
 
     /// Whether both are about the same flow, or one is about none.
@@ -291,13 +302,8 @@ impl Finding {
             || self.flows.iter().any(|flow| other.flows.contains(flow))
     }
 
-    fn explains_flow_of(&self, other: &Self) -> bool {
-        self.explained_flows.is_empty()
-            || other.flows.is_empty()
-            || other.flows.iter().any(|flow| self.explained_flows.contains(flow))
-    }
-
-    fn explains_pair_of(&self, other: &Self) -> bool {
+    /// Whether the path that the other finding is about is among those that this one explains.
+    pub fn explains_pair_of(&self, other: &Self) -> bool {
         let Subject::Link { from, to } = &other.subject else { return true };
         let is_pair = |(one, another): &(NodeName, NodeName)| {
             (one, another) == (from, to) || (one, another) == (to, from)
@@ -334,8 +340,8 @@ impl Finding {
         self
     }
 
-    /// Names checks whose findings may be its cause, besides those that its check names.
-    pub fn caused_by(&mut self, checks: Vec<Str>) -> &mut Self {
+    /// Names the checks that found something, in a finding about what they left.
+    pub(crate) fn caused_by(&mut self, checks: Vec<Str>) -> &mut Self {
         self.causes = checks;
         self
     }
@@ -349,6 +355,11 @@ impl Finding {
     pub fn needs_service(&mut self, name: &str) -> &mut Self {
         self.needs = Some(Subject::Service(name.to_owned()));
         self
+    }
+
+    /// The service that [`Self::needs_service`] named.
+    pub fn needed_service(&self) -> Option<&Subject> {
+        self.needs.as_ref()
     }
 
     /// Whether an error of the service that its subject needs is this other finding.
@@ -427,6 +438,8 @@ impl<'a> Findings<'a> {
             flows: Vec::new(),
             explained_flows: Vec::new(),
             explained_pairs: Vec::new(),
+            role: self.meta.role,
+            rests_on: Vec::new(),
             causes: Vec::new(),
             needs: None,
             suspicion: None,
@@ -448,28 +461,6 @@ mod tests {
         let source = Source { need: facts::Need::Probes, artifact: String::new(), origin: String::new() };
         let proof = Evidence::Value { source, shown: String::new() };
         out.report(subject, "", proof).clone()
-    }
-
-    fn link(from: &str, to: &str) -> Subject {
-        Subject::Link { from: from.into(), to: to.into() }
-    }
-
-    #[test]
-    fn a_firewall_rule_explains_its_own_flows_and_pairs_only() {
-        let mut out = Findings::of(&crate::network::CHECKS[0].meta);
-        let mut rule = finding(&mut out, Subject::Node("node1".into()));
-        rule.explains(Flow::tcp(2377)).explains_pair("node1".into(), "node2".into());
-        let mut blocked = |subject: Subject, flow: Flow| {
-            let mut blocked = finding(&mut out, subject);
-            blocked.about(flow);
-            blocked
-        };
-        assert!(rule.may_cause(&blocked(link("node2", "node1"), Flow::tcp(2377))));
-        assert!(!rule.may_cause(&blocked(link("node2", "node1"), Flow::udp(7946))), "another port");
-        assert!(!rule.may_cause(&blocked(link("node1", "node3"), Flow::tcp(2377))), "another pair");
-        let mut everything = blocked(link("node2", "node1"), Flow::udp(4789));
-        everything.flows.clear();
-        assert!(rule.may_cause(&everything), "a finding that is not about a port");
     }
 
     #[test]

@@ -35,7 +35,9 @@ fn look_up<'t, 'a, T, K: Eq + Hash, I: IntoIterator<Item = K>>(
 ) -> impl Iterator<Item = &'a T> + Clone + use<'t, 'a, T, K, I> {
     let table = table.get_or_init(|| {
         let mut table: HashMap<K, Vec<usize>> = HashMap::new();
-        for (at, key) in list.iter().enumerate().flat_map(|(at, item)| keys(item).into_iter().map(move |key| (at, key))) {
+        for (at, key) in
+            list.iter().enumerate().flat_map(|(at, item)| keys(item).into_iter().map(move |key| (at, key)))
+        {
             let places = table.entry(key).or_default();
             if places.last() != Some(&at) {
                 places.push(at);
@@ -48,7 +50,10 @@ fn look_up<'t, 'a, T, K: Eq + Hash, I: IntoIterator<Item = K>>(
 
 impl<'a> View<'a> {
     /// The tasks of a service, also those that ended.
-    pub(crate) fn tasks_of<'v>(&'v self, service: &Service) -> impl Iterator<Item = &'a Task> + Clone + use<'v, 'a> {
+    pub(crate) fn tasks_of<'v>(
+        &'v self,
+        service: &Service,
+    ) -> impl Iterator<Item = &'a Task> + Clone + use<'v, 'a> {
         let tasks = listed(&self.snapshot.tasks);
         look_up(&self.index.tasks_by_service, tasks, |task| [task.service.clone()], &service.id)
     }
@@ -71,8 +76,16 @@ impl<'a> View<'a> {
     }
 
     /// The services with this name or alias on any network, in any letter case.
-    pub(crate) fn services_called<'v>(&'v self, name: &str) -> impl Iterator<Item = &'a Service> + Clone + use<'v, 'a> {
+    pub(crate) fn services_called<'v>(
+        &'v self,
+        name: &str,
+    ) -> impl Iterator<Item = &'a Service> + Clone + use<'v, 'a> {
         let names = |service: &'a Service| service.names().map(str::to_ascii_lowercase);
-        look_up(&self.index.services_by_name, listed(&self.snapshot.services), names, &name.to_ascii_lowercase())
+        look_up(
+            &self.index.services_by_name,
+            listed(&self.snapshot.services),
+            names,
+            &name.to_ascii_lowercase(),
+        )
     }
 }

@@ -2,6 +2,7 @@
 
 #[macro_use]
 mod check;
+pub mod conditions;
 mod finding;
 mod firewall_change;
 mod index;
@@ -29,6 +30,7 @@ pub mod stack;
 pub mod swarm;
 
 pub use check::{BuiltIn, Check, Judged, Meta, Run, Str};
+pub use conditions::{Condition, Role};
 pub use facts::JsonRepair;
 pub use finding::{Confidence, Evidence, Finding, Findings, Flow, Severity, Subject};
 pub use firewall_change::FirewallChange;

@@ -26,7 +26,7 @@ check! {
     "apps/advertises-foreign-address": Error, "a clustered application advertises an address that it does not hold";
     healthy "every clustered application advertises an address that it holds";
     needs Services, Apps, Info;
-    caused_by "apps/binds-foreign-address", "apps/setting-malformed", "apps/shared-identity";
+    shows Advertise;
     for each Cluster: run
 }
 

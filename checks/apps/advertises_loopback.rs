@@ -24,7 +24,7 @@ check! {
     "apps/advertises-loopback": Error, "a clustered application advertises localhost";
     healthy "no clustered application advertises localhost";
     needs Services, Apps, Containers, Info;
-    caused_by "apps/binds-loopback";
+    shows Advertise;
     for each Cluster: run
 }
 

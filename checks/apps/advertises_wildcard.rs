@@ -24,6 +24,7 @@ check! {
     "apps/advertises-wildcard": Error, "a clustered application advertises 0.0.0.0";
     healthy "no clustered application advertises 0.0.0.0";
     needs Services, Apps, Info;
+    shows Advertise;
     for each Cluster: run
 }
 

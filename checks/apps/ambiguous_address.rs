@@ -24,6 +24,7 @@ check! {
     "apps/ambiguous-address": Error, "a clustered application picks its address from several networks";
     healthy "no clustered application picks its address from several networks";
     needs Services, Apps, Info;
+    explains AppPeers;
     for each Cluster: run
 }
 

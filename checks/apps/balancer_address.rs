@@ -21,6 +21,7 @@ check! {
     "apps/balancer-address": Error, "replicas are known by the address of the load balancer";
     healthy "no Redis replica is known by the address of the load balancer";
     needs Services, Apps, Info;
+    explains AppCluster;
     for each Cluster: run
 }
 

@@ -26,7 +26,7 @@ check! {
     "apps/binds-foreign-address": Error, "a clustered application listens at an address that its container does not hold";
     healthy "every clustered application listens at an address of its container";
     needs Services, Apps, Info;
-    caused_by "apps/setting-malformed";
+    shows Bind;
     for each Cluster: run
 }
 

@@ -26,6 +26,7 @@ check! {
     "apps/binds-loopback": Error, "a clustered application listens on loopback only";
     healthy "no clustered application listens on loopback only";
     needs Services, Apps, Containers, TaskNetns, Info;
+    explains Advertise, Listening;
     for each Cluster: run
 }
 

@@ -25,6 +25,7 @@ check! {
     "apps/binds-unshared-network": Error, "a clustered application listens only on a network that tasks do not share";
     healthy "clustered applications listen on networks that they share";
     needs Services, Apps, Containers, TaskNetns, Networks, Info;
+    explains AppPeers, Listening;
     for each Cluster: run
 }
 

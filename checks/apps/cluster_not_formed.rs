@@ -23,12 +23,7 @@ check! {
     "apps/cluster-not-formed": Error, "a clustered application runs without its cluster";
     healthy "no clustered application reports that it has no cluster";
     needs Services, Apps, Info;
-    caused_by "dns/embedded-resolver-unreachable", "dns/resolver-bypassed", "dns/no-common-network",
-        "network/vxlan-blocked", "apps/setting-malformed", "apps/binds-foreign-address", "apps/binds-loopback",
-        "apps/advertises-wildcard", "apps/advertises-loopback", "apps/shared-identity",
-        "apps/advertises-foreign-address", "apps/ambiguous-address", "apps/peers-behind-vip",
-        "apps/short-hostname", "apps/unshared-peer-address", "apps/binds-unshared-network", "service/crash-loop",
-        "service/replicas-missing";
+    shows AppCluster;
     for each Cluster: run
 }
 

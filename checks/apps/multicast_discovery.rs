@@ -20,6 +20,7 @@ check! {
     "apps/multicast-discovery": Error, "a clustered application looks for its peers by multicast";
     healthy "no clustered application looks for its peers by multicast";
     needs Services, Apps, Info;
+    explains AppCluster;
     for each Cluster: run
 }
 

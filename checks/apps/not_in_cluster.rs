@@ -22,10 +22,7 @@ check! {
     "apps/not-in-cluster": Error, "a NiFi node is not connected to its cluster, or lists nodes that are not";
     healthy "every NiFi node is connected to its cluster";
     needs Services, Apps;
-    caused_by "dns/embedded-resolver-unreachable", "dns/resolver-bypassed", "dns/no-common-network",
-        "apps/setting-malformed", "apps/binds-foreign-address", "apps/binds-loopback",
-        "apps/advertises-wildcard", "apps/advertises-loopback", "apps/advertises-foreign-address",
-        "apps/shared-identity", "apps/request-refused";
+    shows AppCluster;
     for each Cluster: run
 }
 

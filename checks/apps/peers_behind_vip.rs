@@ -23,6 +23,7 @@ check! {
     "apps/peers-behind-vip": Error, "a clustered application lists its members by a name that resolves to a VIP";
     healthy "no clustered application lists its members by a VIP";
     needs Services, Apps, Info;
+    explains AppCluster;
     for each Cluster: run
 }
 

@@ -25,7 +25,7 @@ check! {
     "apps/port-disagrees": Error, "a clustered application does not listen on the port that its service publishes";
     healthy "every clustered application listens on the ports that its service publishes";
     needs Services, Apps, Containers, TaskNetns, Info;
-    caused_by "apps/binds-foreign-address", "apps/setting-malformed";
+    shows Listening;
     for each Cluster: run
 }
 

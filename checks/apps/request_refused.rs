@@ -23,6 +23,7 @@ check! {
     "apps/request-refused": Error, "requests for the name or port of NiFi are refused";
     healthy "NiFi accepts requests for its address and published ports";
     needs Services, Apps, Info;
+    explains AppCluster;
     for each Cluster: run
 }
 

@@ -21,6 +21,7 @@ check! {
     "apps/setting-malformed": Error, "a setting of a clustered application has an invalid value";
     healthy "the settings of the clustered applications have valid values";
     needs Services, Apps, Info;
+    explains Settings;
     for each Cluster: run
 }
 

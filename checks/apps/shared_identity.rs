@@ -24,6 +24,7 @@ check! {
     "apps/shared-identity": Error, "two members of an application's cluster have the same identity";
     healthy "every cluster member has a unique identity";
     needs Services, Apps, Info;
+    explains Advertise;
     for each Cluster: run
 }
 

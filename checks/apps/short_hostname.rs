@@ -24,6 +24,7 @@ check! {
     "apps/short-hostname": Error, "the node names of RabbitMQ do not fit its hostnames";
     healthy "the node names of RabbitMQ fit its hostnames";
     needs Services, Apps, Info;
+    explains AppCluster;
     for each Cluster: run
 }
 

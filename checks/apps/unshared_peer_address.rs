@@ -29,8 +29,7 @@ check! {
     "apps/unshared-peer-address": Error, "a clustered application connects to a peer on a network that tasks do not share";
     healthy "clustered applications connect to their peers on networks that they share";
     needs Services, Apps, Tasks, Networks, Info;
-    caused_by "apps/binds-foreign-address", "apps/advertises-foreign-address", "apps/ambiguous-address",
-        "apps/setting-malformed", "apps/binds-unshared-network";
+    shows AppPeers;
     for each Cluster: run
 }
 

@@ -31,6 +31,7 @@ check! {
     "dns/health-check-deadlock": Error, "services wait for names that exist only after their health checks succeed";
     healthy "no health check waits for a name that depends on it";
     needs Services, Tasks, Apps;
+    explains Name, Healthy;
     for each Cluster: run
 }
 

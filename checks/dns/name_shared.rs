@@ -39,7 +39,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let candidates: BTreeSet<_> =
         aliases.map(|(network, alias)| (network.as_str(), alias.as_str())).collect();
     for (network, name) in candidates {
-        let owners: Vec<_> = view.services_called(name).filter(is_active).filter(|it| it.goes_by(name, network)).collect();
+        let owners: Vec<_> =
+            view.services_called(name).filter(is_active).filter(|it| it.goes_by(name, network)).collect();
         let Some((first, other)) = unrelated(&owners) else { continue };
         // The answer holds both services, even for a task of the same stack as one of them.
         let variable_of = |it: &'_ Service| {

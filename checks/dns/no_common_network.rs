@@ -22,6 +22,7 @@ check! {
     "dns/no-common-network": Error, "a service is configured with the name of a service that shares no network with it";
     healthy "services share a network with every service they are configured with";
     needs Services, Networks;
+    explains Name;
     for each Cluster: run
 }
 
@@ -98,18 +99,14 @@ fn new_network(both: [&Service; 2]) -> Remedy {
 }
 
 /// The first configured host that is a service on none of this service's networks.
-fn unreachable_service<'a>(
-    service: &'a Service,
-    view: &View<'a>,
-) -> Option<(&'a str, &'a str, &'a Service)> {
+fn unreachable_service<'a>(service: &'a Service, view: &View<'a>) -> Option<(&'a str, &'a str, &'a Service)> {
     // In arguments only `tasks.NAME` is known to be a host.
     let words =
         service.command.iter().chain(&service.args).flat_map(|word| word.split([',', ' ', '=', ':', '/']));
     let in_arguments = words.filter(|word| word.starts_with("tasks.")).map(|host| ("its command", host));
     configured_hosts(service).chain(in_arguments).find_map(|(variable, host)| {
         let name = host.strip_prefix("tasks.").unwrap_or(host);
-        let anywhere =
-            |other: &&Service| other.id != service.id && other.replicas != Some(0);
+        let anywhere = |other: &&Service| other.id != service.id && other.replicas != Some(0);
         let shares = |other: &Service| service.networks.iter().any(|network| other.goes_by(name, network));
         let other = view.services_called(name).find(anywhere)?;
         let resolvable = has_host_entry(service, host) || view.services_called(name).any(shares);

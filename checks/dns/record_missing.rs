@@ -24,8 +24,7 @@ check! {
     "dns/record-missing": Error, "the embedded DNS server does not return running tasks of a service";
     healthy "DNS returns every running task";
     needs Containers, TaskNetns, Tasks, Services, Nodes;
-    caused_by "network/duplicate-address", "network/endpoint-missing", "network/gossip-partition",
-        "dns/embedded-resolver-unreachable";
+    shows Records;
     for each Cluster: run
 }
 

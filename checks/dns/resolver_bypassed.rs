@@ -25,6 +25,7 @@ check! {
     "dns/resolver-bypassed": Error, "a container does not use the embedded DNS server";
     healthy "containers use the embedded DNS server 127.0.0.11";
     needs Containers, TaskNetns, Networks, Services;
+    explains Name;
     for each Host: run
 }
 

@@ -21,9 +21,8 @@ check! {
     "dns/server-unreachable": Error, "a DNS server configured for a service does not answer";
     healthy "DNS servers configured for services answer";
     needs Containers, TaskNetns;
-    caused_by "host/forward-drop", "host/ip-forward-off", "host/docker-chains-missing",
-        "host/firewall-drops-swarm", "network/no-route", "network/permanent-neighbour-entry",
-        "network/duplicate-mac", "network/bridge-down", "host/bridge-address-missing", "network/subnet-overlap";
+    shows Egress;
+    explains Name, Upstream;
     for each Host: run
 }
 

@@ -25,7 +25,7 @@ check! {
     "dns/stale-record": Error, "the embedded DNS server returns the address of a task that does not exist";
     healthy "DNS returns only addresses of existing tasks";
     needs Containers, TaskNetns, Tasks, Services, Nodes;
-    caused_by "network/duplicate-address", "network/ghost-endpoint";
+    shows Records;
     for each Cluster: run
 }
 

@@ -33,10 +33,7 @@ check! {
     "dns/upstream-unreachable": Warning, "an upstream DNS server does not answer questions from containers";
     healthy "upstream DNS servers answer questions from containers";
     needs EngineLog, ResolvConf, Networks, Containers, TaskNetns;
-    caused_by "host/forward-drop", "host/ip-forward-off", "host/docker-chains-missing",
-        "host/firewall-drops-swarm", "network/no-route", "network/bridge-down", "host/bridge-address-missing",
-        "network/subnet-overlap", "dns/server-unreachable", "network/veth-disconnected", "host/bridge-route-missing",
-        "host/default-route-on-veth", "host/loopback-down";
+    shows Upstream;
     for each Host: run
 }
 

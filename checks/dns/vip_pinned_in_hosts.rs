@@ -32,7 +32,6 @@ check! {
     "dns/vip-pinned-in-hosts": Warning, "a container's /etc/hosts overrides a service name";
     healthy "/etc/hosts of containers agrees with DNS for service names";
     needs Containers, TaskNetns, Services, Networks, Info;
-    caused_by "apps/shared-identity", "apps/binds-foreign-address", "apps/advertises-foreign-address";
     for each Host: run
 }
 

@@ -24,6 +24,7 @@ check! {
     "engine/api-version-too-old": Warning, "a service uses an API version that the engine rejects";
     healthy "the engine accepts the API versions of all services";
     needs Version, Services, DaemonJson;
+    explains Proxy;
     for each Host: run
 }
 

@@ -26,7 +26,7 @@ check! {
     "engine/containerd-unresponsive": Error, "the containerd of the engine does not answer";
     healthy "containerd is running";
     needs EngineProcess, Info, EngineLog;
-    caused_by "host/disk-full";
+    shows Runtime;
     for each Host: run
 }
 

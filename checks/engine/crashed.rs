@@ -28,7 +28,7 @@ check! {
     "engine/crashed": Warning, "dockerd crashed and was restarted";
     healthy "dockerd did not crash";
     needs EngineLog, EngineProcess;
-    caused_by "swarm/state-damaged";
+    explains Steady;
     for each Host: run
 }
 

@@ -20,6 +20,7 @@ check! {
     "engine/daemon-json-malformed": Error, "daemon.json is not valid JSON";
     healthy "daemon.json is valid JSON";
     needs DaemonJson, EngineProcess;
+    explains ConfigSyntax, SwarmOptions;
     for each Host: run
 }
 

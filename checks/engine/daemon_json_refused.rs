@@ -27,7 +27,8 @@ check! {
     "engine/daemon-json-refused": Error, "daemon.json has options that dockerd rejects";
     healthy "daemon.json has only options that dockerd accepts";
     needs DaemonJson, EngineProcess, EngineLog, Version;
-    caused_by "engine/daemon-json-malformed";
+    shows ConfigOptions;
+    explains SwarmOptions;
     for each Host: run
 }
 

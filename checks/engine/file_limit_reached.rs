@@ -24,6 +24,7 @@ check! {
     "engine/file-limit-reached": Error, "dockerd reached its open-file or process limit";
     healthy "dockerd is below its open-file and process limits";
     needs EngineLog, EngineProcess;
+    explains Engine, Component, Quorum, Session;
     for each Host: run
 }
 

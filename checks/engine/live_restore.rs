@@ -24,7 +24,7 @@ check! {
     "engine/live-restore": Error, "live restore is on, which swarm mode does not allow";
     healthy "live restore is off";
     needs DaemonJson, EngineProcess, Info, SwarmState, EngineLog, Join, Version;
-    caused_by "engine/daemon-json-malformed", "engine/daemon-json-refused";
+    shows SwarmOptions;
     for each Host: run
 }
 

@@ -20,7 +20,6 @@ check! {
     "engine/memory-high": Warning, "dockerd uses a large part of the node's memory";
     healthy "dockerd uses little memory";
     needs EngineProcess, Memory;
-    caused_by "engine/task-database-large";
     for each Host: run
 }
 

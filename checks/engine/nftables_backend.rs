@@ -25,7 +25,7 @@ check! {
     "engine/nftables-backend": Error, "the firewall backend is nftables, which swarm mode does not allow";
     healthy "the firewall backend is compatible with swarm mode";
     needs DaemonJson, EngineProcess, Info, SwarmState, EngineLog, Join, Version;
-    caused_by "engine/daemon-json-malformed", "engine/daemon-json-refused";
+    shows SwarmOptions;
     for each Host: run
 }
 

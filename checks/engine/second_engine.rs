@@ -22,6 +22,7 @@ check! {
     "engine/second-engine": Error, "two engines run on this host";
     healthy "one engine runs on this host";
     needs EngineProcess, EngineLog, Ping;
+    explains Engine, Membership, Component;
     for each Host: run
 }
 

@@ -21,6 +21,7 @@ check! {
     "engine/stop-signal-denied": Error, "the engine may not send stop signals to containers";
     healthy "the engine may send signals to containers";
     needs EngineLog;
+    explains Stopped;
     for each Host: run
 }
 

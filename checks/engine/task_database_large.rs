@@ -23,6 +23,7 @@ check! {
     "engine/task-database-large": Warning, "the task database of the node is very large";
     healthy "the task database of the node is small";
     needs Disk, Info;
+    explains TaskDatabase;
     for each Host: run
 }
 

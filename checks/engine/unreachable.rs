@@ -8,7 +8,9 @@ use crate::model::copied_log::is_copy;
 use crate::model::engine_version::EngineVersion;
 use crate::model::regressions::fixed_panic;
 use crate::remedy::shell_quote;
-use crate::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};
+use crate::{
+    Condition, Confidence, Evidence, Finding, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View,
+};
 use facts::engine::{EngineProcess, EngineService, Process};
 use facts::log::{Level, Line, Log, Program};
 use facts::{Gap, Host, Seen, SignedDuration, Why};
@@ -34,11 +36,8 @@ check! {
     "engine/unreachable": Error, "the engine does not answer";
     healthy "the engine answers its API";
     needs Ping, EngineProcess, EngineLog, OsRelease;
-    caused_by "host/netfilter-modules-missing", "host/disk-full", "host/disk-errors",
-        "host/nfs-server-unreachable", "host/unregister-netdevice", "engine/file-limit-reached",
-        "swarm/state-damaged", "engine/daemon-json-malformed", "engine/daemon-json-refused",
-        "engine/live-restore", "engine/nftables-backend", "engine/second-engine", "swarm/stale-advertise-addr",
-        "host/source-ports-exhausted";
+    shows Engine;
+    may rest on Modules, Component, Identity;
     for each Host: run
 }
 
@@ -493,14 +492,14 @@ fn failed(host: &Host, gap: &Gap, log: &Seen<Log>, line: &Line, out: &mut Findin
     }
     let of_module = ["driver not supported", "iptables"].iter().any(|words| messages.contains(words));
     if of_module && host.os.get().is_ok_and(|os| os.kernel_replaced == Some(true)) {
-        finding.caused_by(vec!["host/kernel-updated-no-reboot".into()]);
+        finding.rests_on(Condition::Modules);
     }
     // Old engines exit when their swarm component fails.
     if messages.contains("swarm component could not be started") {
-        finding.caused_by(vec!["swarm/component-failed".into()]);
+        finding.rests_on(Condition::Component);
     }
     if messages.contains("swarm-node.crt") && messages.contains("certificate has expired") {
-        finding.caused_by(vec!["swarm/certificate-expired".into()]);
+        finding.rests_on(Condition::Identity);
     }
     let mut steps = Vec::new();
     match known {

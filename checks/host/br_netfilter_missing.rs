@@ -25,7 +25,7 @@ check! {
     "host/br-netfilter-missing": Error, "bridged packets do not pass iptables (br_netfilter)";
     healthy "bridged packets pass iptables";
     needs Sysctls, Modules, EngineLog, Info;
-    caused_by "host/kernel-updated-no-reboot";
+    shows Vxlan;
     for each Host: run
 }
 

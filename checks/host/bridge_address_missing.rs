@@ -25,7 +25,7 @@ check! {
     "host/bridge-address-missing": Error, "a bridge of the engine has no gateway address";
     healthy "the bridges of the engine have their gateway addresses";
     needs Networks, Interfaces, Info;
-    caused_by "network/bridge-down";
+    shows Bridge;
     for each Host: run
 }
 

@@ -19,6 +19,7 @@ check! {
     "host/bridge-route-missing": Error, "the route to docker_gwbridge is missing";
     healthy "the node has a route to docker_gwbridge";
     needs Interfaces, Routes, Networks;
+    explains Egress;
     for each Host: run
 }
 

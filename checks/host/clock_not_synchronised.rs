@@ -21,6 +21,7 @@ check! {
     "host/clock-not-synchronised": Warning, "the system clock is not synchronised";
     healthy "the system clock is synchronised";
     needs Clock, OsRelease;
+    explains Clock, Session;
     for each Host: run
 }
 

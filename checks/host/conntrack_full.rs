@@ -23,6 +23,7 @@ check! {
     "host/conntrack-full": Error, "the conntrack table is full";
     healthy "the conntrack table has room";
     needs Sysctls, EngineLog;
+    explains Session;
     for each Host: run
 }
 

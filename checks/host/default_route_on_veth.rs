@@ -20,6 +20,7 @@ check! {
     "host/default-route-on-veth": Error, "the default route leads into a container";
     healthy "the default route leads into no container";
     needs Routes, Interfaces;
+    explains Egress;
     for each Host: run
 }
 

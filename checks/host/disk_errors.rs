@@ -1,5 +1,5 @@
 use super::kernel_log::recent_kernel;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};
+use crate::{Condition, Confidence, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};
 use facts::Host;
 use facts::log::Line;
 
@@ -23,6 +23,8 @@ check! {
     "host/disk-errors": Error, "the kernel reports disk errors";
     healthy "the kernel reports no disk errors";
     needs EngineLog, Disk;
+    explains DiskIo;
+    may rest on DiskIo;
     for each Host: run
 }
 
@@ -95,7 +97,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             finding.with(Evidence::log(log, line));
         }
         finding.severity(Severity::Warning).confidence(Confidence::Medium).remedy(remedy(host));
-        finding.caused_by(vec!["host/nfs-server-unreachable".into(), "host/unregister-netdevice".into()]);
+        finding.rests_on(Condition::DiskIo);
     }
     Ok(())
 }

@@ -1,5 +1,5 @@
 use crate::remedy::shell_quote;
-use crate::{Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Thresholds, View};
+use crate::{Condition, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Thresholds, View};
 use facts::host::Disk;
 use facts::log::{Level, Line, Log, Program};
 use facts::{Gap, Host, SignedDuration};
@@ -24,6 +24,8 @@ check! {
     "host/disk-full": Error, "the disk of the engine's data root is full or read-only";
     healthy "the engine's data root has free space and is writable";
     needs Disk, EngineLog;
+    explains DiskSpace;
+    may rest on TaskDatabase;
     for each Host: run
 }
 
@@ -50,7 +52,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let finding = out.report(Subject::Node(host.name.clone()), summary, Evidence::value(disk, shown));
     finding.severity(severity);
     if !disk.read_only && disk.task_database_bytes.is_some_and(|bytes| bytes > disk.size_bytes / 4) {
-        finding.caused_by(vec!["engine/task-database-large".into()]);
+        finding.rests_on(Condition::TaskDatabase);
     }
     if let Ok(log) = host.log.get()
         && let Some(line) = write_error(log)

@@ -28,7 +28,7 @@ check! {
     "host/docker-chains-missing": Error, "the firewall rules of the engine are missing";
     healthy "the firewall rules of the engine are in place";
     needs Firewall, Info, DaemonJson, EngineProcess, Networks;
-    caused_by "host/firewall-drops-swarm";
+    shows Chains;
     for each Host: run
 }
 

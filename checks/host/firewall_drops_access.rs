@@ -24,7 +24,7 @@ check! {
     "host/firewall-drops-access": Warning, "the firewall of the node blocks the Docker API port or SSH";
     healthy "the firewall of the node passes the Docker API port and SSH";
     needs Sockets, Info, Firewall, Interfaces, Routes, Neighbours, Nodes, Networks, SwarmState, Overlays;
-    caused_by "host/firewall-drops-swarm", "service/port-shadows-program";
+    shows Access;
     for each Host: run
 }
 

@@ -30,7 +30,7 @@ check! {
     "host/firewall-drops-swarm": Error, "the firewall of the node blocks swarm traffic";
     healthy "the firewall of the node passes all swarm traffic";
     needs Firewall, Probes, Neighbours, Info, SwarmState, Interfaces, Routes, Nodes, Networks, Overlays, Certificates, EngineLog;
-    caused_by "network/swarm-port-published";
+    explains Firewall, ManagerPort, GossipPort, DataPort, Encryption;
     for each Host: run
 }
 

@@ -30,7 +30,7 @@ check! {
     "host/forward-drop": Error, "the firewall of the node does not forward container traffic";
     healthy "the firewall of the node forwards container traffic";
     needs Firewall, Interfaces, Routes, Networks, EngineProcess, Services, Containers, TaskNetns;
-    caused_by "host/iptables-disabled", "host/docker-chains-missing", "host/firewall-drops-swarm", "swarm/membership-lost";
+    shows ForwardRules;
     for each Host: run
 }
 

@@ -28,8 +28,7 @@ check! {
     "host/ingress-rules-missing": Error, "the firewall rules of the ingress routing mesh are missing";
     healthy "the firewall rules of the ingress routing mesh are in place";
     needs Firewall, Networks, Modules, EngineLog, Info, DaemonJson, EngineProcess, Interfaces, Routes, Sysctls;
-    caused_by "host/docker-chains-missing", "host/ipvs-missing", "host/ipvs-incomplete",
-        "network/ingress-missing";
+    shows MeshRules;
     for each Host: run
 }
 

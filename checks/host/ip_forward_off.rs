@@ -21,8 +21,7 @@ check! {
     "host/ip-forward-off": Error, "forwarding of IPv4 packets is disabled";
     healthy "IPv4 forwarding is enabled";
     needs Sysctls, Info, SwarmState, Interfaces, Routes;
-    caused_by "engine/unreachable", "engine/live-restore", "engine/daemon-json-malformed",
-        "engine/daemon-json-refused";
+    shows Forwarding;
     for each Host: run
 }
 

@@ -23,6 +23,7 @@ check! {
     "host/iptables-disabled": Warning, "the engine is configured not to manage firewall rules";
     healthy "the engine manages its firewall rules";
     needs DaemonJson, EngineProcess, Info, Firewall;
+    explains ForwardRules;
     for each Host: run
 }
 

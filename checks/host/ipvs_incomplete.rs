@@ -24,7 +24,7 @@ check! {
     "host/ipvs-incomplete": Error, "the kernel lacks a part of IPVS that VIPs and published ports need";
     healthy "the engine can program IPVS";
     needs EngineLog, OsRelease;
-    caused_by "host/kernel-updated-no-reboot", "host/ipvs-missing";
+    shows Ipvs;
     for each Host: run
 }
 

@@ -25,7 +25,7 @@ check! {
     "host/ipvs-missing": Warning, "the kernel has no IPVS, so service VIPs and published ports do not work";
     healthy "the kernel has IPVS";
     needs Modules, EngineLog, OsRelease;
-    caused_by "host/kernel-updated-no-reboot";
+    shows Ipvs;
     for each Host: run
 }
 

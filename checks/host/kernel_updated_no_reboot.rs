@@ -24,6 +24,7 @@ check! {
     "host/kernel-updated-no-reboot": Warning, "the kernel was updated and the host was not rebooted";
     healthy "the modules of the running kernel are installed";
     needs OsRelease, Modules, EngineLog, Info;
+    explains Modules;
     for each Host: run
 }
 

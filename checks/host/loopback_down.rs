@@ -18,6 +18,7 @@ check! {
     "host/loopback-down": Error, "the loopback interface is down";
     healthy "the loopback interface is up";
     needs Interfaces;
+    explains Upstream;
     for each Host: run
 }
 

@@ -23,7 +23,7 @@ check! {
     "host/netfilter-modules-missing": Error, "dockerd cannot create firewall rules: a netfilter module is missing";
     healthy "the kernel has the netfilter modules that dockerd needs";
     needs EngineLog, EngineProcess, OsRelease;
-    caused_by "host/kernel-updated-no-reboot";
+    shows Netfilter;
     for each Host: run
 }
 

@@ -24,6 +24,7 @@ check! {
     "host/nfs-server-unreachable": Error, "an NFS server does not answer this node";
     healthy "no NFS server is reported as unreachable";
     needs EngineLog;
+    explains DiskIo;
     for each Host: run
 }
 

@@ -23,6 +23,7 @@ check! {
     "host/out-of-memory": Warning, "the OOM killer killed processes on this node";
     healthy "the OOM killer killed no process recently";
     needs EngineLog, Memory;
+    explains Resources;
     for each Host: run
 }
 

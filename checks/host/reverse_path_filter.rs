@@ -24,6 +24,7 @@ check! {
     "host/reverse-path-filter": Error, "the strict reverse path filter drops packets from other nodes";
     healthy "the reverse path filter passes packets from other nodes";
     needs Sysctls, Interfaces, Routes, Info, Nodes, Networks, SwarmState;
+    explains DataPort;
     for each Host: run
 }
 

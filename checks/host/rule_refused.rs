@@ -25,8 +25,7 @@ check! {
     "host/rule-refused": Error, "iptables refuses a firewall rule of dockerd";
     healthy "iptables accepts the firewall rules of dockerd";
     needs EngineLog, Firewall, OsRelease;
-    caused_by "host/kernel-updated-no-reboot", "host/netfilter-modules-missing", "host/docker-chains-missing",
-        "host/ingress-rules-missing", "host/ipvs-missing", "host/ipvs-incomplete";
+    shows Rules;
     for each Host: run
 }
 

@@ -23,7 +23,7 @@ check! {
     "host/sandbox-forwarding-off": Error, "forwarding of IPv4 packets is disabled in the engine's load balancer namespaces";
     healthy "IPv4 forwarding is enabled in the engine's load balancer namespaces";
     needs Sysctls, Modules, Info, OsRelease;
-    caused_by "host/ip-forward-off", "host/ipvs-missing";
+    shows Balancer;
     for each Host: run
 }
 

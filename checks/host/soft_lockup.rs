@@ -21,6 +21,7 @@ check! {
     "host/soft-lockup": Warning, "processors of the node stand still";
     healthy "the processors of the node run";
     needs EngineLog;
+    explains Resources;
     for each Host: run
 }
 

@@ -25,6 +25,7 @@ check! {
     "host/source-ports-exhausted": Error, "no source port is free for outgoing connections";
     healthy "source ports are free for connections to the other nodes";
     needs Probes, Sysctls;
+    explains Engine, ManagerPort, GossipPort;
     for each Host: run
 }
 

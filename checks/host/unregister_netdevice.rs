@@ -21,6 +21,7 @@ check! {
     "host/unregister-netdevice": Error, "the kernel cannot remove a network interface";
     healthy "the kernel removes network interfaces";
     needs EngineLog;
+    explains DiskIo;
     for each Host: run
 }
 

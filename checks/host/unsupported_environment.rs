@@ -29,6 +29,7 @@ check! {
     "host/unsupported-environment": Warning, "the engine runs in an environment that does not support swarm fully";
     healthy "the engine runs in an environment that supports swarm";
     needs Info, OsRelease, Nodes, Probes, Version;
+    explains GossipPort, DataPort;
     for each Host: run
 }
 

@@ -24,7 +24,7 @@ check! {
     "host/vxlan-missing": Error, "the kernel has no VXLAN support, so overlay networks do not work";
     healthy "the kernel has VXLAN support";
     needs Modules, EngineLog, Info, OsRelease;
-    caused_by "host/kernel-updated-no-reboot";
+    shows Vxlan;
     for each Host: run
 }
 

@@ -20,6 +20,7 @@ check! {
     "join/already-a-member": Error, "this host is already in a swarm";
     healthy "this host is in no swarm";
     needs Join, Info, Certificates;
+    explains Outsider;
     for each Host: run
 }
 

@@ -22,7 +22,7 @@ check! {
     "join/clock-skew": Error, "the manager's certificates are not valid by the clock of this host";
     healthy "the manager's certificates are valid by the clock of this host";
     needs Join;
-    caused_by "join/already-a-member", "join/not-a-manager";
+    shows JoinTrust;
     for each Host: run
 }
 

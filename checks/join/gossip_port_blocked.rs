@@ -21,7 +21,7 @@ check! {
     "join/gossip-port-blocked": Error, "the manager's gossip port is not reachable";
     healthy "the manager's gossip port is reachable";
     needs Join;
-    caused_by "join/not-a-manager", "join/own-address", "join/already-a-member";
+    shows JoinTrust;
     for each Host: run
 }
 

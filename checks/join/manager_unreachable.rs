@@ -27,7 +27,7 @@ check! {
     "join/manager-unreachable": Error, "the manager to join is not reachable";
     healthy "the manager to join is reachable";
     needs Join;
-    caused_by "join/own-address", "join/already-a-member";
+    shows JoinTarget;
     for each Host: run
 }
 

@@ -23,7 +23,7 @@ check! {
     "join/not-a-manager": Error, "the endpoint is not a swarm manager";
     healthy "the endpoint is a swarm manager";
     needs Join;
-    caused_by "join/own-address", "join/already-a-member";
+    shows JoinTarget;
     for each Host: run
 }
 

@@ -22,7 +22,7 @@ check! {
     "join/not-a-swarm-manager-port": Error, "the manager selects no TLS ALPN protocol, and this engine requires one";
     healthy "the manager selects a TLS ALPN protocol";
     needs Join, Version;
-    caused_by "join/not-a-manager", "join/already-a-member";
+    shows JoinTrust;
     for each Host: run
 }
 

@@ -19,7 +19,7 @@ check! {
     "join/own-address": Error, "the address of the manager to join is an address of this host";
     healthy "the address of the manager to join belongs to another host";
     needs Join, Interfaces;
-    caused_by "join/already-a-member";
+    shows OtherHost;
     for each Host: run
 }
 

@@ -19,7 +19,7 @@ check! {
     "join/root-ca-unavailable": Error, "the manager does not return its root CA";
     healthy "the manager returns its root CA";
     needs Join;
-    caused_by "join/not-a-manager", "join/already-a-member";
+    shows JoinTrust;
     for each Host: run
 }
 

@@ -20,6 +20,7 @@ check! {
     "join/token-malformed": Error, "the join token is malformed";
     healthy "the join token is well-formed";
     needs Join;
+    explains Join;
     for each Host: run
 }
 

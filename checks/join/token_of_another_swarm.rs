@@ -22,7 +22,7 @@ check! {
     "join/token-of-another-swarm": Error, "the join token belongs to another swarm";
     healthy "the join token belongs to the swarm of the manager";
     needs Join;
-    caused_by "join/already-a-member", "join/not-a-manager";
+    shows JoinTrust;
     for each Host: run
 }
 

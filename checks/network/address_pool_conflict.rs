@@ -27,7 +27,7 @@ check! {
     "network/address-pool-conflict": Error, "the subnet of a task's network is in use on the node";
     healthy "the engine can create the networks of its tasks";
     needs EngineLog, Networks, Routes, Interfaces, DaemonJson, Services, Containers;
-    caused_by "network/subnet-overlap";
+    shows Network;
     for each Host: run
 }
 

@@ -22,6 +22,7 @@ check! {
     "network/addresses-exhausted": Error, "an overlay has no free address";
     healthy "every overlay has a free address for each task";
     needs Networks, Services, Tasks, Nodes;
+    explains FreeAddress;
     for each Host: run
 }
 
@@ -43,9 +44,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         age(task) <= FRESH_SECONDS && NO_ADDRESS.iter().any(|words| task.error.contains(words))
     };
     let waits = |task: &&Task| task.state == "new" && task.desired == "running" && age(task) >= NEW_SECONDS;
-    let running = |service: &Service| {
-        view.tasks_of(service).filter(|task| task.state == "running").count() as u64
-    };
+    let running =
+        |service: &Service| view.tasks_of(service).filter(|task| task.state == "running").count() as u64;
     let overlays = networks.iter().filter(|network| network.driver == "overlay");
     let demands: Vec<_> = overlays.filter_map(|network| Demand::of(network, services, nodes)).collect();
     for demand in demands.iter().filter(|demand| demand.is_full()) {

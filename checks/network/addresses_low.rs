@@ -21,7 +21,6 @@ check! {
     "network/addresses-low": Warning, "an overlay has few free addresses";
     healthy "every overlay has enough free addresses";
     needs Networks, Services, Nodes;
-    caused_by "network/addresses-exhausted";
     for each Host: run
 }
 

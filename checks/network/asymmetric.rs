@@ -28,9 +28,7 @@ check! {
     "network/asymmetric": Error, "packets pass between two nodes in one direction only";
     healthy "packets pass between the nodes in both directions";
     needs Probes, Overlays, GossipCapture;
-    caused_by "network/no-route", "network/permanent-neighbour-entry", "network/duplicate-mac",
-        "host/firewall-drops-swarm", "swarm/duplicate-node-identity", "swarm/local-advertise-addr",
-        "swarm/stale-advertise-addr", "network/vxlan-source-mismatch";
+    explains GossipPort, DataPort, Ready, Leader;
     for each Host: run
 }
 

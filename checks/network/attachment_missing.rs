@@ -29,7 +29,7 @@ check! {
     "network/attachment-missing": Error, "a task gets no network attachment although addresses are free";
     healthy "every task gets its network attachments";
     needs Networks, Services, Tasks, Nodes;
-    caused_by "network/addresses-exhausted";
+    shows Attachment;
     for each Host: run
 }
 

@@ -22,8 +22,7 @@ check! {
     "network/attachment-timeout": Warning, "a container got no address on an overlay in time";
     healthy "no container waits for an address on an overlay";
     needs EngineLog, Info, Nodes;
-    caused_by "network/addresses-exhausted", "swarm/lost-quorum", "swarm/session-failed",
-        "network/manager-port-blocked";
+    shows Attachment;
     for each Host: run
 }
 

@@ -22,6 +22,7 @@ check! {
     "network/bridge-down": Error, "a bridge of a Docker network is missing or down";
     healthy "the bridges of the Docker networks are up";
     needs Networks, Interfaces;
+    explains Bridge;
     for each Host: run
 }
 

@@ -24,6 +24,7 @@ check! {
     "network/container-cut-off": Error, "a container of a task is cut off from a network";
     healthy "the containers of the tasks have their interfaces and routes";
     needs Containers, TaskNetns, Networks;
+    explains Overlay, Reach;
     for each Host: run
 }
 

@@ -23,7 +23,7 @@ check! {
     "network/data-path-unreachable": Error, "the data path address of another node is unreachable";
     healthy "the data path addresses of the other nodes are reachable";
     needs Overlays, Probes, Networks, Interfaces, SwarmState, Info, Nodes;
-    caused_by "network/no-route", "swarm/data-path-addr-missing", "host/firewall-drops-swarm";
+    shows DataPort;
     for each Host: run
 }
 

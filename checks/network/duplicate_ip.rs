@@ -26,7 +26,7 @@ check! {
     "network/duplicate-ip": Error, "a node has the IP address of another node";
     healthy "no interface has the IP address of another node";
     needs Info, Interfaces, Networks, Nodes;
-    caused_by "swarm/duplicate-node-identity", "swarm/local-advertise-addr";
+    explains Link;
     for each Host: run
 }
 

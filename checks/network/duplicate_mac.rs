@@ -21,6 +21,7 @@ check! {
     "network/duplicate-mac": Error, "two nodes have the same MAC address";
     healthy "the MAC addresses of the nodes are unique";
     needs Probes, Neighbours, Interfaces, Routes;
+    explains Link;
     for each Host: run
 }
 

@@ -24,6 +24,7 @@ check! {
     "network/encrypted-in-clear": Error, "packets of an encrypted overlay leave without encryption";
     healthy "packets of encrypted overlays leave encrypted";
     needs Overlays, Firewall, EngineLog;
+    explains Ipsec;
     for each Host: run
 }
 

@@ -28,8 +28,7 @@ check! {
     "network/endpoint-missing": Error, "a running task is missing in the service discovery of a node";
     healthy "service discovery has every running task";
     needs Networks, Tasks, Services, Nodes, Version;
-    caused_by "network/gossip-port-blocked", "network/gossip-join-failed", "network/gossip-partition",
-        "network/peer-unreachable", "swarm/session-failed", "swarm/foreign-gossip";
+    shows Discovery;
     for each Cluster: run
 }
 

@@ -36,7 +36,7 @@ check! {
     "network/fdb-stale": Error, "forwarding entries of an overlay are missing or wrong";
     healthy "the forwarding entries of the overlays lead to every node";
     needs Overlays, Probes, Networks, SwarmState, Info, Interfaces, Nodes, EngineLog;
-    caused_by "swarm/stale-advertise-addr";
+    shows Fdb;
     for each Host: run
 }
 

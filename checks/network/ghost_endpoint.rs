@@ -26,8 +26,7 @@ check! {
     "network/ghost-endpoint": Error, "service discovery has an endpoint of a task that does not exist";
     healthy "service discovery has only endpoints of existing tasks";
     needs Networks, Tasks, Services, Nodes;
-    caused_by "service/task-orphaned", "network/gossip-port-blocked", "network/gossip-join-failed",
-        "network/gossip-partition", "swarm/foreign-gossip";
+    shows Discovery;
     for each Cluster: run
 }
 

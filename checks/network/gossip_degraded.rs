@@ -25,13 +25,7 @@ check! {
     "network/gossip-degraded": Warning, "gossip of the node reports connectivity issues";
     healthy "gossip reports no connectivity issues";
     needs EngineLog;
-    caused_by "network/interface-unstable",
-        "network/swarm-port-published", "network/gossip-port-blocked", "network/gossip-join-failed",
-        "network/peer-unreachable", "network/no-route", "network/port-taken",
-        "network/permanent-neighbour-entry", "network/duplicate-mac", "network/duplicate-ip",
-        "host/firewall-drops-swarm", "swarm/stale-advertise-addr", "swarm/local-advertise-addr",
-        "swarm/node-down", "engine/unreachable", "network/packet-loss", "network/traffic-shaping",
-        "network/latency-high", "host/source-ports-exhausted";
+    shows GossipHealth;
     for each Host: run
 }
 

@@ -24,11 +24,7 @@ check! {
     "network/gossip-flapping": Warning, "gossip declares a node failed again and again";
     healthy "gossip is stable";
     needs EngineLog, Networks, Nodes;
-    caused_by "network/interface-unstable",
-        "network/gossip-port-blocked", "network/gossip-join-failed", "network/peer-unreachable",
-        "network/permanent-neighbour-entry", "network/duplicate-mac", "network/duplicate-ip",
-        "swarm/duplicate-node-identity", "engine/unreachable", "network/packet-loss", "network/traffic-shaping",
-        "network/latency-high";
+    shows GossipHealth;
     for each Host: run
 }
 

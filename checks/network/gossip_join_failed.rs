@@ -33,11 +33,7 @@ check! {
     "network/gossip-join-failed": Error, "gossip cannot reach another node";
     healthy "gossip reaches the other nodes";
     needs EngineLog, Probes, Nodes;
-    caused_by "network/interface-unstable",
-        "network/traffic-shaping", "network/no-route", "network/permanent-neighbour-entry",
-        "network/duplicate-mac", "network/duplicate-ip", "network/port-taken", "swarm/local-advertise-addr",
-        "swarm/stale-advertise-addr", "network/gossip-port-blocked", "network/peer-unreachable",
-        "swarm/node-down", "swarm/session-failed", "host/source-ports-exhausted";
+    shows GossipJoin;
     for each Host: run
 }
 

@@ -21,7 +21,6 @@ check! {
     "network/gossip-overloaded": Warning, "gossip of the node drops messages because there are too many";
     healthy "gossip drops no messages";
     needs EngineLog;
-    caused_by "service/crash-loop", "swarm/duplicate-node-identity";
     for each Host: run
 }
 

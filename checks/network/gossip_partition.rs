@@ -28,9 +28,7 @@ check! {
     "network/gossip-partition": Error, "gossip of a node does not know another node that is Ready";
     healthy "gossip knows every Ready node with tasks on a common network";
     needs Networks, Tasks, Services, Nodes, Info, Version;
-    caused_by "network/gossip-port-blocked", "network/gossip-join-failed", "network/peer-unreachable",
-        "network/no-route", "host/firewall-drops-swarm", "network/port-taken", "swarm/stale-advertise-addr",
-        "swarm/local-advertise-addr", "host/source-ports-exhausted";
+    shows Gossip;
     for each Cluster: run
 }
 

@@ -27,12 +27,7 @@ check! {
     "network/gossip-port-blocked": Error, "the gossip port of a node is blocked";
     healthy "the gossip ports of the other nodes are reachable";
     needs Info, Probes, Nodes, Networks, EngineLog, Firewall, GossipCapture;
-    caused_by "network/interface-unstable",
-        "network/traffic-shaping", "network/swarm-port-published", "network/no-route",
-        "network/permanent-neighbour-entry", "network/duplicate-mac", "network/duplicate-ip",
-        "host/firewall-drops-swarm", "network/asymmetric", "swarm/duplicate-node-identity",
-        "swarm/local-advertise-addr", "swarm/stale-advertise-addr", "engine/unreachable",
-        "host/unsupported-environment";
+    shows GossipPort;
     for each Host: run
 }
 

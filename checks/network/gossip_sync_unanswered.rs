@@ -29,11 +29,7 @@ check! {
     "network/gossip-sync-unanswered": Warning, "a node does not answer the table exchange of gossip";
     healthy "the other nodes answer the table exchange of gossip";
     needs EngineLog, Conntrack, Networks, Nodes, Version;
-    caused_by "network/interface-unstable",
-        "network/swarm-port-published", "network/gossip-port-blocked", "network/gossip-join-failed",
-        "network/peer-unreachable", "network/asymmetric", "network/path-mtu", "network/packet-loss",
-        "network/duplicate-ip", "host/firewall-drops-swarm", "swarm/stale-advertise-addr",
-        "swarm/local-advertise-addr", "swarm/advertise-addr-behind-nat", "swarm/node-down";
+    shows GossipHealth;
     for each Host: run
 }
 

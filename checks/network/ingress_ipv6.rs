@@ -21,7 +21,6 @@ check! {
     "network/ingress-ipv6": Info, "connections to a published port over IPv6 get no answer";
     healthy "no connection to a published port waits at dockerd";
     needs Networks, Sockets;
-    caused_by "host/ingress-rules-missing", "host/docker-chains-missing";
     for each Host: run
 }
 

@@ -22,7 +22,7 @@ check! {
     "network/ingress-sandbox-missing": Error, "the ingress load balancer of a node is missing";
     healthy "the ingress load balancer is present";
     needs Overlays, Networks, EngineLog;
-    caused_by "network/ingress-missing", "network/bridge-down";
+    shows IngressSandbox;
     for each Host: run
 }
 

@@ -26,6 +26,7 @@ check! {
     "network/interface-unstable": Error, "a network interface loses its link or hangs again and again";
     healthy "the network interfaces keep their link";
     needs EngineLog, Interfaces, Info;
+    explains Link;
     for each Host: run
 }
 

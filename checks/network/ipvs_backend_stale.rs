@@ -25,8 +25,7 @@ check! {
     "network/ipvs-backend-stale": Error, "a load balancer has backends that differ from the running tasks";
     healthy "the load balancers have the running tasks as their backends";
     needs Sysctls, Networks, Tasks, Services, Nodes;
-    caused_by "network/ghost-endpoint", "network/endpoint-missing", "network/duplicate-address",
-        "network/gossip-partition", "network/gossip-port-blocked", "host/ipvs-missing";
+    shows Backends;
     for each Cluster: run
 }
 

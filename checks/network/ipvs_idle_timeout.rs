@@ -22,7 +22,6 @@ check! {
     "network/ipvs-idle-timeout": Info, "idle connections to a database through its VIP end after 15 minutes";
     healthy "no database is reached through a VIP without keepalives";
     needs Services, Tasks;
-    caused_by "host/ipvs-missing";
     for each Cluster: run
 }
 
@@ -34,8 +33,7 @@ const TIMEOUT: u32 = 900;
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
     let tasks = view.snapshot.tasks.get()?;
-    let runs =
-        |service: &Service| view.tasks_of(service).any(|task| task.state == "running");
+    let runs = |service: &Service| view.tasks_of(service).any(|task| task.state == "running");
     for service in services.iter().filter(|service| loses_idle_connections(service) && runs(service)) {
         let clients: Vec<&str> = services
             .iter()

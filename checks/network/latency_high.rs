@@ -22,7 +22,7 @@ check! {
     "network/latency-high": Warning, "packets between nodes take too long";
     healthy "packets between the nodes are fast enough for gossip";
     needs Probes, Overlays, Nodes;
-    caused_by "network/traffic-shaping";
+    shows Quality;
     for each Host: run
 }
 

@@ -21,6 +21,7 @@ check! {
     "network/load-balancer-down": Error, "an interface of a load balancer is down";
     healthy "the interfaces of the load balancers are up";
     needs Sysctls, Networks, Interfaces;
+    explains Vip, Overlay;
     for each Host: run
 }
 

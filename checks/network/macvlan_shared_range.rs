@@ -25,6 +25,7 @@ check! {
     "network/macvlan-shared-range": Warning, "several nodes assign macvlan addresses from the same range";
     healthy "every node has a separate range for macvlan networks";
     needs Networks, Services, Tasks, Nodes;
+    explains UniqueAddress;
     for each Cluster: run
 }
 

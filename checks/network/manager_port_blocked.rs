@@ -24,9 +24,7 @@ check! {
     "network/manager-port-blocked": Error, "the port of a manager is blocked";
     healthy "the ports of the managers are reachable";
     needs Probes, Nodes;
-    caused_by "network/traffic-shaping", "network/no-route", "network/permanent-neighbour-entry",
-        "network/duplicate-mac", "network/duplicate-ip", "swarm/local-advertise-addr",
-        "host/firewall-drops-swarm";
+    shows ManagerPort;
     for each Host: run
 }
 

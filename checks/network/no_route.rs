@@ -28,7 +28,7 @@ check! {
     "network/no-route": Error, "this node has no route to other nodes";
     healthy "this node has a route to every other node";
     needs Probes, Routes, Interfaces, Sysctls, Nodes;
-    caused_by "swarm/stale-advertise-addr", "swarm/local-advertise-addr";
+    shows Route;
     for each Host: run
 }
 

@@ -20,6 +20,7 @@ check! {
     "network/overlay-bridge-broken": Error, "the bridge of an overlay network does not connect its tasks";
     healthy "the bridges of the overlay networks connect their tasks";
     needs Networks, Overlays;
+    explains Overlay;
     for each Host: run
 }
 

@@ -23,9 +23,7 @@ check! {
     "network/packet-loss": Warning, "packets between nodes are lost";
     healthy "no packets between the nodes are lost";
     needs Probes, Overlays, Nodes;
-    caused_by "network/interface-unstable",
-        "network/traffic-shaping", "network/duplicate-mac", "network/duplicate-ip",
-        "network/no-route", "host/firewall-drops-swarm";
+    shows Quality;
     for each Host: run
 }
 

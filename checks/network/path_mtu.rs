@@ -29,7 +29,8 @@ check! {
     "network/path-mtu": Error, "overlay packets are larger than the MTU of the path between the nodes";
     healthy "packets of the overlay MTU pass between the nodes";
     needs Overlays, Interfaces, Info, SwarmState, Nodes, Networks;
-    caused_by "network/vxlan-blocked", "host/firewall-drops-swarm";
+    shows Payload;
+    explains Session, GossipHealth;
     for each Host: run
 }
 

@@ -30,12 +30,7 @@ check! {
     "network/peer-unreachable": Error, "another node does not answer";
     healthy "every other node answers";
     needs Probes, Neighbours, Nodes, Networks, SwarmState, EngineLog;
-    caused_by "network/interface-unstable",
-        "network/no-route", "network/traffic-shaping", "network/permanent-neighbour-entry",
-        "network/duplicate-mac", "network/duplicate-ip", "host/firewall-drops-swarm", "network/asymmetric",
-        "swarm/local-advertise-addr", "swarm/stale-advertise-addr", "swarm/manager-unreachable",
-        "swarm/node-down", "swarm/lost-quorum", "network/manager-port-blocked", "network/gossip-port-blocked",
-        "host/unsupported-environment";
+    shows Peer;
     for each Host: run
 }
 

@@ -20,7 +20,7 @@ check! {
     "network/permanent-neighbour-entry": Error, "a permanent neighbour entry has a MAC address at which no host answers";
     healthy "no permanent neighbour entry hides another node";
     needs Probes, Neighbours, Nodes;
-    caused_by "network/no-route";
+    explains Link;
     for each Host: run
 }
 

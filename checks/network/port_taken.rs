@@ -24,6 +24,7 @@ check! {
     "network/port-taken": Error, "another program listens on a port of the swarm";
     healthy "no other program listens on the ports of the swarm";
     needs Sockets, EngineProcess, Info, SwarmState, Certificates, Overlays, Join, EngineLog;
+    explains ManagerPort, GossipPort, DataPort, Component;
     for each Host: run
 }
 
@@ -69,10 +70,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             let shown = format!("{protocol} {addr}:{port}: pid {pid}, {name}");
             let finding =
                 out.report(Subject::Node(host.name.clone()), summary, Evidence::value(listeners, shown));
-            // Gossip is a condition of every overlay; the other ports stand for themselves.
-            if port != GOSSIP_PORT {
-                finding.explains(Flow { protocol, port });
-            }
+            finding.explains(Flow { protocol, port });
             if !member && host.join.get().is_err() {
                 finding.severity(Severity::Warning);
             }

@@ -23,7 +23,7 @@ check! {
     "network/subnet-missing": Error, "the swarm assigned no subnet to a network";
     healthy "every overlay has a subnet";
     needs Networks, Services, EngineLog, Version;
-    caused_by "swarm/lost-quorum";
+    shows Subnet;
     for each Host: run
 }
 

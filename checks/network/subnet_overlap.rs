@@ -28,6 +28,7 @@ check! {
     "network/subnet-overlap": Error, "the subnet of a Docker network overlaps another network";
     healthy "the subnets of the Docker networks overlap no other network";
     needs Networks, Interfaces, Routes, ResolvConf, Info, Nodes, Services;
+    explains LocalSubnet, Session, Egress;
     for each Host: run
 }
 

@@ -26,6 +26,7 @@ check! {
     "network/swarm-port-published": Error, "a service publishes a port that the swarm uses";
     healthy "no service publishes a port that the swarm uses";
     needs Services, Networks;
+    explains PortsFree, ManagerPort, GossipPort;
     for each Cluster: run
 }
 

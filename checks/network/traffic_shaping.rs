@@ -21,6 +21,7 @@ check! {
     "network/traffic-shaping": Error, "the host limits or delays the traffic to the other nodes";
     healthy "no queueing discipline slows the traffic between the nodes";
     needs Interfaces, Probes, Neighbours, Overlays;
+    explains Link;
     for each Host: run
 }
 

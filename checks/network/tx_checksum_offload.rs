@@ -23,7 +23,7 @@ check! {
     "network/tx-checksum-offload": Error, "wrong TX checksums of the network interface break TCP over the overlays";
     healthy "TCP passes over the overlays";
     needs Overlays, Interfaces, SwarmState, Info, Nodes;
-    caused_by "network/vxlan-blocked", "host/firewall-drops-swarm";
+    shows Payload;
     for each Host: run
 }
 

@@ -22,6 +22,7 @@ check! {
     "network/veth-disconnected": Error, "a veth interface is disconnected from docker_gwbridge";
     healthy "the veth interfaces of the tasks are connected to docker_gwbridge";
     needs Interfaces, Containers, TaskNetns, Sysctls;
+    explains Egress;
     for each Host: run
 }
 

@@ -28,8 +28,7 @@ check! {
     "network/vip-unreachable": Error, "the VIP of a service does not answer, while its tasks do";
     healthy "the VIPs of the services answer";
     needs Containers, TaskNetns, Modules;
-    caused_by "network/load-balancer-down",
-        "host/sandbox-forwarding-off", "host/ipvs-missing", "host/ipvs-incomplete", "host/ip-forward-off";
+    shows Vip;
     for each Host: run
 }
 

@@ -36,12 +36,7 @@ check! {
     "network/vxlan-blocked": Error, "overlay packets do not pass between nodes";
     healthy "overlay packets pass between nodes";
     needs Overlays, Probes, SwarmState, Nodes, EngineLog, Info, Interfaces;
-    caused_by "network/overlay-bridge-broken", "network/traffic-shaping", "network/no-route", "network/permanent-neighbour-entry",
-        "network/duplicate-mac", "network/duplicate-ip", "host/firewall-drops-swarm", "network/asymmetric",
-        "swarm/duplicate-node-identity", "swarm/local-advertise-addr", "swarm/stale-advertise-addr",
-        "swarm/advertise-addr-behind-nat", "network/vxlan-source-mismatch", "network/fdb-stale",
-        "swarm/node-down", "network/port-taken", "network/gossip-port-blocked", "network/peer-unreachable",
-        "network/vxlan-device-missing", "network/load-balancer-down", "host/unsupported-environment";
+    shows Overlay;
     for each Host: run
 }
 

@@ -26,7 +26,7 @@ check! {
     "network/vxlan-conflict": Error, "another VXLAN device has the VNI of an overlay";
     healthy "the VNI of every overlay is free for it";
     needs Overlays, Networks, EngineLog, EngineProcess, SwarmState;
-    caused_by "host/vxlan-missing";
+    shows Network;
     for each Host: run
 }
 

@@ -20,6 +20,7 @@ check! {
     "network/vxlan-device-missing": Error, "an overlay network has no VXLAN device on this node";
     healthy "every overlay network with tasks here has its VXLAN device";
     needs Networks, Overlays;
+    explains Overlay;
     for each Host: run
 }
 

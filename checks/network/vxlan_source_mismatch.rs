@@ -29,7 +29,7 @@ check! {
     "network/vxlan-source-mismatch": Error, "the VXLAN source address differs from the advertised address";
     healthy "VXLAN packets leave from the advertised address";
     needs Overlays, Info, SwarmState, Interfaces, Routes, Networks, Nodes;
-    caused_by "swarm/local-advertise-addr", "swarm/stale-advertise-addr", "network/no-route";
+    shows Source;
     for each Host: run
 }
 

@@ -32,10 +32,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             let mut own = view.tasks_of(service).filter(|task| task.state == "running");
             own.any(|task| task.node.as_ref() == Some(&node.id))
         };
-        let run: Vec<_> = services
-            .iter()
-            .filter(|service| service.replicas.is_some() && here(*service))
-            .collect();
+        let run: Vec<_> =
+            services.iter().filter(|service| service.replicas.is_some() && here(*service)).collect();
         if run.is_empty() {
             continue;
         }

@@ -28,11 +28,7 @@ check! {
     "service/container-not-started": Error, "the engine cannot start containers of tasks";
     healthy "the engine starts the containers of its tasks";
     needs EngineLog, Tasks, Containers;
-    caused_by "host/kernel-updated-no-reboot", "host/vxlan-missing", "host/br-netfilter-missing",
-        "host/ipsec-modules-missing", "host/disk-full", "host/docker-chains-missing",
-        "network/addresses-exhausted", "network/vxlan-conflict", "network/address-pool-conflict",
-        "network/port-taken", "network/gossip-port-blocked", "network/manager-port-blocked",
-        "network/ingress-missing", "dns/upstream-unreachable";
+    shows Sandbox;
     for each Host: run
 }
 
@@ -80,8 +76,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         let summary = format!("{} cannot start {service}: {state}", host.name);
         let finding = out.report(Subject::Node(host.name.clone()), summary, Evidence::log(log, last));
-        // A manager knows more of the same tasks.
-        finding.caused_by(vec!["service/task-rejected".into()]).remedy(Remedy {
+        finding.remedy(Remedy {
             title: format!("Fix the reason why {service} cannot start on {}", host.name).into(),
             risk: Risk::Manual,
             impact: "Running tasks are not affected. The next attempt, some seconds later, starts the task."

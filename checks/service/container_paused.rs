@@ -19,6 +19,7 @@ check! {
     "service/container-paused": Error, "the container of a task is paused";
     healthy "the programs of the tasks are not stopped";
     needs Containers, TaskNetns;
+    explains Reach;
     for each Host: run
 }
 

@@ -29,10 +29,7 @@ check! {
     "service/crash-loop": Error, "the program of the service exits again and again";
     healthy "no service restarts its tasks in a loop";
     needs Services, Tasks, Nodes, Apps, EngineLog;
-    caused_by "dns/health-check-deadlock", "dns/embedded-resolver-unreachable", "dns/resolver-bypassed",
-        "dns/no-common-network", "dns/server-unreachable", "apps/setting-malformed",
-        "apps/binds-foreign-address", "apps/advertises-wildcard", "apps/advertises-foreign-address",
-        "apps/shared-identity";
+    shows Running;
     for each Cluster: run
 }
 

@@ -23,8 +23,7 @@ check! {
     "service/crashing-container": Error, "the containers of a service exit again and again";
     healthy "no service has containers that exit again and again";
     needs EngineLog, Tasks, Containers, Apps;
-    caused_by "host/out-of-memory", "host/disk-full", "dns/embedded-resolver-unreachable", "dns/upstream-unreachable",
-        "service/container-not-started";
+    shows Containers;
     for each Host: run
 }
 

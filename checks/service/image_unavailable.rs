@@ -25,6 +25,7 @@ check! {
     "service/image-unavailable": Error, "nodes do not have the image and cannot pull it";
     healthy "every task has its image";
     needs Services, Tasks, Nodes, EngineLog;
+    shows Image;
     for each Cluster: run
 }
 

@@ -21,7 +21,6 @@ check! {
     "service/log-driver-failing": Warning, "a log driver cannot deliver messages";
     healthy "the log drivers deliver the messages of the containers";
     needs EngineLog;
-    caused_by "host/disk-full";
     for each Host: run
 }
 

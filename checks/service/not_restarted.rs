@@ -25,6 +25,7 @@ check! {
     "service/not-restarted": Error, "the restart policy leaves a service without its tasks";
     healthy "no restart policy leaves a service without its tasks";
     needs Services, Tasks, Nodes;
+    explains Replicas;
     for each Cluster: run
 }
 

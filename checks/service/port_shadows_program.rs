@@ -25,6 +25,7 @@ check! {
     "service/port-shadows-program": Warning, "a published port hides a program of the node";
     healthy "no published port hides a program of the node";
     needs Networks, Sockets, EngineLog;
+    explains Access;
     for each Host: run
 }
 

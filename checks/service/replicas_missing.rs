@@ -2,7 +2,7 @@ use super::unallocated::Unallocated;
 use crate::model::task_slots::{Slot, is_on_down_node, listed, nodes_of, seconds_since, slots};
 use crate::placement::has_to_run;
 use crate::remedy::shell_quote;
-use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
+use crate::{Condition, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::service::{RestartCondition, Service, Task};
 
 check! {
@@ -23,12 +23,8 @@ check! {
     "service/replicas-missing": Error, "fewer tasks run than the service wants";
     healthy "every service runs as many tasks as it wants";
     needs Services, Tasks, Nodes, EngineLog;
-    caused_by "dns/health-check-deadlock", "network/addresses-exhausted", "network/subnet-missing",
-        "service/unschedulable", "service/image-unavailable", "service/task-rejected", "service/crash-loop",
-        "service/update-paused", "apps/setting-malformed", "apps/binds-foreign-address",
-        "apps/advertises-foreign-address", "apps/shared-identity", "swarm/stale-advertise-addr",
-        "swarm/node-down", "network/port-taken", "network/manager-port-blocked", "network/gossip-port-blocked",
-        "network/peer-unreachable", "network/ingress-missing";
+    shows Replicas;
+    may rest on Session;
     for each Cluster: run
 }
 
@@ -83,6 +79,10 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             reason.show(finding);
         }
         finding.on_nodes(at.iter().cloned());
+        // A node without a session confirms no task.
+        if matches!(first.state.as_str(), "assigned" | "accepted") {
+            finding.rests_on(Condition::Session);
+        }
         finding.remedy(match &unallocated {
             Some(reason) => reason.remedy(service),
             None => remedy(service, first, at.first().cloned()),

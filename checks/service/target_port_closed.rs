@@ -28,7 +28,7 @@ check! {
     "service/target-port-closed": Error, "a published port leads to a port on which the task does not listen";
     healthy "every published port leads to a port on which the task listens";
     needs Containers, TaskNetns, Networks;
-    caused_by "apps/port-disagrees", "apps/binds-loopback", "apps/binds-foreign-address";
+    shows Published;
     for each Host: run
 }
 

@@ -25,8 +25,7 @@ check! {
     "service/task-orphaned": Warning, "a container runs for a task that the managers do not want";
     healthy "every container of a task belongs to a task that is wanted";
     needs Services, Tasks, Nodes, Containers;
-    caused_by "swarm/node-down", "swarm/session-failed", "engine/containerd-unresponsive",
-        "engine/stop-signal-denied";
+    shows Stopped;
     for each Cluster: run
 }
 
@@ -42,7 +41,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     for service in services.iter().filter(|service| service.replicas.is_some() && !service.job) {
         for old in view.tasks_of(service).filter(|task| is_unwanted(task)) {
             let on_open_node = nodes.iter().any(|node| old.node.as_ref() == Some(&node.id) && is_open(node));
-            let Some(new) = view.tasks_of(service).find(|new| replaces(new, old, service, view)) else { continue };
+            let Some(new) = view.tasks_of(service).find(|new| replaces(new, old, service, view)) else {
+                continue;
+            };
             if on_open_node {
                 report_replaced(service, old, new, tasks, view, out);
             }

@@ -1,6 +1,6 @@
 use super::start_error::{Place, StartFailure, start_failure};
 use crate::model::task_slots::{lacks_image, listed, nodes_of, slots};
-use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
+use crate::{Condition, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::Seen;
 use facts::service::{Service, Task};
 use std::collections::BTreeMap;
@@ -23,21 +23,18 @@ check! {
     "service/task-rejected": Error, "nodes cannot start a container for the service";
     healthy "nodes can start a container for every task";
     needs Services, Tasks, Nodes, Info;
-    caused_by "host/kernel-updated-no-reboot", "host/vxlan-missing", "host/br-netfilter-missing",
-        "host/ipsec-modules-missing", "service/unschedulable", "host/disk-full", "host/firewall-drops-swarm",
-        "host/docker-chains-missing", "network/addresses-exhausted", "network/attachment-missing",
-        "network/vxlan-conflict", "network/address-pool-conflict", "swarm/stale-advertise-addr",
-        "network/port-taken", "network/gossip-port-blocked", "network/manager-port-blocked",
-        "network/ingress-missing";
+    shows Started;
+    may rest on DiskSpace, Vxlan, Network, Chains;
     for each Cluster: run
 }
 
-/// Errors of the engine, each with the check that finds its cause where the rejecting node is examined, too.
-const OF_NODE: [(&str, &str); 4] = [
-    ("no space left on device", "host/disk-full"),
-    ("vxlan interface: file exists", "network/vxlan-conflict"),
-    ("vxlan interface: operation not supported", "host/vxlan-missing"),
-    ("Pool overlaps with other one", "network/address-pool-conflict"),
+/// Errors of the engine that point to a condition of the rejecting node.
+const OF_NODE: [(&str, Condition); 5] = [
+    ("no space left on device", Condition::DiskSpace),
+    ("vxlan interface: operation not supported", Condition::Vxlan),
+    ("vxlan interface: file exists", Condition::Network),
+    ("Pool overlaps with other one", Condition::Network),
+    ("iptables", Condition::Chains),
 ];
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
@@ -104,8 +101,8 @@ fn report<'a>(
         finding.with(shown(other));
     }
     finding.on_nodes(nodes.iter().cloned());
-    if let Some((_, check)) = OF_NODE.iter().find(|(words, _)| first.error.contains(words)) {
-        finding.caused_by(vec![(*check).into()]);
+    if let Some((_, condition)) = OF_NODE.iter().find(|(words, _)| first.error.contains(words)) {
+        finding.rests_on(*condition);
     }
     let node = nodes.into_iter().next().map_or(Target::AnyManager, Target::Node);
     finding.remedy(remedy(failure, service, node));

@@ -26,7 +26,7 @@ check! {
     "service/traefik-route": Error, "a service asks for a route that Traefik cannot serve";
     healthy "every route that services ask for can be served by Traefik";
     needs Services, Networks, Tasks, Nodes, Containers, TaskNetns;
-    caused_by "engine/api-version-too-old";
+    shows Proxy;
     for each Cluster: run
 }
 

@@ -22,7 +22,7 @@ check! {
     "service/unbalanced": Info, "all tasks of a service run on one node";
     healthy "the tasks of each service run on more than one node";
     needs Services, Tasks, Nodes;
-    caused_by "swarm/node-down", "service/unschedulable";
+    shows Placement;
     for each Cluster: run
 }
 

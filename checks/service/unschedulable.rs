@@ -26,7 +26,7 @@ check! {
     "service/unschedulable": Error, "no node can run a task of the service";
     healthy "the scheduler finds a node for every task";
     needs Services, Tasks, Nodes;
-    caused_by "swarm/node-down", "swarm/stale-advertise-addr", "network/manager-port-blocked";
+    shows Scheduled;
     for each Cluster: run
 }
 

@@ -23,8 +23,7 @@ check! {
     "service/update-paused": Error, "an update of the service is paused or was rolled back";
     healthy "no update is paused or was rolled back";
     needs Services, Tasks, Apps;
-    caused_by "service/unschedulable", "service/image-unavailable", "service/task-rejected",
-        "service/crash-loop";
+    shows Update;
     for each Cluster: run
 }
 

@@ -20,8 +20,7 @@ check! {
     "service/update-stalled": Warning, "an update of the service makes no progress";
     healthy "every update makes progress";
     needs Services, Tasks, Nodes;
-    caused_by "swarm/node-down", "service/unschedulable", "service/image-unavailable", "service/task-rejected",
-        "service/crash-loop", "service/replicas-missing";
+    shows Progress;
     for each Cluster: run
 }
 

@@ -21,7 +21,7 @@ check! {
     "service/volume-left-behind": Warning, "a task moved away from its local volume";
     healthy "no database moved away from its local volume";
     needs Services, Tasks, Nodes;
-    caused_by "swarm/node-down";
+    shows Placement;
     for each Cluster: run
 }
 

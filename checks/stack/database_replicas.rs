@@ -19,6 +19,7 @@ check! {
     "stack/database-replicas": Error, "several tasks of a database share nothing";
     healthy "every database has one task, or replicates its data";
     needs Stack;
+    explains Data;
     for each Cluster: run
 }
 

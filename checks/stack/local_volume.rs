@@ -24,7 +24,7 @@ check! {
     "stack/local-volume": Info, "data in a local volume does not follow a task that moves";
     healthy "no service of the stack may move away from its data";
     needs Stack, Nodes;
-    caused_by "stack/database-replicas";
+    shows Data;
     for each Cluster: run
 }
 

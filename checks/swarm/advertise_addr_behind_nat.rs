@@ -22,6 +22,7 @@ check! {
     "swarm/advertise-addr-behind-nat": Warning, "the node advertises an address behind NAT";
     healthy "the node advertises an address of one of its interfaces";
     needs Info, SwarmState, Interfaces, Nodes, Networks, Overlays;
+    shows Address;
     for each Host: run
 }
 

@@ -26,8 +26,7 @@ check! {
     "swarm/already-a-member": Warning, "the node is already in a swarm and cannot join another";
     healthy "no join or init was refused on this node";
     needs Info, EngineLog, Certificates;
-    caused_by "swarm/certificate-expired", "swarm/autolock-locked", "swarm/removed-from-swarm",
-        "swarm/join-failed", "join/already-a-member";
+    shows Commands;
     for each Host: run
 }
 

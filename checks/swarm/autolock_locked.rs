@@ -20,6 +20,7 @@ check! {
     "swarm/autolock-locked": Error, "the manager is locked and waits for its unlock key";
     healthy "the swarm state of this node is not locked";
     needs Info, EngineLog;
+    explains Identity;
     for each Host: run
 }
 

@@ -29,6 +29,7 @@ check! {
     "swarm/certificate-expired": Error, "the node certificate is expired or not yet valid";
     healthy "the node certificate and the root CA certificate are valid";
     needs Certificates, Info, SwarmState, Nodes, EngineLog;
+    explains Identity;
     for each Host: run
 }
 

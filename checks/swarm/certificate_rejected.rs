@@ -27,8 +27,7 @@ check! {
     "swarm/certificate-rejected": Warning, "a host rejects the certificate of this manager";
     healthy "no host rejects the certificate of this manager";
     needs EngineLog, Nodes, Version;
-    caused_by "swarm/foreign-gossip", "swarm/raft-lost", "swarm/clock-skew", "host/clock-not-synchronised",
-        "swarm/root-rotation-stuck", "swarm/duplicate-node-identity";
+    shows Trust;
     for each Host: run
 }
 

@@ -20,7 +20,7 @@ check! {
     "swarm/clock-skew": Warning, "the clocks of the nodes differ";
     healthy "the clocks of the nodes that answered differ by less than 5 s";
     needs Clocks, Nodes;
-    caused_by "host/clock-not-synchronised";
+    shows Clock;
     for each Host: run
 }
 

@@ -28,10 +28,7 @@ check! {
     "swarm/component-failed": Error, "the swarm component of the engine does not run";
     healthy "the swarm component of the engine runs";
     needs Info, SwarmState, EngineLog, Certificates, Interfaces;
-    caused_by "host/disk-full", "network/port-taken", "engine/live-restore", "engine/file-limit-reached",
-        "swarm/certificate-expired", "swarm/state-damaged", "swarm/removed-from-swarm", "swarm/lost-quorum",
-        "swarm/stale-advertise-addr", "swarm/local-advertise-addr", "swarm/join-failed", "swarm/join-stalled",
-        "host/firewall-drops-swarm", "network/manager-port-blocked", "host/source-ports-exhausted";
+    shows Component;
     for each Host: run
 }
 

@@ -22,7 +22,7 @@ check! {
     "swarm/data-path-addr-missing": Error, "the data path address is on no interface";
     healthy "the data path address is on an interface of the node";
     needs SwarmState, Info, Interfaces;
-    caused_by "swarm/stale-advertise-addr";
+    explains DataPort;
     for each Host: run
 }
 

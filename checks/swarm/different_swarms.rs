@@ -24,6 +24,7 @@ check! {
     "swarm/different-swarms": Error, "the hosts are members of different swarms";
     healthy "the examined hosts are members of one swarm";
     needs Info, Certificates;
+    explains Identity;
     for each Cluster: run
 }
 

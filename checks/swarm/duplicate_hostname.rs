@@ -19,7 +19,6 @@ check! {
     "swarm/duplicate-hostname": Warning, "two nodes have the same hostname";
     healthy "every ready node has a unique hostname";
     needs Nodes;
-    caused_by "swarm/duplicate-node-identity";
     for each Cluster: run
 }
 

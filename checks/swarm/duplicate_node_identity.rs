@@ -28,6 +28,7 @@ check! {
     "swarm/duplicate-node-identity": Error, "another host uses the identity of this node";
     healthy "no other host uses the identity of this node";
     needs EngineLog, Info, Interfaces;
+    explains Unique;
     for each Host: run
 }
 

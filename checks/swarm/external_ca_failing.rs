@@ -20,7 +20,7 @@ check! {
     "swarm/external-ca-failing": Error, "the external CA does not sign certificates";
     healthy "no request to an external CA failed in the last hour";
     needs Info, EngineLog;
-    caused_by "network/no-route";
+    explains Renewal;
     for each Host: run
 }
 

@@ -23,7 +23,7 @@ check! {
     "swarm/foreign-gossip": Warning, "nodes of another swarm send gossip to this one";
     healthy "no node of another swarm sends gossip to this one";
     needs EngineLog, Nodes;
-    caused_by "swarm/duplicate-node-identity", "swarm/raft-lost";
+    shows GossipKeys;
     for each Host: run
 }
 

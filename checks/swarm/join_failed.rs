@@ -33,12 +33,7 @@ check! {
     "swarm/join-failed": Error, "the join to a swarm failed";
     healthy "no join to a swarm failed on this host";
     needs Info, Nodes, EngineLog, SwarmState;
-    caused_by "network/no-route", "network/permanent-neighbour-entry", "network/duplicate-mac",
-        "host/disk-full", "swarm/state-damaged", "host/firewall-drops-swarm", "swarm/local-advertise-addr",
-        "network/manager-port-blocked", "network/port-taken", "engine/live-restore", "swarm/lost-quorum",
-        "swarm/certificate-expired", "join/own-address", "join/manager-unreachable", "join/not-a-manager",
-        "join/token-malformed", "join/token-of-another-swarm", "join/root-ca-unavailable", "join/clock-skew",
-        "join/not-a-swarm-manager-port", "host/source-ports-exhausted";
+    shows Join;
     for each Host: run
 }
 

@@ -28,13 +28,7 @@ check! {
     "swarm/join-stalled": Error, "the node did not complete its join";
     healthy "the last join of this node completed";
     needs Info, EngineLog, Nodes, SwarmState;
-    caused_by "network/no-route", "network/permanent-neighbour-entry", "network/duplicate-mac",
-        "host/disk-full", "swarm/state-damaged", "host/firewall-drops-swarm", "swarm/certificate-expired",
-        "host/vxlan-missing", "host/br-netfilter-missing",
-        "swarm/local-advertise-addr", "swarm/stale-advertise-addr", "swarm/autolock-locked",
-        "swarm/lost-quorum", "network/manager-port-blocked", "network/peer-unreachable", "network/port-taken",
-        "network/gossip-port-blocked", "swarm/session-failed", "network/gossip-join-failed",
-        "swarm/join-failed", "swarm/removed-from-swarm", "host/source-ports-exhausted";
+    shows Joined;
     for each Host: run
 }
 

@@ -23,10 +23,7 @@ check! {
     "swarm/leader-unstable": Warning, "the leader of the swarm changes often";
     healthy "the leader of the swarm is stable";
     needs Info, EngineLog;
-    caused_by "swarm/raft-disk-slow", "host/disk-full", "network/asymmetric", "network/duplicate-ip",
-        "network/packet-loss", "network/traffic-shaping", "network/latency-high",
-        "network/manager-port-blocked", "host/firewall-drops-swarm", "swarm/manager-unreachable",
-        "swarm/lost-quorum", "host/source-ports-exhausted";
+    shows Leader;
     for each Host: run
 }
 

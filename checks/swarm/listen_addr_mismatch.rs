@@ -22,6 +22,7 @@ check! {
     "swarm/listen-addr-mismatch": Error, "a manager does not listen on its advertised address";
     healthy "the manager listens on its advertised address";
     needs Info, SwarmState, Interfaces, Nodes;
+    explains ManagerPort;
     for each Host: run
 }
 

@@ -37,6 +37,7 @@ check! {
     "swarm/local-advertise-addr": Error, "a node advertises an address that other nodes cannot reach";
     healthy "every node advertises an address that other nodes can reach";
     needs Info, Interfaces, Nodes, Networks, Probes, EngineLog, SwarmState;
+    shows Address;
     for each Host: run
 }
 

@@ -28,11 +28,7 @@ check! {
     "swarm/lost-quorum": Error, "the swarm has no leader";
     healthy "the swarm has a leader";
     needs Ping, Info, Nodes, Probes, Networks, SwarmState, Certificates, EngineLog;
-    caused_by "swarm/autolock-locked", "engine/unreachable", "engine/containerd-unresponsive",
-        "engine/file-limit-reached", "network/no-route",
-        "network/permanent-neighbour-entry", "network/duplicate-mac", "host/firewall-drops-swarm",
-        "swarm/certificate-expired", "swarm/local-advertise-addr", "swarm/stale-advertise-addr",
-        "network/manager-port-blocked", "host/source-ports-exhausted";
+    shows Quorum;
     for each Host: run
 }
 

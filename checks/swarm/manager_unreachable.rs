@@ -23,10 +23,7 @@ check! {
     "swarm/manager-unreachable": Error, "the leader does not reach a manager";
     healthy "the leader reaches every manager";
     needs Nodes, Probes, Networks, Sockets, Interfaces, Info;
-    caused_by "network/no-route", "network/permanent-neighbour-entry", "network/duplicate-mac",
-        "host/firewall-drops-swarm", "swarm/local-advertise-addr", "swarm/stale-advertise-addr",
-        "network/manager-port-blocked", "swarm/different-swarms", "swarm/certificate-expired",
-        "swarm/membership-lost", "host/source-ports-exhausted";
+    shows Raft;
     for each Node: run
 }
 

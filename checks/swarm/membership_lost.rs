@@ -23,7 +23,7 @@ check! {
     "swarm/membership-lost": Error, "the engine has lost its membership in the swarm";
     healthy "the engine kept its swarm membership over its last start";
     needs Info, SwarmState, Certificates, EngineLog;
-    caused_by "host/disk-full", "swarm/state-damaged";
+    shows Membership;
     for each Host: run
 }
 

@@ -26,13 +26,7 @@ check! {
     "swarm/node-down": Error, "the managers receive no heartbeat from the node";
     healthy "the managers receive heartbeats from every node";
     needs Nodes, Probes, Interfaces, Info;
-    caused_by "network/interface-unstable",
-        "engine/unreachable", "network/no-route", "network/permanent-neighbour-entry",
-        "network/duplicate-mac", "host/firewall-drops-swarm", "network/asymmetric",
-        "swarm/local-advertise-addr", "swarm/stale-advertise-addr", "swarm/advertise-addr-behind-nat",
-        "network/manager-port-blocked",
-        "swarm/manager-unreachable", "swarm/different-swarms", "swarm/certificate-expired",
-        "swarm/membership-lost", "host/source-ports-exhausted";
+    shows Ready;
     for each Node: run
 }
 

@@ -23,8 +23,6 @@ check! {
     "swarm/not-a-manager": Info, "a manager command was sent to a node that is not a manager";
     healthy "no manager command was refused on this node";
     needs Info, EngineLog;
-    caused_by "swarm/certificate-expired", "swarm/autolock-locked", "swarm/lost-quorum",
-        "swarm/removed-from-swarm", "swarm/join-failed", "swarm/already-a-member";
     for each Host: run
 }
 

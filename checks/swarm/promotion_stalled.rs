@@ -21,9 +21,7 @@ check! {
     "swarm/promotion-stalled": Warning, "the promotion of a node did not complete";
     healthy "every promoted node is a manager";
     needs Nodes, Info;
-    caused_by "network/no-route", "network/permanent-neighbour-entry", "network/duplicate-mac",
-        "host/firewall-drops-swarm", "swarm/local-advertise-addr", "swarm/stale-advertise-addr",
-        "network/manager-port-blocked", "swarm/join-failed", "engine/unreachable";
+    shows Promotion;
     for each Node: run
 }
 

@@ -23,7 +23,7 @@ check! {
     "swarm/raft-disk-slow": Warning, "the disk is too slow for the raft log";
     healthy "no slow write of the raft log in the last hour";
     needs Info, EngineLog, Version;
-    caused_by "host/disk-full", "host/disk-errors", "host/nfs-server-unreachable";
+    shows RaftDisk;
     for each Host: run
 }
 

@@ -27,7 +27,7 @@ check! {
     "swarm/raft-lost": Error, "the only manager lost the raft log of its swarm";
     healthy "the raft log is as old as the swarm";
     needs Info, Swarm, Certificates;
-    caused_by "host/disk-full";
+    shows Membership;
     for each Host: run
 }
 

@@ -21,6 +21,7 @@ check! {
     "swarm/removed-from-swarm": Error, "the managers removed this node from the swarm";
     healthy "the managers accept the identity of this node";
     needs Info, EngineLog, Certificates, Nodes, SwarmState;
+    explains Identity;
     for each Host: run
 }
 

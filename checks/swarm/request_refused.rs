@@ -23,8 +23,7 @@ check! {
     "swarm/request-refused": Warning, "the engine refused a request about the swarm";
     healthy "the engine refused no request about the swarm";
     needs Info, EngineLog;
-    caused_by "swarm/manager-unreachable", "swarm/lost-quorum", "swarm/stale-manager-entry",
-        "swarm/autolock-locked", "swarm/stale-advertise-addr";
+    shows Commands;
     for each Host: run
 }
 

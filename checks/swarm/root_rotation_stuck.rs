@@ -20,7 +20,7 @@ check! {
     "swarm/root-rotation-stuck": Warning, "the root CA rotation waits for the node";
     healthy "no root CA rotation waits for a node";
     needs Swarm, Nodes, Info;
-    caused_by "swarm/node-down";
+    explains Trust;
     for each Node: run
 }
 

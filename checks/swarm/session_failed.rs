@@ -24,14 +24,7 @@ check! {
     "swarm/session-failed": Error, "the node has no session with the managers";
     healthy "the node has a session with the managers";
     needs EngineLog, Info, EngineProcess, Nodes, SwarmState, Interfaces;
-    caused_by "network/subnet-overlap", "network/interface-unstable",
-        "network/packet-loss", "network/traffic-shaping", "network/latency-high", "network/no-route",
-        "network/permanent-neighbour-entry", "network/duplicate-mac", "host/disk-full", "swarm/raft-lost",
-        "engine/file-limit-reached", "network/duplicate-ip", "host/conntrack-full", "swarm/state-damaged",
-        "swarm/duplicate-node-identity", "swarm/certificate-expired", "swarm/removed-from-swarm",
-        "swarm/local-advertise-addr", "swarm/stale-advertise-addr", "swarm/lost-quorum",
-        "network/manager-port-blocked", "network/peer-unreachable", "engine/unreachable",
-        "swarm/autolock-locked", "host/clock-not-synchronised", "network/path-mtu", "host/source-ports-exhausted";
+    shows Session;
     for each Host: run
 }
 

@@ -22,11 +22,7 @@ check! {
     "swarm/session-unstable": Warning, "a node loses its session with the managers again and again";
     healthy "the sessions of the nodes are stable";
     needs EngineLog, Nodes;
-    caused_by "swarm/session-failed", "swarm/duplicate-node-identity", "swarm/leader-unstable", "swarm/lost-quorum",
-        "swarm/raft-disk-slow", "swarm/node-down", "engine/crashed", "network/packet-loss", "network/latency-high",
-        "network/traffic-shaping", "network/interface-unstable", "network/duplicate-ip", "network/duplicate-mac",
-        "network/manager-port-blocked", "host/out-of-memory", "host/soft-lockup", "host/disk-full", "host/conntrack-full",
-        "network/path-mtu", "host/source-ports-exhausted";
+    shows Steady;
     for each Host: run
 }
 

@@ -36,7 +36,8 @@ check! {
     "swarm/stale-advertise-addr": Error, "the node advertises an address that it does not have";
     healthy "every node has the address that it advertises";
     needs Info, SwarmState, Interfaces, Nodes, Certificates, Networks, Probes, EngineLog, Neighbours, EngineProcess;
-    caused_by "swarm/duplicate-node-identity";
+    shows Address;
+    explains Engine;
     for each Host: run
 }
 

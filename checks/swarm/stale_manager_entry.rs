@@ -22,6 +22,7 @@ check! {
     "swarm/stale-manager-entry": Error, "a host that left as a manager is still counted as one";
     healthy "every manager entry belongs to a present manager";
     needs Nodes, Info, Interfaces, EngineLog;
+    explains Commands;
     for each Host: run
 }
 

@@ -28,7 +28,7 @@ check! {
     "swarm/state-damaged": Error, "a state file of the engine is unusable";
     healthy "the state files of the engine are usable";
     needs Info, EngineProcess, EngineLog, SwarmState, Certificates, Nodes;
-    caused_by "host/disk-full";
+    shows StateFiles;
     for each Host: run
 }
 

@@ -1,20 +1,27 @@
 //! Folding: each cause with its consequences.
 
 use super::Cause;
+use checks::conditions::Graph;
 use checks::{Finding, Str, Subject};
-use facts::NodeName;
+use facts::{NodeName, Timestamp};
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// The possible causes of the findings of each check, in the order of the checks.
+/// The checks in their order, each with the causes that a rule of a user names.
 type CausedBy = [(Str, Cow<'static, [Str]>)];
 
 /// Puts each finding under its cause, and sorts the causes for reading.
 ///
 /// A suppressed finding is not shown as a cause: its consequences go to the next active cause, or stand alone. If several
 /// nodes were examined, two findings about the two ends of one path become one.
-pub(super) fn fold(found: Vec<Finding>, counting: &[bool], checks: &CausedBy, several: bool) -> Vec<Cause> {
+pub(super) fn fold(
+    found: Vec<Finding>,
+    counting: &[bool],
+    checks: &CausedBy,
+    several: bool,
+    now: Timestamp,
+) -> Vec<Cause> {
     let caused_by: BTreeMap<&str, &[Str]> =
         checks.iter().map(|(id, causes)| (id.as_ref(), causes.as_ref())).collect();
     let order: BTreeMap<&str, usize> =
@@ -23,13 +30,16 @@ pub(super) fn fold(found: Vec<Finding>, counting: &[bool], checks: &CausedBy, se
     for (at, finding) in found.iter().enumerate() {
         by_check.entry(finding.check.as_ref()).or_default().push(at);
     }
+    let graph = Graph::of(&found, now);
     // The index of the direct cause of each finding.
-    let mut parents: Vec<Option<usize>> = (0..found.len())
-        .map(|at| {
-            let other_end = || several.then(|| other_end(at, &found, &by_check)).flatten();
-            parent(at, &found, &by_check, &caused_by).or_else(other_end)
-        })
-        .collect();
+    let mut parents: Vec<Option<usize>> = vec![None; found.len()];
+    for (at, finding) in found.iter().enumerate() {
+        let other_end = std::iter::once_with(|| several.then(|| other_end(at, &found, &by_check)).flatten());
+        let named = named_cause(finding, &found, &by_check, &caused_by);
+        let mut causes = named.into_iter().chain(graph.causes(finding)).chain(other_end.flatten());
+        parents[at] = causes.find(|cause| !leads_to(*cause, at, &parents));
+    }
+    let past: Vec<bool> = found.iter().map(|finding| graph.is_past(finding)).collect();
     join_needed(&found, &mut parents);
     let roots: Vec<usize> = (0..found.len()).map(|at| root(at, &parents, counting)).collect();
     let mut causes: BTreeMap<usize, Cause> = BTreeMap::new();
@@ -61,19 +71,27 @@ pub(super) fn fold(found: Vec<Finding>, counting: &[bool], checks: &CausedBy, se
             finding.summary.clone(),
         )
     };
-    let mut causes: Vec<Cause> = causes.into_values().collect();
-    for cause in &mut causes {
+    let mut causes: Vec<(usize, Cause)> = causes.into_iter().collect();
+    for (_, cause) in &mut causes {
         cause.consequences.sort_by_cached_key(rank);
     }
     // A cause is as severe as its worst consequence: a warning that stops the engine is an error.
     let severity = |cause: &Cause| {
         std::iter::once(&cause.finding).chain(&cause.consequences).map(|finding| finding.severity).max()
     };
-    causes.sort_by_cached_key(|cause| {
-        let leads = Reverse(!cause.consequences.is_empty());
-        (Reverse(severity(cause)), is_of_one_service(&cause.finding), leads, rank(&cause.finding))
+    causes.sort_by_cached_key(|(at, cause)| {
+        let leads = !cause.consequences.is_empty();
+        // The present comes before what only old log lines show.
+        let past = past[*at] && !leads;
+        (
+            Reverse(severity(cause)),
+            past,
+            is_of_one_service(&cause.finding),
+            Reverse(leads),
+            rank(&cause.finding),
+        )
     });
-    causes
+    causes.into_iter().map(|(_, cause)| cause).collect()
 }
 
 /// Whether the finding is about what one service is or does. A fault of the swarm or of a node affects all services.
@@ -81,38 +99,29 @@ fn is_of_one_service(finding: &Finding) -> bool {
     matches!(finding.check.split('/').next(), Some("service" | "apps" | "stack"))
 }
 
-/// The direct cause of a finding.
-fn parent(
-    at: usize,
+/// The cause of a finding that names checks: that of a user's rule, and the one about what all others left.
+fn named_cause(
+    finding: &Finding,
     found: &[Finding],
     by_check: &BTreeMap<&str, Vec<usize>>,
     caused_by: &BTreeMap<&str, &[Str]>,
 ) -> Option<usize> {
-    let finding = found.get(at)?;
-    let of_check = caused_by.get(finding.check.as_ref())?;
-    // A check lists its causes from the most to the least likely.
-    let of_check = of_check.iter().find_map(|cause| {
-        let of_cause = by_check.get(cause.as_ref())?;
-        of_cause.iter().copied().find(|other| found[*other].may_cause(finding))
-    });
-    let of_finding = || {
-        finding.causes().iter().find_map(|cause| {
-            let of_cause = by_check.get(cause.as_ref())?;
-            let concerns = |other: &Finding| {
-                other.may_cause(finding)
-                    || other.affected_by(&finding.subject)
-                    || finding.shows_on(&other.subject)
-            };
-            of_cause.iter().copied().find(|other| concerns(&found[*other]))
-        })
+    let of = |checks: &[Str], meets: &dyn Fn(&Finding) -> bool| {
+        let mut of_checks = checks.iter().filter_map(|check| by_check.get(check.as_ref())).flatten();
+        of_checks.find(|other| meets(&found[**other])).copied()
     };
-    of_check.or_else(of_finding)
+    let overlaps = |other: &Finding| other.overlaps(finding) && other.explains_pair_of(finding);
+    let concerns = |other: &Finding| {
+        overlaps(other) || other.affected_by(&finding.subject) || finding.shows_on(&other.subject)
+    };
+    of(caused_by.get(finding.check.as_ref())?, &overlaps).or_else(|| of(finding.causes(), &concerns))
 }
 
 /// Puts a finding about a service that needs another one below an error of that one. Of services that need each other, the last
 /// stays a cause.
 fn join_needed(found: &[Finding], parents: &mut [Option<usize>]) {
-    let mut needing: Vec<(usize, &Finding)> = found.iter().enumerate().collect();
+    let mut needing: Vec<(usize, &Finding)> =
+        found.iter().enumerate().filter(|(_, it)| it.needed_service().is_some()).collect();
     needing.sort_by_key(|(_, finding)| &finding.subject);
     for (at, finding) in needing {
         let cause = found.iter().position(|other| finding.follows_from(other));
@@ -188,8 +197,7 @@ fn several_ends(
     first.filter(|_| causes.all(|cause| cause.is_some())).or(half)
 }
 
-/// Follows the causes up to the last active one. The causes form no cycle (a test checks it); the bound protects against
-/// user-defined checks.
+/// Follows the causes up to the last active one. They form no cycle.
 fn root(mut at: usize, parents: &[Option<usize>], counting: &[bool]) -> usize {
     let mut root = at;
     for _ in 0..parents.len() {

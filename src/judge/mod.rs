@@ -142,7 +142,7 @@ impl Diagnosis {
         verdicts.flat_map(Verdict::open)
     }
 
-    /// The exit code of a self.
+    /// The exit code for this diagnosis.
     pub fn exit_code(&self, fail_on: FailOn, allow_unknown: bool) -> ExitCode {
         if fail_on == FailOn::Never {
             return ExitCode::Healthy;
@@ -258,7 +258,7 @@ fn concluded(
         let key = |ignored: &Ignored| (ignored.finding.check.clone(), ignored.finding.subject.clone());
         key(one).cmp(&key(other)).then_with(|| one.finding.summary.cmp(&other.finding.summary))
     });
-    let mut findings = causes::fold(found, &counting, &causes, several);
+    let mut findings = causes::fold(found, &counting, &causes, several, manifest.taken);
     // The cause of a selected check's finding is shown, and no other finding of unselected checks.
     let asks =
         |finding: &Finding| judged.iter().any(|(out, asked, _)| *asked && out.meta.id == finding.check);

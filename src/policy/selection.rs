@@ -60,13 +60,12 @@ impl Selection {
         let mut next: Vec<&'static str> = asked.iter().copied().collect();
         while let Some(check) = next.pop() {
             let remaining = catalogue.metas().any(|other| id(other) == check && other.remaining);
-            let causes =
-                catalogue.metas().filter(|other| id(other) == check).flat_map(|check| check.caused_by.iter());
+            let causes = catalogue.metas().filter(|other| id(other) == check).flat_map(Meta::possible_causes);
             // What remains unexplained depends on all other checks.
             let others = catalogue.metas().filter(|_| remaining).map(id).filter(|other| *other != check);
             // A finding names the known regression that explains it.
             let regression = checks::engine::regressions_behind(check);
-            for cause in causes.map(AsRef::as_ref).chain(others).chain(regression) {
+            for cause in causes.chain(others).chain(regression) {
                 if !refused.contains(cause) && !asked.contains(cause) && behind.insert(cause) {
                     next.push(cause);
                 }

@@ -90,14 +90,14 @@ fn checks_are_chosen_by_id_and_category_and_left_out_with_a_bang() {
 #[test]
 fn the_causes_of_what_is_asked_are_judged_and_what_is_left_out_is_not() {
     let peer = chosen(&["swarm/session-failed"]).unwrap();
-    let causes = &meta("swarm/session-failed").caused_by;
+    let causes = meta("swarm/session-failed").possible_causes();
     assert!(!causes.is_empty());
     for cause in causes.iter() {
         assert!(peer.judges(meta(cause)) && !peer.asks(meta(cause)), "{cause}");
     }
     let category = format!("!{}", causes[0].split('/').next().unwrap());
     let without = chosen(&["swarm/session-failed", &category]);
-    assert!(without.is_err() || !without.unwrap().judges(meta(&causes[0])));
+    assert!(without.is_err() || !without.unwrap().judges(meta(causes[0])));
 }
 
 #[test]
@@ -136,7 +136,7 @@ impl Scripted {
         found: Vec<(Severity, Subject, &'static str)>,
     ) -> Self {
         let meta = meta(id);
-        Self(Meta { caused_by: causes.into(), ..meta.clone() }, found)
+        Self(Meta { caused_by: causes.into(), role: checks::Role::NONE, ..meta.clone() }, found)
     }
 }
 

@@ -17,8 +17,8 @@ pub fn explain(meta: &Meta, terminal: Terminal, out: &mut dyn Write) -> io::Resu
     writer.blank()?;
     let needs: Vec<&str> = meta.needs.iter().map(|need| need.name()).collect();
     writer.flow(Indent(0, 7), &[Span::new(Style::Bold, "Reads: "), Span::plain(needs.join(", "))])?;
-    if !meta.caused_by.is_empty() {
-        let causes = meta.caused_by.join(", ");
+    let causes = meta.possible_causes().join(", ");
+    if !causes.is_empty() {
         writer.flow(Indent(0, 11), &[Span::new(Style::Bold, "Caused by: "), Span::plain(causes)])?;
     }
     Ok(())

@@ -60,6 +60,7 @@ mod tests {
             explain: "".into(),
             needs: vec![].into(),
             caused_by: (&[]).into(),
+            role: checks::Role::NONE,
             remaining: false,
         };
         let mut found = Findings::of(&meta);

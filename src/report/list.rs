@@ -13,7 +13,7 @@ struct Listed<'a> {
     title: &'a str,
     severity: &'static str,
     needs: &'a [Need],
-    caused_by: &'a [checks::Str],
+    caused_by: Vec<&'a str>,
 }
 
 /// Writes the list of checks for programs.
@@ -24,7 +24,7 @@ pub fn json(checks: &mut dyn Iterator<Item = &'static Meta>, out: &mut dyn Write
             title: &meta.title,
             severity: meta.severity.as_str(),
             needs: &meta.needs,
-            caused_by: &meta.caused_by,
+            caused_by: meta.possible_causes(),
         })
         .collect();
     super::json::write(&listed, true, out)

@@ -33,6 +33,7 @@ impl Broken {
                 explain: Cow::Owned(format!("The rule is not valid:\n\n{}", Fault::list(faults))),
                 needs: Cow::Borrowed(&[]),
                 caused_by: Cow::Borrowed(&[]),
+                role: checks::Role::NONE,
                 remaining: false,
             },
             gap: Gap { source, why: Why::Malformed { line: first.line, what } },

@@ -257,6 +257,7 @@ impl Reading<'_> {
                 explain: Cow::Owned(written.explain),
                 needs: Cow::Borrowed(&[]),
                 caused_by: written.causes.into_iter().map(Cow::Owned).collect(),
+                role: checks::Role::NONE,
                 remaining: false,
             },
             subjects,
@@ -311,6 +312,7 @@ impl Reading<'_> {
             explain: Cow::Owned(written.explain),
             needs,
             caused_by: written.causes.into_iter().map(Cow::Owned).collect(),
+            role: checks::Role::NONE,
             remaining: false,
         };
         Some(ProgramCheck { meta, program, remedy: written.remedy })

@@ -211,26 +211,7 @@ fn a_check_that_is_asked_alone_says_what_it_says_among_all() {
 }
 
 #[test]
-fn causes_exist_and_form_no_cycle() {
+fn no_id_is_used_twice() {
     let ids: Vec<&str> = built_in().map(|check| check.meta.id.as_ref()).collect();
-    let unique: BTreeSet<_> = ids.iter().collect();
-    assert_eq!(ids.len(), unique.len(), "an id is used twice");
-    // A check may be judged once all its causes were; where none is left to judge, the rest is a cycle.
-    let mut left: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for check in built_in() {
-        let causes: Vec<&str> = check.meta.caused_by.iter().map(AsRef::as_ref).collect();
-        for cause in &causes {
-            assert!(ids.contains(cause), "{} is caused by {cause}, which does not exist", check.meta.id);
-        }
-        left.insert(check.meta.id.as_ref(), causes);
-    }
-    while !left.is_empty() {
-        let free: Vec<&str> = left
-            .iter()
-            .filter(|(_, causes)| causes.iter().all(|c| !left.contains_key(c)))
-            .map(|(id, _)| *id)
-            .collect();
-        assert!(!free.is_empty(), "these cause one another: {:?}", left.keys());
-        left.retain(|id, _| !free.contains(id));
-    }
+    assert_eq!(ids.len(), ids.iter().collect::<BTreeSet<_>>().len());
 }

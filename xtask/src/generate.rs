@@ -41,8 +41,12 @@ fn pages() -> anyhow::Result<BTreeMap<PathBuf, String>> {
         let explain = meta.explain.lines().map(|line| line.strip_prefix(' ').unwrap_or(line));
         explain.for_each(|line| page.push_str(&format!("{line}\n")));
         page.push_str(&format!("\nReads: {}.\n", needs.join(", ")));
-        if !meta.caused_by.is_empty() {
-            page.push_str(&format!("\nFollows from: {}.\n", meta.caused_by.join(", ")));
+        let broken: Vec<&str> = meta.role.broken().map(checks::Condition::text).collect();
+        if !broken.is_empty() {
+            page.push_str(&format!(
+                "\n[Conditions](../../design/model.md) that it finds broken: {}.\n",
+                broken.join("; ")
+            ));
         }
         index.push_str(&format!("- [{0}]({0}.md): {1}\n", meta.id, meta.title));
         pages.insert(PathBuf::from(format!("docs/checks/{}.md", meta.id)), page);

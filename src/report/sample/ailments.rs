@@ -22,6 +22,7 @@ macro_rules! sample {
                 explain: Cow::Borrowed(EXPLAINED),
                 needs: Cow::Borrowed($needs),
                 caused_by: Cow::Borrowed($causes),
+                role: checks::Role::NONE,
                 remaining: false,
             },
             run: Run::Cluster($run),

@@ -1,0 +1,232 @@
+//! Connects findings through the conditions that they are about.
+
+use super::{Condition, EDGES};
+use crate::{Finding, Flow, Meta, Severity, Subject};
+use facts::host::Protocol;
+use facts::swarm::GOSSIP_PORT;
+use facts::{NodeName, SignedDuration, Timestamp};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, VecDeque};
+
+/// The age from which log lines alone no longer prove that a condition is broken now.
+const PAST: SignedDuration = SignedDuration::from_mins(10);
+
+/// The findings of one run, by the conditions that they say are broken.
+pub struct Graph<'a> {
+    found: &'a [Finding],
+    broken: BTreeMap<Condition, Vec<usize>>,
+    now: Timestamp,
+}
+
+impl<'a> Graph<'a> {
+    /// The graph of what was found at that time.
+    pub fn of(found: &'a [Finding], now: Timestamp) -> Self {
+        let mut broken: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+        for (at, finding) in found.iter().enumerate() {
+            for condition in finding.role.broken().filter(|condition| finding.breaks(*condition)) {
+                broken.entry(condition).or_default().push(at);
+            }
+        }
+        Self { found, broken, now }
+    }
+
+    /// The positions of the findings from which this one may follow, the best first: one about the same subject, then the
+    /// nearest condition.
+    pub fn causes(&self, effect: &Finding) -> Vec<usize> {
+        let rests_on = edges_of(&effect.check).chain(effect.rests_on.iter().copied());
+        let mut causes = Vec::new();
+        for (condition, distance) in below(effect.role.shows, rests_on) {
+            for (at, cause) in
+                self.broken.get(&condition).into_iter().flatten().map(|at| (*at, &self.found[*at]))
+            {
+                // Two findings that only show the same condition do not explain each other.
+                let is_reason = distance > 0 || cause.role.explains.contains(&condition);
+                let is_effect = cause.role.shows.iter().any(|shown| effect.role.explains.contains(shown));
+                if cause.check != effect.check
+                    && is_reason
+                    && !is_effect
+                    && distance <= self.range(cause, effect)
+                    && cause.meets(effect, condition)
+                {
+                    let elsewhere = !cause.subject.overlaps(&effect.subject);
+                    causes.push((elsewhere, distance, Reverse(cause.severity), at));
+                }
+            }
+        }
+        causes.sort_unstable();
+        causes.into_iter().map(|(.., at)| at).collect()
+    }
+
+    /// Whether only old log lines speak for the finding.
+    pub fn is_past(&self, finding: &Finding) -> bool {
+        finding.last_logged().is_some_and(|at| self.now.duration_since(at) > PAST)
+    }
+
+    /// Over how many needs a finding explains another. What is only at risk, or was broken some time ago, does not spread.
+    fn range(&self, cause: &Finding, effect: &Finding) -> usize {
+        match cause.severity {
+            Severity::Error if !self.is_past(cause) || self.is_past(effect) => usize::MAX,
+            Severity::Info => 0,
+            _ => 1,
+        }
+    }
+}
+
+fn edges_of(check: &str) -> impl Iterator<Item = Condition> {
+    EDGES.iter().filter(move |edge| edge.check == check).map(|edge| edge.on)
+}
+
+/// The conditions whose failure may lead to a finding, each with the number of needs between them.
+fn below(shown: &[Condition], rests_on: impl Iterator<Item = Condition>) -> BTreeMap<Condition, usize> {
+    let mut distances = BTreeMap::new();
+    let mut next: VecDeque<_> = shown.iter().map(|it| (*it, 0)).chain(rests_on.map(|it| (it, 1))).collect();
+    while let Some((condition, distance)) = next.pop_front() {
+        if distances.contains_key(&condition) {
+            continue;
+        }
+        distances.insert(condition, distance);
+        if distance == 0 || !condition.is_seen() {
+            next.extend(condition.needs().iter().map(|need| (*need, distance + 1)));
+        }
+    }
+    distances
+}
+
+/// The checks from whose findings those of this check may follow directly.
+pub(crate) fn possible_causes(check: &Meta) -> Vec<&str> {
+    let all = crate::built_in().map(|other| &other.meta);
+    let below = below(check.role.shows, edges_of(&check.id).chain(check.role.may_rest_on.iter().copied()));
+    let is_cause = |other: &&Meta| {
+        let shown = other.role.shows.iter().any(|it| below.get(it).is_some_and(|distance| *distance > 0));
+        other.id != check.id && (shown || other.role.explains.iter().any(|it| below.contains_key(it)))
+    };
+    let named = check.caused_by.iter().map(AsRef::as_ref);
+    named.chain(all.filter(is_cause).map(|other| other.id.as_ref())).collect()
+}
+
+/// The condition that a flow between nodes belongs to.
+fn port_of(flow: Flow) -> Condition {
+    match (flow.protocol, flow.port) {
+        (_, GOSSIP_PORT) => Condition::GossipPort,
+        (Protocol::Tcp, _) => Condition::ManagerPort,
+        (Protocol::Esp, _) => Condition::Encryption,
+        _ => Condition::DataPort,
+    }
+}
+
+impl Finding {
+    /// Whether it breaks this condition of its check. A finding about some flows leaves the other ports open.
+    pub fn breaks(&self, condition: Condition) -> bool {
+        use Condition::{DataPort, Encryption, GossipPort, ManagerPort};
+        !matches!(condition, ManagerPort | GossipPort | DataPort | Encryption)
+            || self.explained_flows.is_empty()
+            || self.explained_flows.iter().any(|flow| port_of(*flow) == condition)
+    }
+
+    /// Whether both are about the same nodes, network or service, and the same flow.
+    fn meets(&self, effect: &Self, condition: Condition) -> bool {
+        let mut flows = effect.flows.iter().filter(|flow| port_of(**flow) == condition).peekable();
+        let same_flow = self.explained_flows.is_empty()
+            || flows.peek().is_none()
+            || flows.any(|flow| self.explained_flows.contains(flow));
+        let on = |node: &NodeName| effect.on_nodes.contains(node);
+        // A service is affected by the nodes that it runs on, and by the path between them.
+        let hosts_it = match &self.subject {
+            Subject::Node(node) => on(node),
+            Subject::Link { from, to } => {
+                on(from) && on(to) || effect.on_nodes.len() == 1 && (on(from) || on(to))
+            }
+            _ => matches!(&effect.subject, Subject::Node(node) if self.on_nodes.contains(node)),
+        };
+        same_flow && (hosts_it || self.overlaps(effect) && self.explains_pair_of(effect))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Evidence, Findings, built_in};
+
+    fn finding(check: &str, subject: Subject) -> Finding {
+        let meta = &built_in().find(|it| it.meta.id == check).unwrap().meta;
+        let source =
+            facts::Source { need: facts::Need::Probes, artifact: String::new(), origin: String::new() };
+        Findings::of(meta).report(subject, "", Evidence::Value { source, shown: String::new() }).clone()
+    }
+
+    fn node(name: &str) -> Subject {
+        Subject::Node(name.into())
+    }
+
+    fn link(from: &str, to: &str) -> Subject {
+        Subject::Link { from: from.into(), to: to.into() }
+    }
+
+    fn follows(effect: &Finding, cause: &Finding) -> bool {
+        !Graph::of(std::slice::from_ref(cause), Timestamp::UNIX_EPOCH).causes(effect).is_empty()
+    }
+
+    #[test]
+    fn a_firewall_rule_explains_its_own_flows_and_pairs_only() {
+        let mut rule = finding("host/firewall-drops-swarm", node("node1"));
+        rule.explains(Flow::udp(7946)).explains_pair("node1".into(), "node2".into());
+        let about = |check, subject, flow| finding(check, subject).about(flow).clone();
+        let gossip = |subject, flow| about("network/gossip-port-blocked", subject, flow);
+        assert!(follows(&gossip(link("node2", "node1"), Flow::udp(7946)), &rule));
+        assert!(!follows(&gossip(link("node2", "node1"), Flow::tcp(7946)), &rule), "another protocol");
+        assert!(!follows(&gossip(link("node1", "node3"), Flow::udp(7946)), &rule), "another pair");
+        assert!(!follows(&finding("swarm/node-down", node("node1")), &rule), "heartbeats use another port");
+        let overlay = about("network/vxlan-blocked", link("node1", "node2"), Flow::udp(4789));
+        assert!(follows(&overlay, &rule), "an overlay needs gossip");
+    }
+
+    #[test]
+    fn a_fault_spreads_over_many_needs_to_the_services_on_its_node() {
+        let moved = finding("swarm/stale-advertise-addr", node("node2"));
+        let mut missing = finding("network/endpoint-missing", Subject::Service("web".into()));
+        assert!(!follows(missing.on_nodes(["node1".into()]), &moved));
+        assert!(follows(missing.on_nodes(["node2".into()]), &moved));
+    }
+
+    #[test]
+    fn a_need_of_a_condition_that_holds_explains_nothing_above_it() {
+        let latent = finding("engine/live-restore", node("node1"));
+        assert!(follows(&finding("engine/unreachable", node("node1")), &latent));
+        assert!(!follows(&finding("network/gossip-port-blocked", link("node1", "node2")), &latent));
+    }
+
+    #[test]
+    fn a_warning_explains_only_what_needs_it_directly() {
+        let mut disk = finding("host/disk-full", node("node1"));
+        let gossip = finding("network/gossip-join-failed", node("node1"));
+        assert!(follows(&gossip, disk.severity(Severity::Error)));
+        assert!(!follows(&gossip, disk.severity(Severity::Warning)));
+    }
+
+    #[test]
+    fn no_condition_needs_itself_and_each_has_a_check() {
+        for condition in Condition::ALL {
+            let mut needed = condition.needs().to_vec();
+            let mut at = 0;
+            while let Some(need) = needed.get(at).copied() {
+                assert_ne!(need, *condition);
+                let new: Vec<_> = need.needs().iter().filter(|it| !needed.contains(it)).collect();
+                needed.extend(new);
+                at += 1;
+            }
+            assert!(
+                built_in().any(|check| check.meta.role.broken().any(|it| it == *condition)),
+                "{condition:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn few_edges_are_written_by_hand() {
+        let marked: usize = built_in().map(|check| check.meta.role.may_rest_on.len()).sum();
+        assert!(EDGES.len() + marked <= 40, "{} and {marked}", EDGES.len());
+        for edge in EDGES {
+            assert!(built_in().any(|check| check.meta.id == edge.check), "{}", edge.check);
+        }
+    }
+}
