@@ -261,7 +261,8 @@ impl Finding {
         self.places().any(|mine| other.places().any(|theirs| mine.overlaps(theirs)))
     }
 
-    fn places(&self) -> impl Iterator<Item = &Subject> {
+    /// Its subject, and where else it shows.
+    pub(crate) fn places(&self) -> impl Iterator<Item = &Subject> {
         std::iter::once(&self.subject).chain(&self.felt)
     }
 

@@ -2,7 +2,7 @@
 
 use crate::View;
 use facts::service::{Service, Task};
-use facts::{Fact, NodeId, ServiceId, TaskId};
+use facts::{Fact, ServiceId, TaskId};
 use std::collections::HashMap;
 use std::hash::Hash;
 use std::sync::OnceLock;
@@ -11,7 +11,6 @@ use std::sync::OnceLock;
 #[derive(Default)]
 pub struct Index {
     tasks_by_service: Table<ServiceId>,
-    tasks_by_node: Table<NodeId>,
     services_by_id: Table<ServiceId>,
     services_by_name: Table<String>,
 }
@@ -56,11 +55,6 @@ impl<'a> View<'a> {
     ) -> impl Iterator<Item = &'a Task> + Clone + use<'v, 'a> {
         let tasks = listed(&self.snapshot.tasks);
         look_up(&self.index.tasks_by_service, tasks, |task| [task.service.clone()], &service.id)
-    }
-
-    /// The tasks that were assigned to a node.
-    pub(crate) fn tasks_on<'v>(&'v self, node: &NodeId) -> impl Iterator<Item = &'a Task> + use<'v, 'a> {
-        look_up(&self.index.tasks_by_node, listed(&self.snapshot.tasks), |task| task.node.clone(), node)
     }
 
     /// The task with this id. The list is sorted by id.

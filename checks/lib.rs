@@ -7,6 +7,7 @@ mod finding;
 mod firewall_change;
 mod index;
 mod model;
+mod paths;
 mod placement;
 mod port_option;
 mod remedies;
@@ -28,6 +29,7 @@ pub mod posture;
 pub mod service;
 pub mod stack;
 pub mod swarm;
+pub mod why;
 
 pub use check::{BuiltIn, Check, Judged, Meta, Run, Str};
 pub use conditions::{Condition, Role};

@@ -2,6 +2,7 @@
 
 use crate::host::{Interface, Listener};
 use crate::link::Outcome;
+use crate::service::PublishedPort;
 use crate::{ContainerId, Fact, NetworkId, ServiceId, TaskId};
 use jiff::Timestamp;
 use schemars::JsonSchema;
@@ -31,6 +32,10 @@ pub struct Container {
     pub paused: bool,
     /// When it was created.
     pub created: Option<Timestamp>,
+    /// Its health check, where it has one.
+    pub health: Option<Health>,
+    /// The TCP ports of its node that lead to it without the routing mesh.
+    pub ports: Vec<PublishedPort>,
     /// Its networks.
     pub attachments: Vec<Attachment>,
     /// `HostConfig.Dns`: the upstream servers of the embedded DNS server, where the service configures some.
@@ -43,8 +48,19 @@ pub struct Container {
     pub resolv_conf: Fact<ResolvConf>,
 }
 
-/// The endpoint of a container on one network.
+/// The health check of a running container.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct Health {
+    /// `CMD` or `CMD-SHELL`, and the command.
+    pub test: Vec<String>,
+    /// How many times in a row it failed, without those in the start period.
+    pub streak: u32,
+    /// The output of the last run, where that failed and the container is not healthy.
+    pub failure: Option<String>,
+}
+
+/// The endpoint of a container on one network.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Attachment {
     /// The network's id.
     pub network: NetworkId,

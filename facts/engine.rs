@@ -115,6 +115,9 @@ pub struct EngineProcess {
     pub socket: Option<SocketFile>,
     /// The dockerd in the process table, including a zombie.
     pub process: Option<Process>,
+    /// Further dockerd processes in the same pid and network namespace. Absent in bundles of older versions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub others: Vec<Process>,
     /// The path of the dockerd program, if it was found.
     pub program: Option<String>,
     /// The containerd that this dockerd started, otherwise all that run. `None` in bundles without this fact.

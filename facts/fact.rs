@@ -248,6 +248,8 @@ needs! {
     Neighbours = "neighbours",
     /// What a task sees from inside: addresses, sockets, names, hosts file.
     TaskNetns = "task namespaces",
+    /// What the running containers connect to, and probes from inside them.
+    Connections = "connections of containers",
     /// A manager of the swarm that this host would join.
     Join = "manager to join",
     /// Applications that form clusters: their settings, and what they report.
@@ -278,6 +280,14 @@ impl<T> Fact<T> {
                 recording::note(gap.source.need);
                 Err(gap.clone())
             }
+        }
+    }
+
+    /// The value, where the reason for a gap does not matter.
+    pub fn into_value(self) -> Option<T> {
+        match self {
+            Self::Seen(seen) => Some(seen.value),
+            Self::Unseen(_) => None,
         }
     }
 

@@ -5,6 +5,7 @@
 
 pub mod app;
 pub mod bundle;
+pub mod connection;
 pub mod container;
 pub mod engine;
 pub mod errno;

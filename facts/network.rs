@@ -106,6 +106,12 @@ pub struct EndpointRecord {
 }
 
 impl EndpointRecord {
+    /// Whether a name may resolve to it. A record has no aliases; in a stack the name without that of the stack is one.
+    pub fn may_go_by(&self, name: &str) -> bool {
+        let is_alias = self.service.strip_suffix(name).is_some_and(|stack| stack.ends_with('_'));
+        is_alias || [&self.service, &self.name].iter().any(|own| own.eq_ignore_ascii_case(name))
+    }
+
     /// The task, for an endpoint of a service.
     pub fn task(&self) -> Option<TaskId> {
         let rest = self.name.strip_prefix(self.service.as_str())?.strip_prefix('.')?;

@@ -141,6 +141,24 @@ impl Service {
         self.mounts.iter().any(|mount| mount.source.ends_with("docker.sock"))
     }
 
+    /// The only label with a port for Traefik, unless the port may be a placeholder.
+    pub fn traefik_port(&self) -> Option<(&str, u16)> {
+        let labels = self.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let mut ports = labels
+            .clone()
+            .filter(|(name, _)| *name == "traefik.port" || name.ends_with(".loadbalancer.server.port"));
+        let (label, port) = ports.next()?;
+        // The swarm provider also requires a port where labels only define middlewares, or routes to other services.
+        let is_foreign = |(name, value): (&str, &str)| {
+            name.ends_with(".service") && !label.contains(&format!(".services.{value}."))
+        };
+        let is_used = labels.clone().any(|(name, _)| name.ends_with(".rule"))
+            && !labels.clone().any(is_foreign)
+            && base_name(&self.image) != "traefik"
+            && labels.clone().all(|(name, value)| name != "traefik.enable" || value != "false");
+        (is_used && ports.next().is_none()).then_some((label, port.parse().ok()?))
+    }
+
     /// The stack it was deployed with.
     pub fn stack(&self) -> Option<&str> {
         self.labels.get("com.docker.stack.namespace").map(String::as_str)
@@ -282,4 +300,11 @@ pub struct TaskAttachment {
     pub ingress: bool,
     /// The addresses of the task on it; empty if the nodes assign them, as with macvlan.
     pub addresses: Vec<IpAddr>,
+}
+
+/// The last part of an image's name, without its tag and digest.
+pub fn base_name(image: &str) -> &str {
+    let image = image.split('@').next().unwrap_or_default();
+    let last = image.rsplit('/').next().unwrap_or_default();
+    last.split(':').next().unwrap_or_default()
 }

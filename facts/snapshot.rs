@@ -2,6 +2,7 @@
 
 use crate::app::Apps;
 use crate::bundle::{Artifact, Bundle};
+use crate::connection::Client;
 use crate::container::{Container, HostsFile, ResolvConf};
 use crate::engine::{DaemonJson, EngineProcess, EngineService, Info, Ping, ServiceManager, Version};
 use crate::gossip_capture::GossipCapture;
@@ -239,6 +240,8 @@ declare! {
         /// The containers on it that run tasks.
         containers: Vec<Container> =
             Containers(Containers, "engine/containers.json", parse::containers::containers);
+        /// Its running containers with what they connect to, one for each service. Absent in bundles of older versions.
+        clients: Vec<Client> = Clients(Connections, "connections.json", Stored::json);
         /// Applications in containers that form clusters.
         apps: Apps = Apps(Apps, "apps.json", Stored::json);
         /// The overlays it has an endpoint on.

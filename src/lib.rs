@@ -36,3 +36,4 @@ mod toml_place;
 mod version;
 pub mod watch;
 pub mod watchdog;
+pub mod why;

@@ -84,6 +84,7 @@ pub(crate) fn options(source: &Source, asked: Asked) -> Result<Options, Expected
             .collect(),
         join: asked.join,
         apps: source.apps.iter().map(|app| (app.service.clone(), app.program.clone())).collect(),
+        connections: source.connections.clone(),
         stack: asked.stack,
         programs: Vec::new(),
     })

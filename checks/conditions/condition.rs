@@ -96,11 +96,13 @@ conditions! {
         Leader "the leader stays" [RaftDisk, DiskSpace, Quality, Raft, Quorum, ManagerPort];
         Ready "the node is Ready" [Raft, Engine, Identity, ManagerPort, Address] seen;
         Peer "the other node answers" [Ready, Raft, Quorum, ManagerPort, GossipPort] seen;
-        Session "the node has a session with the managers" [Peer, Quorum, Identity, Engine, ManagerPort, Quality, DiskSpace];
+        Session "the node has a session with the managers" [Peer, Quorum, Identity, Engine, ManagerPort, Quality, DiskSpace,
+            StateFiles];
         Steady "the session lasts" [Session, Leader, Ready, Quality, RaftDisk, Resources];
-        Join "the join succeeds" [JoinTrust, ManagerPort, DiskSpace, SwarmOptions, Quorum, Identity] seen;
+        Join "the join succeeds" [JoinTrust, ManagerPort, DiskSpace, StateFiles, SwarmOptions, Quorum, Identity] seen;
         Joined "the join is complete" [Join, Session, GossipJoin, Vxlan] seen;
-        Component "the swarm component runs" [Join, Joined, Identity, Quorum, ManagerPort, SwarmOptions, DiskSpace] seen;
+        Component "the swarm component runs" [Join, Joined, Identity, Quorum, ManagerPort, SwarmOptions, DiskSpace,
+            StateFiles] seen;
         Commands "commands about the swarm are accepted" [Quorum, Raft, Identity, Join, Outsider, Address];
         Promotion "a promotion completes" [ManagerPort, Join, Engine];
         Renewal "the node certificate is renewed" [ManagerPort, Quorum];
@@ -158,7 +160,7 @@ conditions! {
     }
     Path {
         Name "the names that it uses resolve" [] seen;
-        Reach "it reaches what it connects to" [Name] seen;
+        Reach "it reaches what it connects to" [] seen;
         Published "the published port leads to a listener" [Listening];
         Proxy "the proxy serves the route" [];
         Access "the API port and SSH are open" [Firewall];

@@ -35,6 +35,7 @@ pub const EDGES: &[Edge] = &[
     edge("swarm/data-path-addr-missing", Address, "it is usually the advertise address"),
     edge("swarm/duplicate-hostname", Unique, "a copy of a node has its hostname"),
     edge("swarm/external-ca-failing", Route, "the CA is another host"),
+    edge("swarm/not-a-manager", Commands, "a locked or half-joined manager answers like a worker"),
     edge("swarm/root-rotation-stuck", Ready, "a node that is down requests no certificate"),
     edge("dns/vip-pinned-in-hosts", Advertise, "the entry is how the program came to a wrong address"),
 ];

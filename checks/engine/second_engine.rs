@@ -1,7 +1,8 @@
 use super::exit_reason::{is_ready, is_stop_signal};
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};
+use facts::engine::{EngineProcess, Process};
 use facts::log::{Line, Program};
-use facts::{Host, SignedDuration};
+use facts::{Host, Seen, SignedDuration};
 
 check! {
     /// Two engines run on this host, or a second one tries to start.
@@ -21,7 +22,7 @@ check! {
     /// Source: moby#47741, moby#29519, docker/for-linux#162; moby `cmd/dockerd/daemon.go`.
     "engine/second-engine": Error, "two engines run on this host";
     healthy "one engine runs on this host";
-    needs EngineProcess, EngineLog, Ping;
+    needs EngineProcess, EngineLog, Ping, Info;
     explains Engine, Membership, Component;
     for each Host: run
 }
@@ -31,9 +32,18 @@ const RECENT: SignedDuration = SignedDuration::from_hours(24);
 /// For how long after the start of a dockerd the one that it replaces may still log.
 const REPLACED: SignedDuration = SignedDuration::from_secs(10);
 
+/// After how many seconds a dockerd has either exited or begun to serve.
+const STARTS: i64 = 5;
+
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let engine = host.engine.get()?;
     let Some(running) = engine.running() else { return Ok(()) };
+    if let Some((summary, proof)) = beside(host, engine, running, view) {
+        out.report(Subject::Node(host.name.clone()), summary, proof)
+            .with(shown(engine, running))
+            .remedy(remedy(host));
+        return Ok(());
+    }
     let log = host.log.get()?;
     let lines: Vec<&Line> = log
         .lines
@@ -71,11 +81,62 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         format!("a second dockerd{pid} tries to start beside dockerd (pid {})", running.pid)
     };
     let finding = out.report(Subject::Node(host.name.clone()), summary, Evidence::log(log, other));
-    finding.with(Evidence::value(engine, format!("dockerd pid {}: {}", running.pid, running.args.join(" "))));
+    finding.with(shown(engine, running));
     if !serves && host.ping.get().is_ok() {
         finding.severity(Severity::Warning);
     }
-    finding.remedy(Remedy {
+    finding.remedy(remedy(host));
+    Ok(())
+}
+
+/// A second engine that is seen now: a process that serves the default socket too, or answers from a snap while the dockerd of
+/// the pid file is none.
+fn beside(
+    host: &Host,
+    engine: &Seen<EngineProcess>,
+    running: &Process,
+    view: &View<'_>,
+) -> Option<(String, Evidence)> {
+    let is_snap = |process: &Process| process.args.iter().any(|word| word.contains("/snap/"));
+    let serves = |process: &Process| {
+        let sockets = process.args.iter().any(|word| word.starts_with("-H") || word.starts_with("--host"));
+        let has_lasted =
+            process.started.is_some_and(|at| view.snapshot.taken.duration_since(at).as_secs() >= STARTS);
+        has_lasted
+            && (!sockets
+                || process
+                    .args
+                    .iter()
+                    .any(|word| word.contains("fd://") || word.ends_with("run/docker.sock")))
+    };
+    let info = host.info.get().ok();
+    let of_snap = info.filter(|info| info.is_snap() && !running.args.is_empty() && !is_snap(running));
+    let other = engine.others.iter().find(|other| serves(other) && serves(running));
+    let (second, proof) = match (other, of_snap) {
+        (Some(other), _) => (
+            format!("{} dockerd (pid {})", if is_snap(other) { "the snap's" } else { "a second" }, other.pid),
+            shown(engine, other),
+        ),
+        (None, Some(info)) if running.flag("data-root").is_none() && engine.others.is_empty() => (
+            "the snap's dockerd".to_owned(),
+            Evidence::value(info, format!("DockerRootDir: {}", info.data_root)),
+        ),
+        _ => return None,
+    };
+    let answers =
+        info.map(|info| format!("; docker talks to the one in {}", info.data_root)).unwrap_or_default();
+    Some((
+        format!("two engines run on this host: dockerd (pid {}) and {second}{answers}", running.pid),
+        proof,
+    ))
+}
+
+fn shown(engine: &Seen<EngineProcess>, process: &Process) -> Evidence {
+    Evidence::value(engine, format!("dockerd pid {}: {}", process.pid, process.args.join(" ")))
+}
+
+fn remedy(host: &Host) -> Remedy {
+    Remedy {
         title: "Keep one engine on this host".into(),
         risk: Risk::Manual,
         impact: "The containers of the engine that is removed stop. The tasks of the other one restart.".into(),
@@ -97,6 +158,5 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 commands: vec!["snap remove docker".into(), "systemctl restart docker.socket docker.service".into()],
             },
         ],
-    });
-    Ok(())
+    }
 }

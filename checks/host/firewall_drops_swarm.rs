@@ -1,8 +1,8 @@
 use super::firewall::arp::report_dropped_arp;
 use super::firewall::blocked::report_blocked;
 use super::firewall::logged::report_logged;
-use super::firewall::required_flow::required_flows;
-use crate::{Findings, Judged, Severity, View};
+use super::firewall::required_flow::{joining_flows, required_flows};
+use crate::{Confidence, Findings, Judged, Severity, Subject, View};
 use facts::Host;
 use facts::swarm::LocalState;
 
@@ -29,7 +29,8 @@ check! {
     /// Source: Docker docs "Open protocols and ports between the hosts"; Linux `net/netfilter/nf_tables_core.c`.
     "host/firewall-drops-swarm": Error, "the firewall of the node blocks swarm traffic";
     healthy "the firewall of the node passes all swarm traffic";
-    needs Firewall, Probes, Neighbours, Info, SwarmState, Interfaces, Routes, Nodes, Networks, Overlays, Certificates, EngineLog;
+    needs Firewall, Probes, Neighbours, Info, SwarmState, Interfaces, Routes, Nodes, Networks, Overlays, Certificates, EngineLog,
+        Services;
     explains Firewall, ManagerPort, GossipPort, DataPort, Encryption;
     for each Host: run
 }
@@ -46,5 +47,24 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if !outside {
         report_dropped_arp(host, view, out)?;
     }
-    report_blocked(host, view, &required_flows(view.snapshot, host)?, Severity::Error, out)
+    report_blocked(host, view, &required_flows(view.snapshot, host)?, Severity::Error, out)?;
+    let joining = joining_flows(view.snapshot, host)?;
+    if joining.is_empty() {
+        return Ok(());
+    }
+    // A swarm without services is being set up; one with services may be meant to have one node.
+    let is_in_use = view.snapshot.services.get().is_ok_and(|services| !services.is_empty());
+    let before = out.found.len();
+    // No node is known, so a rule that depends on its address leaves nothing open.
+    drop(report_blocked(
+        host,
+        view,
+        &joining,
+        if is_in_use { Severity::Info } else { Severity::Warning },
+        out,
+    ));
+    for finding in &mut out.found[before..] {
+        finding.also_affects(Subject::Cluster).confidence(Confidence::Medium);
+    }
+    Ok(())
 }

@@ -27,6 +27,7 @@ pub(crate) mod moved_worker;
 pub(crate) mod network_names;
 pub(crate) mod node_entries;
 pub(crate) mod overlay_echo;
+pub(crate) mod present;
 pub(crate) mod reachability;
 pub(crate) mod refused_requests;
 pub(crate) mod regression_scope;

@@ -86,7 +86,7 @@ pub(crate) fn only_stores_settings<'a>(mut words: impl Iterator<Item = &'a Strin
 }
 
 /// The static options of a Traefik in lower case, from its arguments and environment; `None` where the image is another.
-fn settings<'a>(
+pub(crate) fn settings<'a>(
     image: &str,
     words: impl Iterator<Item = &'a String>,
     env: impl Iterator<Item = (&'a str, &'a str)>,

@@ -1,5 +1,7 @@
 //! What an image and its settings show about the program: whether it keeps data, and how much memory it takes.
 
+pub(crate) use facts::service::base_name;
+
 /// Images of programs that keep their data in a volume.
 const STATEFUL: &[&str] = &[
     "cassandra",
@@ -47,13 +49,6 @@ const HEAP_VARIABLES: &[&str] = &[
     "JAVA_TOOL_OPTIONS",
     "CATALINA_OPTS",
 ];
-
-/// The last part of an image's name, without its tag and digest.
-pub(crate) fn base_name(image: &str) -> &str {
-    let image = image.split('@').next().unwrap_or_default();
-    let last = image.rsplit('/').next().unwrap_or_default();
-    last.split(':').next().unwrap_or_default()
-}
 
 /// Whether the image is of a program that keeps data.
 pub(crate) fn is_stateful(image: &str) -> bool {

@@ -1,4 +1,5 @@
 use crate::model::free_subnet::free_subnet;
+use crate::model::present::starts_tasks_again;
 use crate::remedies::remove_network::{create_with_subnet, save_and_remove};
 use crate::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::host::{Address, Route};
@@ -26,7 +27,7 @@ check! {
     /// Source: docker/for-linux#599, moby#50011, moby#33626; moby `daemon/libnetwork/ipams/defaultipam`.
     "network/address-pool-conflict": Error, "the subnet of a task's network is in use on the node";
     healthy "the engine can create the networks of its tasks";
-    needs EngineLog, Networks, Routes, Interfaces, DaemonJson, Services, Containers;
+    needs EngineLog, Networks, Routes, Interfaces, DaemonJson, Services, Containers, Tasks, Info;
     shows Network;
     for each Host: run
 }
@@ -56,7 +57,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     let proof = Evidence::log(log, last);
-    if has_started_since(last, host) {
+    if has_started_since(last, host) || starts_tasks_again(host, last, view) {
         return Ok(());
     }
     let finding = if no_pool(last) {

@@ -32,7 +32,7 @@ const TIMEOUT: u32 = 900;
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
-    let tasks = view.snapshot.tasks.get()?;
+    view.snapshot.tasks.get()?;
     let runs = |service: &Service| view.tasks_of(service).any(|task| task.state == "running");
     for service in services.iter().filter(|service| loses_idle_connections(service) && runs(service)) {
         let clients: Vec<&str> = services

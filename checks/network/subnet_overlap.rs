@@ -217,13 +217,26 @@ fn remedy(host: &Host, networks: &Seen<Vec<Network>>, network: &Network) -> Reme
                     (in a stack file: `ipam: config: - subnet:`)";
         (text, create_with_subnet(network, &free))
     } else if network.name == "docker_gwbridge" {
-        let text = "drain the node, leave the swarm, re-create the bridge, and join again";
+        let text = "disconnect all that is on the bridge, re-create it, and restart the engine; the node stays in its swarm";
         let create = format!(
             "docker network create --subnet {free} --opt com.docker.network.bridge.name=docker_gwbridge --opt \
              com.docker.network.bridge.enable_icc=false --opt \
              com.docker.network.bridge.enable_ip_masquerade=true docker_gwbridge"
         );
-        (text, vec!["docker swarm leave".into(), save_and_remove(&network.name), create])
+        let endpoints = "docker network inspect -f '{{range .Containers}}{{.Name}} {{end}}' docker_gwbridge";
+        let disconnect = format!(
+            "for name in $({endpoints}); do docker network disconnect -f docker_gwbridge \"$name\"; done"
+        );
+        let commands = vec![disconnect, save_and_remove(&network.name), create];
+        return Remedy {
+            title: "Re-create docker_gwbridge with a free subnet".into(),
+            risk: Risk::Disruptive,
+            impact: "All tasks on this node restart.".into(),
+            steps: vec![
+                Step::Manual { node: host.name.clone().into(), text: text.into(), commands },
+                Step::RestartEngine { node: host.name.clone().into() },
+            ],
+        };
     } else if network.name == "bridge" {
         ("set another subnet for docker0 with `bip` in daemon.json, and restart the engine", Vec::new())
     } else {

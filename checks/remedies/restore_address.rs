@@ -55,8 +55,30 @@ pub(crate) fn restore_address(host: &Host, addr: IpAddr, device: Option<&str>, v
         risk: Risk::Safe,
         impact: "Running tasks are not affected. Make the address permanent in the network configuration."
             .into(),
-        steps: vec![step],
+        steps: std::iter::once(step).chain(make_source(host, addr, view)).collect(),
     }
+}
+
+/// A second address in one subnet is not the source of packets, and the other nodes accept overlay packets only from this one.
+fn make_source(host: &Host, addr: IpAddr, view: &View<'_>) -> Option<Step> {
+    let has_others = view.snapshot.nodes.get().is_ok_and(|nodes| nodes.len() > 1);
+    let interfaces = host.interfaces.get().ok().filter(|_| has_others)?;
+    let interface = interfaces.iter().find(|it| it.addresses.iter().any(|own| own.covers(addr)))?;
+    let (IpAddr::V4(own), prefix) = (addr, interface.addresses.iter().find(|own| own.covers(addr))?.prefix)
+    else {
+        return None;
+    };
+    let network = std::net::Ipv4Addr::from_bits(
+        own.to_bits() & u32::MAX.checked_shl(32_u32.saturating_sub(prefix.into()))?,
+    );
+    Some(Step::Manual {
+        node: host.name.clone().into(),
+        text: "make it the source address: the other nodes accept overlay packets only from there".into(),
+        commands: vec![format!(
+            "ip route replace {network}/{prefix} dev {} src {addr}",
+            shell_quote(&interface.name)
+        )],
+    })
 }
 
 /// Connects the host to the network of the nodes again, in which it had `addr`; `stopped` is the interface that is down.

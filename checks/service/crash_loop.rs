@@ -57,7 +57,10 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         // The node that was examined may run another slot.
         let all: Vec<&Task> = looping.iter().flatten().copied().collect();
         let crashed = crashed(service, &all, view);
-        let health = unhealthy(last).then(|| health_output(worst, crashed, view)).flatten();
+        // A program that exits with 0 on SIGTERM leaves a task without an error.
+        let stopped =
+            last.state == "complete" && crashed.is_some_and(|(_, exited)| !exited.health.is_empty());
+        let health = (unhealthy(last) || stopped).then(|| health_output(worst, crashed, view)).flatten();
         let failing = health.as_ref().and_then(|health| Cause::of(&health.text));
         // A program that waits for a name does not listen yet.
         let waits = |cause: &Explained<'_>| matches!(failing, Some(Cause::Refused)) && cause.is_unresolved();
@@ -74,6 +77,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let how = match (last.exit_code, &why) {
             // What the program wrote says more than its exit code.
             (Some(code @ (126 | 127)), Some(_)) => format!("exit code {code}"),
+            _ if stopped => "its health check fails and the engine stops it".into(),
             _ => how(service, last),
         };
         let why = why.map(|why| format!(": {why}")).unwrap_or(quoted);

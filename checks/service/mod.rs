@@ -6,6 +6,8 @@ mod container_paused;
 mod crash_loop;
 mod crashing_container;
 mod database_replicas;
+mod dependency_unreachable;
+mod health_check_failing;
 mod heap_exceeds_limit;
 mod host_error;
 mod image_unavailable;
@@ -19,6 +21,8 @@ mod start_error;
 mod target_port_closed;
 mod task_orphaned;
 mod task_rejected;
+mod error_repeated;
+mod traefik_references;
 mod traefik_route;
 mod traefik_tasks;
 mod unallocated;
@@ -37,6 +41,7 @@ pub const CHECKS: &[&BuiltIn] = &[
     &image_unavailable::CHECK,
     &task_rejected::CHECK,
     &container_not_started::CHECK,
+    &health_check_failing::CHECK,
     &crash_loop::CHECK,
     &crashing_container::CHECK,
     &not_restarted::CHECK,
@@ -52,6 +57,8 @@ pub const CHECKS: &[&BuiltIn] = &[
     &replicas_missing::CHECK,
     &target_port_closed::CHECK,
     &traefik_route::CHECK,
+    &dependency_unreachable::CHECK,
+    &error_repeated::CHECK,
     &heap_exceeds_limit::CHECK,
     &unbalanced::CHECK,
     &update_conflict::CHECK,

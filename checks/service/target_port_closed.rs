@@ -1,8 +1,10 @@
+use crate::paths::listening::{Deaf, deaf, listen_everywhere, owner};
+use crate::port_option;
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Step, Subject, Target, View};
 use facts::container::{Container, Netns};
-use facts::host::{Listener, Protocol};
-use facts::network::MeshPort;
+use facts::host::Protocol;
+use facts::service::PublishedPort;
 use facts::{Host, Seen};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -11,7 +13,8 @@ check! {
     /// A published port leads to a port on which the task does not listen.
     ///
     /// ## Why it matters
-    /// The routing mesh delivers to one port at one address of the task: its address on the ingress network. A program
+    /// The routing mesh delivers to one port at one address of the task: its address on the ingress network; a port
+    /// in host mode leads to that on docker_gwbridge. A program
     /// that listens on another port, on loopback only, or only on its address in another network refuses the
     /// connection. Swarm counts the task as running nevertheless.
     ///
@@ -27,25 +30,38 @@ check! {
     /// Source: libnetwork `service_linux.go`; apache/nifi, `nifi.web.http.host`.
     "service/target-port-closed": Error, "a published port leads to a port on which the task does not listen";
     healthy "every published port leads to a port on which the task listens";
-    needs Containers, TaskNetns, Networks;
+    needs Containers, TaskNetns, Networks, Services;
     shows Published;
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let containers = host.containers.get()?;
     let networks = host.networks.get()?;
-    let Some(ingress) = networks.iter().find(|network| network.ingress) else { return Ok(()) };
+    let ingress = networks.iter().find(|network| network.ingress);
     let mut reported = BTreeSet::new();
     for container in &containers.value {
-        let attachment = container.attachments.iter().find(|attachment| attachment.network == ingress.id);
-        let Some(addr) = attachment.and_then(|attachment| attachment.addr) else { continue };
-        for port in ingress.ports.iter().filter(|port| port.service == container.service_name) {
+        let attachment =
+            container.attachments.iter().find(|it| Some(&it.network) == ingress.map(|it| &it.id));
+        let mesh_addr = attachment.and_then(|attachment| attachment.addr);
+        let of_mesh = ingress
+            .iter()
+            .flat_map(|it| &it.ports)
+            .filter(|port| mesh_addr.is_some() && port.service == container.service_name);
+        let of_mesh = of_mesh.map(|it| PublishedPort {
+            protocol: Some(Protocol::Tcp),
+            published: it.published,
+            target: it.target,
+            ingress: true,
+        });
+        for port in of_mesh.chain(container.ports.iter().cloned()) {
+            // All tasks of a service behave alike, so one finding covers them.
+            let key = (&container.service_name, port.published, port.target);
             match container.netns.get() {
-                // All tasks of a service behave alike, so one finding covers them.
-                Ok(netns) if !reported.contains(port) => {
-                    if judge(container, netns, addr, port, out) {
-                        reported.insert(port);
+                Ok(netns) if !reported.contains(&key) => {
+                    let addr = if port.ingress { mesh_addr } else { gateway_address(container, netns) };
+                    if addr.is_some_and(|addr| judge(container, netns, addr, &port, view, out)) {
+                        reported.insert(key);
                     }
                 }
                 Ok(_) => {}
@@ -56,63 +72,86 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     Ok(())
 }
 
+/// The address to which a port in host mode leads: that on docker_gwbridge, which is no attachment, else that on the bridge.
+fn gateway_address(container: &Container, netns: &Netns) -> Option<IpAddr> {
+    let own = netns.interfaces.iter().flat_map(|it| &it.addresses).map(|it| it.addr);
+    let own = own.filter(|addr| addr.is_ipv4() && !addr.is_loopback());
+    own.min_by_key(|addr| container.attachments.iter().any(|it| it.addr == Some(*addr)))
+}
+
 /// Whether something was reported.
 fn judge(
     container: &Container,
     netns: &Seen<Netns>,
     addr: IpAddr,
-    port: &MeshPort,
+    port: &PublishedPort,
+    view: &View<'_>,
     out: &mut Findings<'_>,
 ) -> bool {
-    let MeshPort { service, published, target } = port;
-    let on_target: Vec<_> = netns.listeners.iter().filter(|listener| listener.port == *target).collect();
-    if on_target.iter().any(|listener| listener.addr.is_unspecified() || listener.addr == addr) {
-        return false;
-    }
-    let outside = |l: &&Listener| l.protocol == Protocol::Tcp && !l.addr.is_loopback();
-    let elsewhere: BTreeSet<u16> = netns.listeners.iter().filter(outside).map(|l| l.port).collect();
-    let (instead, confidence) = match (on_target.as_slice(), elsewhere.is_empty()) {
-        ([], true) => return false,
-        ([], false) => (format!("listens on {} instead", list(&elsewhere)), Confidence::Medium),
-        (own, _) => {
-            let addrs: BTreeSet<_> = own.iter().map(|listener| listener.addr).collect();
-            let own = format!("listens on it only at {}, and the mesh delivers to {addr}", list(&addrs));
-            (own, Confidence::High)
+    let (service, PublishedPort { published, target, .. }) = (&container.service_name, port);
+    let name = &container.name;
+    let specification = || view.snapshot.services.get().ok().and_then(|_| view.service(&container.service));
+    // A proxy in host mode may publish a port that it does not use yet, such as 443 before it has a certificate.
+    let serves_another =
+        container.ports.iter().any(|other| deaf(&netns.listeners, &[addr], other.target).is_none());
+    let (instead, confidence, remedy) = match deaf(&netns.listeners, &[addr], *target) {
+        None | Some(Deaf::Silent) => return false,
+        Some(Deaf::OtherPorts(ports))
+            if !port.ingress
+                && serves_another
+                && ports.iter().all(|own| container.ports.iter().any(|it| it.target == *own)) =>
+        {
+            return false;
+        }
+        Some(Deaf::OtherPorts(ports)) => {
+            let update = |instead: &u16| {
+                let new =
+                    port_option::added_at(&PublishedPort { target: *instead, ..port.clone() }, published);
+                format!(
+                    "docker service update --publish-rm {} --publish-add {new} {}",
+                    port_option::removed(port),
+                    shell_quote(service)
+                )
+            };
+            let text = "publish the port on which the program listens, or let the program listen on the published one";
+            let step = Step::Manual {
+                node: Target::AnyManager,
+                text: text.into(),
+                commands: ports.iter().map(update).collect(),
+            };
+            let title = format!("Align the published port of {service} with its listening port");
+            (
+                format!("listens on {} instead", list(&ports)),
+                Confidence::Medium,
+                Remedy::restarting_tasks(title, vec![step]),
+            )
+        }
+        Some(Deaf::Elsewhere(addrs)) => {
+            let by = if port.ingress { "the mesh" } else { "the node" };
+            let mut remedy =
+                listen_everywhere(service, specification(), owner(&netns.listeners, *target), *target);
+            if !addrs.iter().any(IpAddr::is_loopback)
+                && let Some(Step::Manual { text, .. }) = remedy.steps.first_mut()
+            {
+                text.push_str("; a program that advertises the address it binds, as NiFi does, must be given its interfaces by name instead");
+            }
+            (
+                format!("listens on it only at {}, and {by} delivers to {addr}", list(&addrs)),
+                Confidence::High,
+                remedy,
+            )
         }
     };
-    let name = &container.name;
     let summary =
         format!("port {published} of {service} leads to port {target} of its tasks, and {name} {instead}");
     let sockets =
         netns.listeners.iter().map(|l| format!("{}/{}", SocketAddr::new(l.addr, l.port), l.protocol));
-    let sockets = sockets.collect::<Vec<_>>().join(", ");
-    let evidence = Evidence::value(netns, format!("listening in {name}: {sockets}"));
-    let update = |instead: &u16| {
-        format!(
-            "docker service update --publish-rm {target} --publish-add published={published},target={instead} {}",
-            shell_quote(service)
-        )
-    };
-    let (text, commands) = match on_target.is_empty() {
-        true => (
-            "publish the port on which the program listens, or let the program listen on the published one",
-            elsewhere.iter().map(update).collect(),
-        ),
-        false => {
-            let text = "let the program listen on all addresses (0.0.0.0) in its own configuration; a program that advertises \
-                        the address it binds, as NiFi does, must be given its interfaces by name instead";
-            (text, Vec::new())
-        }
-    };
-    out.report(Subject::Service(service.clone()), summary, evidence).confidence(confidence).remedy(
-        Remedy::restarting_tasks(
-            format!("Align the published port of {service} with its listening port"),
-            vec![Step::Manual { node: Target::AnyManager, text: text.into(), commands }],
-        ),
-    );
+    let evidence =
+        Evidence::value(netns, format!("listening in {name}: {}", list(&sockets.collect::<Vec<_>>())));
+    out.report(Subject::Service(service.clone()), summary, evidence).confidence(confidence).remedy(remedy);
     true
 }
 
-fn list<T: ToString>(items: &BTreeSet<T>) -> String {
+fn list<T: ToString>(items: &[T]) -> String {
     items.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }

@@ -1,8 +1,12 @@
+use super::traefik_references::Defined;
 use super::traefik_tasks::{closed_port, on_worker};
 use crate::model::network_names::{names_are_known, network_name};
-use crate::model::traefik::{Flaw, Proxy, flaw, flaw_without_swarm, network_flaw, provider, proxy_flaw};
+use crate::model::traefik::{
+    Flaw, Proxy, WrongOption, flaw, flaw_without_swarm, network_flaw, provider, proxy_flaw, wrong_option,
+};
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
+use facts::Seen;
 use facts::service::Service;
 
 check! {
@@ -12,7 +16,8 @@ check! {
     /// Traefik's swarm provider reads the labels of services, not of containers, and takes the port only from a label.
     /// Without them it answers 404. It connects to a task on one network: where the service is on several and no label names the
     /// one that Traefik is on, requests end with 502 or 504, often only after the next restart.
-    /// It also answers 502 where no program listens on the port in the label, and 404 where it uses the socket of a worker.
+    /// It also answers 502 where no program listens on the port in the label, and 404 where it uses the socket of a worker or another endpoint than
+    /// that of the engine, or where a route names an entry point, a middleware or a service that does not exist.
     ///
     /// ## How to fix it
     /// Set the labels under `deploy.labels`, with `…loadbalancer.server.port` and, on several networks,
@@ -40,6 +45,11 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     for service in services.iter() {
         let words = service.command.iter().chain(&service.args);
         let env = service.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        if let Some(wrong) =
+            wrong_option(&service.image, words.clone(), env.clone()).filter(|_| service.replicas != Some(0))
+        {
+            report_option(service, &wrong, services, view, out);
+        }
         match provider(&service.image, words, env) {
             Some(provider) if provider.swarm => {
                 if !provider.remote {
@@ -57,7 +67,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if proxies.is_empty() && !by_containers {
         return Ok(());
     }
-    let named = names_are_known(view);
+    let (named, defined) = (names_are_known(view), Defined::of(services));
     for service in services.iter().filter(|service| service.replicas != Some(0)) {
         let labels = service.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let on_containers =
@@ -70,7 +80,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             )
         };
         let Some(found) = found else {
-            if !proxies.is_empty() {
+            if !proxies.is_empty() && !defined.as_ref().is_some_and(|it| it.report(service, services, out)) {
                 closed_port(service, view, out).unwrap_or_else(|gap| {
                     out.inconclusive(Subject::Service(service.name.clone()), gap);
                 });
@@ -91,6 +101,56 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         finding.remedy(remedy(service, &found));
     }
     named
+}
+
+/// Reports an option with which a Traefik exits or finds no service.
+fn report_option(
+    proxy: &Service,
+    wrong: &WrongOption,
+    services: &Seen<Vec<Service>>,
+    view: &View<'_>,
+    out: &mut Findings<'_>,
+) {
+    const SOCKET: &str = "/var/run/docker.sock";
+    let name = &proxy.name;
+    let option = wrong.name.split('=').next().unwrap_or_default();
+    // Its tasks show whether it exits, and `service/crash-loop` why. On the network of its node it reaches the loopback address.
+    let is_on_host = proxy.networks.iter().any(|id| network_name(id, view) == "host");
+    if !option.ends_with("endpoint") || (is_on_host && !wrong.name.ends_with(":2377")) {
+        return;
+    }
+    let is_option =
+        |word: &str| word.trim_start_matches('-').to_ascii_lowercase().starts_with(&format!("{option}="));
+    let corrected = |word: &String| {
+        if is_option(word) { format!("--{option}=unix://{SOCKET}") } else { shell_quote(word) }
+    };
+    let line = proxy.args.iter().map(corrected).collect::<Vec<_>>().join(" ");
+    let change = match proxy.args.iter().any(|word| is_option(word)) {
+        true => (!line.contains("***")).then(|| format!("--args {}", shell_quote(&line))),
+        false => Some(format!(
+            "--env-add TRAEFIK_{}=unix://{SOCKET}",
+            option.replace('.', "_").to_ascii_uppercase()
+        )),
+    };
+    let mount =
+        format!(" --mount-add type=bind,src={SOCKET},dst={SOCKET},ro --constraint-add node.role==manager");
+    let mount = if proxy.mounts_engine_socket() { "" } else { &mount };
+    let commands = change
+        .map(|it| format!("docker service update {it}{mount} {}", shell_quote(name)))
+        .into_iter()
+        .collect();
+    let summary = format!("{name} is configured with {}, {}", wrong.name, wrong.effect);
+    let step = Step::Manual {
+        node: Target::AnyManager,
+        text: format!("{}, in the stack file too", wrong.fix),
+        commands,
+    };
+    out.report(
+        Subject::Service(name.clone()),
+        summary,
+        Evidence::value(services, format!("{name}: {}", wrong.name)),
+    )
+    .remedy(Remedy::restarting_tasks(format!("Correct the option {option} of {name}"), vec![step]));
 }
 
 /// Its labels for Traefik.

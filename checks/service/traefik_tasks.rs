@@ -1,8 +1,6 @@
 //! Problems of Traefik's routes that only running tasks show.
 
 use crate::model::task_slots::{listed, seconds_since};
-use crate::model::traefik::is_routed;
-use crate::model::workload::base_name;
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::host::Protocol;
@@ -10,7 +8,7 @@ use facts::service::Service;
 use std::collections::BTreeSet;
 
 /// How long a program may take to open all its ports, in seconds.
-const START_SECONDS: i64 = 60;
+const START_SECONDS: i64 = 30;
 
 /// Reports a Traefik that reads services from the socket of a worker.
 pub(super) fn on_worker(proxy: &Service, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
@@ -51,27 +49,9 @@ pub(super) fn on_worker(proxy: &Service, view: &View<'_>, out: &mut Findings<'_>
     Ok(())
 }
 
-/// The only label with a port for Traefik, unless the port may be a placeholder.
-fn port_label(service: &Service) -> Option<(&str, u16)> {
-    let labels = service.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-    let mut ports = labels
-        .clone()
-        .filter(|(name, _)| *name == "traefik.port" || name.ends_with(".loadbalancer.server.port"));
-    let (label, port) = ports.next()?;
-    // The swarm provider also requires a port where labels only define middlewares, or routes to other services.
-    let is_foreign = |(name, value): (&str, &str)| {
-        name.ends_with(".service") && !label.contains(&format!(".services.{value}."))
-    };
-    let is_used = labels.clone().any(|(name, _)| name.ends_with(".rule"))
-        && !labels.clone().any(is_foreign)
-        && base_name(&service.image) != "traefik"
-        && is_routed(labels);
-    (is_used && ports.next().is_none()).then_some((label, port.parse().ok()?))
-}
-
 /// Reports a service of which no examined task listens on the port in its label, while one listens on another port.
 pub(super) fn closed_port(service: &Service, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let Some((label, port)) = port_label(service) else { return Ok(()) };
+    let Some((label, port)) = service.traefik_port() else { return Ok(()) };
     let mut found = None;
     for host in &view.snapshot.hosts {
         for container in host.containers.get()?.iter().filter(|container| container.service == service.id) {

@@ -27,7 +27,7 @@ check! {
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
-    let tasks = view.snapshot.tasks.get()?;
+    view.snapshot.tasks.get()?;
     view.snapshot.nodes.get()?;
     for service in services.iter().filter(|service| service.replicas.is_some() && is_stateful(&service.image))
     {

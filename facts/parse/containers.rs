@@ -2,7 +2,9 @@
 
 use super::{Stored, or_default};
 use crate::bundle::{in_task, member};
-use crate::container::{Attachment, Container};
+use crate::container::{Attachment, Container, Health};
+use crate::host::Protocol;
+use crate::service::PublishedPort;
 use crate::{ContainerId, Fact, Need, NetworkId};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -42,6 +44,36 @@ struct State {
     pid: u32,
     #[serde(rename = "Paused", default, deserialize_with = "or_default")]
     paused: bool,
+    #[serde(rename = "Health", default)]
+    health: Option<HealthState>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct HealthState {
+    status: String,
+    failing_streak: u32,
+    #[serde(deserialize_with = "or_default")]
+    log: Vec<HealthRun>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct HealthRun {
+    exit_code: i64,
+    output: String,
+}
+
+#[derive(Default, Deserialize)]
+struct Healthcheck {
+    #[serde(rename = "Test", default, deserialize_with = "or_default")]
+    test: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Binding {
+    #[serde(rename = "HostPort", default, deserialize_with = "or_default")]
+    port: String,
 }
 
 #[derive(Default, Deserialize)]
@@ -53,12 +85,16 @@ struct Config {
     image: String,
     #[serde(default, deserialize_with = "or_default")]
     labels: BTreeMap<String, String>,
+    #[serde(default, deserialize_with = "or_default")]
+    healthcheck: Healthcheck,
 }
 
 #[derive(Default, Deserialize)]
 struct NetworkSettings {
     #[serde(rename = "Networks", default, deserialize_with = "or_default")]
     networks: BTreeMap<String, EndpointSettings>,
+    #[serde(rename = "Ports", default, deserialize_with = "or_default")]
+    ports: BTreeMap<String, Option<Vec<Binding>>>,
 }
 
 #[derive(Deserialize)]
@@ -92,7 +128,19 @@ fn container(list: Stored<'_>, id: ContainerId) -> Option<Container> {
         addr: settings.addr.parse().ok(),
         aliases: settings.aliases.clone(),
     };
+    let health = |state: &HealthState| {
+        let failed = state.log.last().filter(|last| last.exit_code != 0 && state.status != "healthy");
+        let failure = failed.map(|last| last.output.clone());
+        Health { test: seen.config.healthcheck.test.clone(), streak: state.failing_streak, failure }
+    };
+    let port = |(target, bindings): (&String, &Option<Vec<Binding>>)| {
+        let (target, published) = (target.strip_suffix("/tcp")?, &bindings.as_ref()?.first()?.port);
+        let (published, target) = (published.parse().ok()?, target.parse().ok()?);
+        Some(PublishedPort { protocol: Some(Protocol::Tcp), published, target, ingress: false })
+    };
     Some(Container {
+        health: seen.state.health.as_ref().map(health),
+        ports: seen.network_settings.ports.iter().filter_map(port).collect(),
         name: seen.name.trim_start_matches('/').to_owned(),
         task: label("com.docker.swarm.task.id").as_str().into(),
         service: label("com.docker.swarm.service.id").as_str().into(),

@@ -2,7 +2,8 @@
 
 use crate::container::{HostsFile, HostsLine};
 
-pub(crate) fn hosts_file(text: &str) -> HostsFile {
+/// The entries of a hosts file.
+pub fn hosts_file(text: &str) -> HostsFile {
     let one = |(index, line): (usize, &str)| {
         let said = line.split('#').next().unwrap_or_default();
         let mut words = said.split_whitespace();

@@ -10,6 +10,7 @@ mod relay;
 mod run;
 mod source;
 mod values;
+mod why;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use std::path::{Path, PathBuf};
@@ -24,6 +25,7 @@ pub use relay::Relay;
 pub use run::{Chosen, Collect, Diff, Join, Matrix, Merge, Preflight, Run, Serve, Stack};
 pub use source::{App, Source};
 pub(crate) use values::duration;
+pub use why::Why;
 
 /// The path of the configuration file, unless another one is named.
 pub const CONFIGURATION: &str = "/etc/swarm-doctor.toml";
@@ -83,6 +85,12 @@ pub enum Command {
     /// Read-only unless --fix is given.
     #[command(visible_alias = "check")]
     Run(Box<Chosen>),
+    /// Show why a service, connection or URL does not work
+    ///
+    /// One line for each thing that has to hold, then the cause and the remedy. Examples: `why shop_web`, `why shop`, `why node2`,
+    /// `why shop_web db:5432`, `why :443`, `why https://shop.example.com/api`. Exits with 0 if all holds, 1 if not, 3 if that is
+    /// unknown.
+    Why(Box<Why>),
     /// Apply the remedy of one check
     ///
     /// Like `run --fix` for a single check.
@@ -211,6 +219,7 @@ impl Command {
         let source = match self {
             Self::Run(chosen) if chosen.run.bundle.is_empty() => &chosen.run.source,
             Self::Matrix(matrix) if matrix.bundle.is_empty() => &matrix.source,
+            Self::Why(why) if why.bundle.is_empty() => &why.source,
             Self::Fix(fix) => &fix.source,
             Self::Undo { source, .. } => source,
             // A stack file needs no right on the host.

@@ -68,6 +68,11 @@ pub struct Source {
     /// For services whose image is not recognised. Repeatable.
     #[arg(long = "app", value_name = "PROGRAM=SERVICE", value_parser = values::app, hide_short_help = true)]
     pub apps: Vec<App>,
+    /// Also probe this connection, such as web=db:5432
+    ///
+    /// For a bundle that `why` is to answer from. Repeatable.
+    #[arg(long = "connect", value_name = "CLIENT=NAME:PORT", hide_short_help = true)]
+    pub connections: Vec<facts::connection::Connection>,
 }
 
 /// A service and the program that it runs.

@@ -28,6 +28,7 @@ pub(super) async fn engine_process(session: &Session) -> Vec<Artifact> {
             endpoint: endpoint.to_string(),
             containerd: Some(containerds(Path::new("/proc"), process.as_ref().map(|process| process.pid))),
             service: Some(service(Path::new("/"), process.as_ref().map(|process| process.pid))),
+            others: process.as_ref().map(|first| others(Path::new("/proc"), first.pid)).unwrap_or_default(),
             process,
             program: program().map(str::to_owned),
         })
@@ -116,6 +117,24 @@ fn dockerd(proc: &Path, pid_file: &Path) -> Option<Process> {
     pids.filter(|pid| !elsewhere(proc, *pid))
         .filter_map(|pid| process(proc, pid))
         .min_by_key(|process| (process.state == 'Z', process.pid))
+}
+
+/// The other dockerd processes beside this one. A rootless engine has a separate network namespace, and a child of dockerd
+/// has its name until it starts another program.
+fn others(proc: &Path, first: u32) -> Vec<Process> {
+    let network = |pid: u32| std::fs::read_link(proc.join(pid.to_string()).join("ns/net")).ok();
+    let own = process(proc, first).map(|it| it.args);
+    let pids = std::fs::read_dir(proc)
+        .into_iter()
+        .flatten()
+        .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
+    let found = pids.filter(|pid| *pid != first).filter_map(|pid| process(proc, pid));
+    let is_beside = |it: &Process| {
+        !elsewhere(proc, it.pid) && network(it.pid).is_some_and(|it| Some(it) == network(first))
+    };
+    found
+        .filter(|it| !matches!(it.state, 'Z' | 'X') && Some(&it.args) != own.as_ref() && is_beside(it))
+        .collect()
 }
 
 /// The containerd that the dockerd with this pid started, otherwise all that run in this pid namespace.

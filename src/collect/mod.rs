@@ -8,6 +8,7 @@ mod apps;
 mod bpf;
 mod clock;
 mod clocks;
+mod connections;
 mod disk;
 mod endpoint;
 mod engine_api;
@@ -102,6 +103,8 @@ pub struct Options {
     pub join: Option<Target>,
     /// The program that a service runs, by name of the service, if given by the user.
     pub apps: std::collections::BTreeMap<String, String>,
+    /// The connections that the user asks about.
+    pub connections: Vec<facts::connection::Connection>,
     /// The stack to deploy, for `preflight --stack`.
     pub stack: Option<StackFile>,
     /// The programs that are checks.
@@ -469,6 +472,7 @@ async fn collect(id: Id, session: &Session) -> Vec<Artifact> {
         Id::Probes => probe::probes(session).await,
         Id::Neighbours => neighbour::neighbours(session).await,
         Id::TaskNetns => netns::task_namespaces(session).await,
+        Id::Clients => connections::clients(session).await,
         Id::Join => join::join(session).await,
         Id::Apps => apps::apps(session).await,
         Id::Overlays => overlay::overlays(session).await,

@@ -8,6 +8,7 @@ mod output;
 mod report;
 mod rules;
 mod version;
+mod why;
 
 pub use rules::trial::test as test_rules;
 
@@ -30,6 +31,7 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
     }
     match command {
         Command::Run(chosen) => report::run(&chosen.run, &chosen.checks, began),
+        Command::Why(question) => why::why(&question),
         Command::Fix(fix) => report::fix(fix, began),
         Command::Undo { receipt, source, receipts, confirmation } => {
             report::undo(receipt.as_deref(), &source, &receipts, &confirmation)

@@ -18,7 +18,13 @@ use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
 
 pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCode, ExpectedError> {
-    let policy = Policy::of(&run.gate, checks)?;
+    let policy = Policy::of(&run.gate, checks).map_err(|error| match checks {
+        // Only a check or a category can be wrong where the options alone are right.
+        [name] if !name.contains(['/', '!']) && Policy::of(&run.gate, &[]).is_ok() => {
+            ExpectedError::usage(format!("{error}; to ask about a service, stack or node: swarm-doctor why {}", checks::shell_quote(name)))
+        }
+        _ => error,
+    })?;
     if run.fleet.all_nodes {
         let plans_only = run.fixing.dry_run || run.fixing.emit_script.is_some();
         if let (Via::Ssh, Some(Some(level)), false) = (run.fleet.via, run.fix, plans_only) {

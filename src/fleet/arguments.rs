@@ -26,6 +26,9 @@ pub(super) fn arguments(source: &Source, asked: &Asked, log_lines: Option<usize>
     for app in &source.apps {
         option("--app", format!("{}={}", app.program, app.service));
     }
+    for connection in &source.connections {
+        option("--connect", connection.to_string());
+    }
     if asked.clocks {
         words.push("--clocks".to_owned());
     }

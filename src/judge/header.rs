@@ -6,6 +6,7 @@ use facts::link::{Attempt, Outcome, Peer, Probe};
 use facts::{Host, NodeName, Snapshot, Timestamp, Why};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::collections::BTreeSet;
 
 /// Where, when and on what.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,6 +39,8 @@ pub struct Header {
     pub peers: Vec<PeerAnswers>,
     /// The facts were taken without root.
     pub unprivileged: bool,
+    /// How many nodes run tasks that were not examined from inside.
+    pub other_task_nodes: usize,
 }
 
 /// What one other node answered.
@@ -84,7 +87,14 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
         took_ms: manifest.took_ms,
         peers: Vec::new(),
         unprivileged: manifest.unprivileged,
+        other_task_nodes: other_task_nodes(snapshot),
     }
+}
+
+fn other_task_nodes(snapshot: &Snapshot) -> usize {
+    let examined: BTreeSet<_> = snapshot.hosts.iter().filter_map(facts::Host::own_id).collect();
+    let running = snapshot.tasks.get().into_iter().flat_map(|tasks| &tasks.value).filter(|task| task.state == "running");
+    running.filter_map(|task| task.node.as_ref()).filter(|node| !examined.contains(node)).collect::<BTreeSet<_>>().len()
 }
 
 fn role(snapshot: &Snapshot) -> String {

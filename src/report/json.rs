@@ -2,7 +2,7 @@
 //! `schema.json` describes it.
 
 mod escape;
-mod finding;
+pub(super) mod finding;
 mod subject;
 mod verdict;
 

@@ -30,6 +30,7 @@ mod stats;
 mod summary;
 mod tally;
 mod verdicts;
+mod why;
 
 use crate::judge::{Diagnosis, NOT_EXAMINED};
 use crate::terminal::writer::{Span, Style};
@@ -56,6 +57,7 @@ pub use prometheus::Prometheus;
 pub use sarif::Sarif;
 pub use short::Short;
 pub use stats::stats;
+pub use why::{json as why_json, text as why};
 
 /// The JSON Schema of what [`Json`] writes.
 pub const SCHEMA: &str = include_str!("schema.json");

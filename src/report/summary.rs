@@ -28,6 +28,11 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: 
         let text = format!("Run as root to complete {}.", count(open, "check"));
         writer.flow(Indent(0, 2), &[Span::plain(text)])?;
     }
+    let has_error = diagnosis.all_findings().any(|finding| finding.severity == checks::Severity::Error);
+    if let (nodes @ 1.., false) = (diagnosis.header.other_task_nodes, has_error) {
+        let text = format!("Tasks on {} were not examined: run with --all-nodes.", count(nodes, "other node"));
+        writer.flow(Indent(0, 2), &[Span::plain(text)])?;
+    }
     let Some(first) = firsts.first() else { return Ok(()) };
     start(writer, first)?;
     let mut more = vec![Span::plain(format!("More: swarm-doctor explain {}", first.check))];

@@ -6,6 +6,7 @@
 mod churn;
 mod fault;
 mod fix;
+pub mod generated;
 mod health;
 mod record;
 mod report;

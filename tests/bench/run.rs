@@ -158,7 +158,7 @@ impl Bench {
         let Some(mut stage) = scene.take() else { return Vec::new() };
         let mut variables = stage.variables(fault);
         if let Err(error) = stage.perform(&fault.make, &mut variables) {
-            self.save(&stage, fault, "make");
+            self.save(&stage, &fault.folder(), "make");
             return broken(&error);
         }
         let mut outcomes = Vec::new();
@@ -174,7 +174,7 @@ impl Bench {
                 }
             }
             if verdict.fails() {
-                self.save(&stage, fault, &phase);
+                self.save(&stage, &fault.folder(), &phase);
             }
             let mut outcome = Outcome { fixed, ..outcome(expect, matched, verdict) };
             if let Some((folder, recording)) = self.record.as_ref().zip(recording)
@@ -196,7 +196,7 @@ impl Bench {
         match undone {
             Ok(()) => *scene = Some(stage).filter(Scene::settles),
             Err(error) => {
-                self.save(&stage, fault, "undo");
+                self.save(&stage, &fault.folder(), "undo");
                 let verdict = Verdict::NotResolved(format!("{error:#}"));
                 outcomes.push(outcome(&fault.expect[0], Match::default(), verdict));
             }
@@ -205,10 +205,10 @@ impl Bench {
     }
 
     /// Saves the state of the lab before it is taken down: a rare failure may not happen again.
-    fn save(&self, scene: &Scene, fault: &Fault, phase: &str) {
+    pub(crate) fn save(&self, scene: &Scene, folder: &str, phase: &str) {
         for node in scene.lab.nodes() {
             // A node that is off has a log and no bundle. The verdict is the same without them.
-            drop(save_node(node, &self.failures.join(fault.folder()).join(phase)));
+            drop(save_node(node, &self.failures.join(folder).join(phase)));
         }
     }
 

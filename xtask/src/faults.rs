@@ -47,6 +47,8 @@ pub(crate) struct Faults {
     /// The program under test [default: build it]
     #[arg(long, value_name = "FILE")]
     doctor: Option<PathBuf>,
+    #[command(flatten)]
+    generated: crate::generated::Generated,
 }
 
 impl Faults {
@@ -78,6 +80,9 @@ impl Faults {
             failures,
             record: self.record,
         };
+        if let Some(code) = self.generated.run(&bench, self.json.as_deref())? {
+            return Ok(code);
+        }
         match (self.healthy, self.churn) {
             (Some(runs), _) => healthy(&bench, runs),
             (None, Some(minutes)) => churn(&bench, minutes),

@@ -9,6 +9,7 @@ mod dist;
 mod faults;
 mod fuzz;
 mod generate;
+mod generated;
 mod lab;
 mod new_check;
 mod package;

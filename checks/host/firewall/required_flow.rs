@@ -164,6 +164,33 @@ fn plane_peers(plane: &DataPlane) -> impl Iterator<Item = Peer> {
     plane.peers.iter().map(|peer| Peer { addr: peer.node, name: None, node_id: None, manager_port: None })
 }
 
+/// The packets that a further node would send to a manager that is alone, from an address next to its own.
+pub(in crate::host) fn joining_flows(snapshot: &Snapshot, host: &Host) -> Result<Vec<RequiredFlow>, Gap> {
+    let info =
+        host.info.get().ok().filter(|info| info.swarm.control_available && peers_of(snapshot).is_empty());
+    let Some(IpAddr::V4(own)) = info.and_then(|info| info.swarm.node_addr).filter(|own| !own.is_loopback())
+    else {
+        return Ok(Vec::new());
+    };
+    let (interfaces, routes) = (&host.interfaces.get()?.value, &host.routes.get()?.value);
+    let here = LocalEnd { addr: Some(own.into()), interfaces, routes, neighbours: &[] };
+    let next = if own.octets()[3] < 254 { own.to_bits() + 1 } else { own.to_bits() - 1 };
+    let name = Some("a node that joins".into());
+    let peer =
+        Peer { addr: std::net::Ipv4Addr::from_bits(next).into(), name, node_id: None, manager_port: None };
+    let state = host.swarm_state.get().ok().and_then(|state| state.value.as_ref());
+    let ports = [
+        (state.map_or(MANAGER_PORT, SwarmState::manager_port), Protocol::Tcp),
+        (GOSSIP_PORT, Protocol::Tcp),
+        (GOSSIP_PORT, Protocol::Udp),
+        (host.data_path_port(), Protocol::Udp),
+    ];
+    let flow = |(number, protocol)| {
+        here.required_flow(FlowKind::InboundRequest, Flow::New, Port { number, protocol }, &peer)
+    };
+    Ok(ports.into_iter().filter_map(flow).collect())
+}
+
 /// The packets of connections from the other nodes to these TCP ports of this node.
 pub(in crate::host) fn inbound_flows(
     snapshot: &Snapshot,

@@ -121,6 +121,18 @@ impl Engine {
         self.call(self.deadline, |client| text(client.logs(container, Some(log_options(last))))).await
     }
 
+    /// The last lines that a container wrote since a time, in seconds of the Unix epoch. Each begins with its time.
+    pub(crate) async fn recent_log(
+        &self,
+        container: &str,
+        last: u32,
+        since: i64,
+        limit: Duration,
+    ) -> Result<String, Why> {
+        let options = || LogsOptions { since: i32::try_from(since).unwrap_or(0), timestamps: true, ..log_options(Some(last)) };
+        self.call(limit, |client| text(client.logs(container, Some(options())))).await
+    }
+
     /// The last lines that the container of a task wrote on any node, or all.
     pub(crate) async fn task_log(
         &self,

@@ -11,7 +11,7 @@ use nix::sys::stat::Mode;
 use std::fs::File;
 use std::io::{self, Read};
 use std::net::IpAddr;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsRawFd, OwnedFd};
 
 /// The maximum size of a file in bytes.
 const MAX_BYTES: u64 = 1 << 20;
@@ -128,7 +128,11 @@ pub(in crate::collect) struct Process {
 impl Process {
     /// The first process of a container, if the pid still belongs to it.
     pub(in crate::collect) fn open(container: &Container) -> Result<Self, Why> {
-        let pid = container.pid;
+        Self::of(container.pid, &container.id)
+    }
+
+    /// The same for any container.
+    pub(in crate::collect) fn of(pid: u32, container: &facts::ContainerId) -> Result<Self, Why> {
         let flags = OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC;
         let directory = open(format!("/proc/{pid}").as_str(), flags, Mode::empty())
             .map_err(|errno| why(&errno.into(), &format!("open /proc/{pid}")))?;
@@ -136,7 +140,7 @@ impl Process {
         // A container without a separate cgroup still has its hosts file mounted from a directory with its id.
         for file in ["cgroup", "mountinfo"] {
             let text = process.read(file, OFlag::O_RDONLY)?;
-            if String::from_utf8_lossy(&text).contains(container.id.as_str()) {
+            if String::from_utf8_lossy(&text).contains(container.as_str()) {
                 return Ok(process);
             }
         }
@@ -166,8 +170,42 @@ impl Process {
     }
 
     /// Whether the process is gone or a zombie, which has no namespaces.
-    fn has_ended(&self) -> bool {
+    pub(in crate::collect) fn has_ended(&self) -> bool {
         self.open_at("ns/net", OFlag::O_RDONLY).is_err()
+    }
+
+    pub(in crate::collect) fn pid(&self) -> u32 {
+        self.pid
+    }
+
+    /// The IPv4 TCP sockets of its network namespace, as the kernel lists them.
+    pub(in crate::collect) fn tcp_table(&self) -> String {
+        // The kernel walks the table of the whole host for this file. A counter tells whether that is worth it.
+        let counters = self.read("net/netstat", OFlag::O_RDONLY).unwrap_or_default();
+        let counters = String::from_utf8_lossy(&counters);
+        let mut lines = counters.lines().map(str::split_whitespace);
+        let mut named = lines.next().into_iter().flatten().zip(lines.next().into_iter().flatten());
+        if named.any(|counter| counter == ("TCPSynRetrans", "0")) {
+            return String::new();
+        }
+        String::from_utf8_lossy(&self.read("net/tcp", OFlag::O_RDONLY).unwrap_or_default()).into_owned()
+    }
+
+    /// The first names in a folder of the container, sorted.
+    pub(in crate::collect) fn list(&self, folder: &std::path::Path, most: usize) -> Vec<String> {
+        let how = OpenHow::new()
+            .flags(OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC)
+            .resolve(ResolveFlag::RESOLVE_IN_ROOT | ResolveFlag::RESOLVE_NO_MAGICLINKS);
+        let root = self.open_at("root", OFlag::O_PATH | OFlag::O_DIRECTORY).ok();
+        let Some(folder) = root.and_then(|root| openat2(root, folder, how).ok()) else { return Vec::new() };
+        let entries = std::fs::read_dir(format!("/proc/self/fd/{}", folder.as_raw_fd()))
+            .into_iter()
+            .flatten()
+            .flatten();
+        let mut names: Vec<String> =
+            entries.filter_map(|entry| entry.file_name().into_string().ok()).take(most).collect();
+        names.sort();
+        names
     }
 
     /// Whether a signal has stopped the process.
@@ -237,6 +275,8 @@ mod tests {
             pid,
             paused: false,
             created: None,
+            health: None,
+            ports: Vec::new(),
             attachments: Vec::new(),
             dns: Vec::new(),
             netns: Fact::Unseen(gap.clone()),

@@ -7,7 +7,7 @@ use facts::{Need, Timestamp};
 use serde::Serialize;
 
 #[derive(Serialize)]
-pub(super) struct OneFinding<'a> {
+pub(in crate::report) struct OneFinding<'a> {
     check: &'a str,
     severity: &'static str,
     confidence: &'static str,
@@ -60,7 +60,7 @@ pub(super) struct Action {
     commands: Vec<String>,
 }
 
-pub(super) fn top(cause: &Cause) -> OneFinding<'_> {
+pub(in crate::report) fn top(cause: &Cause) -> OneFinding<'_> {
     // The remedy of the cause resolves its consequences, so theirs is left out.
     let consequence = |finding| OneFinding { remedy: None, ..one(finding) };
     let consequences = cause.consequences.iter().map(consequence).collect();

@@ -310,6 +310,7 @@ fn collected(machine: &Machine) -> Ruleset {
             deadline: Duration::from_secs(20),
             join: None,
             apps: BTreeMap::new(),
+            connections: Vec::new(),
             stack: None,
             programs: Vec::new(),
             listen: Duration::ZERO,

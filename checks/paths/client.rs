@@ -1,0 +1,115 @@
+//! Who connects: a service or a plain container, with its dependencies.
+
+use crate::model::network_names::network_name;
+use crate::{Evidence, View};
+use facts::connection::{Client, Dependency, add_failures, of_settings};
+use facts::service::Service;
+use facts::{Gap, NodeName, Source};
+use std::collections::BTreeSet;
+
+/// A service, seen through one of its containers or only by its specification; or a plain container.
+pub(crate) struct Caller<'a> {
+    pub(crate) name: &'a str,
+    /// Its specification, where it is a service and a manager was examined.
+    pub(crate) service: Option<&'a Service>,
+    /// The container that was examined, with its node.
+    pub(crate) container: Option<(&'a Client, &'a NodeName)>,
+    pub(crate) dependencies: Vec<Dependency>,
+    /// Whether a container of it exited a moment ago.
+    pub(crate) exits: bool,
+    source: Source,
+}
+
+impl<'a> Caller<'a> {
+    /// Whether it is a container outside any service.
+    pub(crate) fn is_plain(&self) -> bool {
+        self.container.is_some_and(|(client, _)| client.service.is_empty())
+    }
+
+    /// The ids of its networks.
+    pub(crate) fn networks(&self) -> Vec<&'a str> {
+        match (self.container, self.service) {
+            (Some((client, _)), _) => client.attachments.iter().map(|it| it.network.as_str()).collect(),
+            (None, service) => service.iter().flat_map(|it| &it.networks).map(String::as_str).collect(),
+        }
+    }
+
+    /// Whether it has the network of its node, where no service name resolves.
+    pub(crate) fn is_on_host(&self, view: &View<'_>) -> bool {
+        self.networks().iter().any(|id| network_name(id, view) == "host")
+    }
+
+    /// Evidence from where its dependencies were read.
+    pub(crate) fn evidence(&self, shown: String) -> Evidence {
+        Evidence::Value { source: self.source.clone(), shown }
+    }
+}
+
+/// The examined containers, then the services without one. `unseen` gets what could not be examined.
+pub(crate) fn callers<'a>(view: &View<'a>, mut unseen: impl FnMut(&NodeName, Gap)) -> Vec<Caller<'a>> {
+    let mut callers = Vec::new();
+    for host in &view.snapshot.hosts {
+        let Ok(clients) = host.clients.get().map_err(|gap| unseen(&host.name, gap)) else { continue };
+        for client in &clients.value {
+            if let Some(why) = client.unseen.clone() {
+                unseen(&host.name, Gap { source: clients.source.clone(), why });
+                continue;
+            }
+            callers.push(Caller {
+                name: client.label(),
+                service: view.services_called(&client.service).find(|it| it.name == client.service),
+                container: Some((client, &host.name)),
+                dependencies: client.dependencies.clone(),
+                exits: false,
+                source: clients.source.clone(),
+            });
+        }
+    }
+    let examined: BTreeSet<&str> = callers.iter().map(|caller| caller.name).collect();
+    if let Ok(services) = view.snapshot.services.get() {
+        let others = services
+            .iter()
+            .filter(|it| it.replicas != Some(0) && !it.job && !examined.contains(it.name.as_str()));
+        callers.extend(others.map(|service| Caller {
+            name: &service.name,
+            service: Some(service),
+            container: None,
+            dependencies: dependencies_of(service),
+            exits: false,
+            source: services.source.clone(),
+        }));
+    }
+    let all_apps = view.snapshot.hosts.iter().filter_map(|host| host.apps.get().ok());
+    for exited in all_apps.flat_map(|apps| &apps.exited).filter(|exited| exited.exit_code != 0) {
+        let of_it = |caller: &&mut Caller<'_>| caller.service.is_some_and(|it| it.id == exited.service);
+        for caller in callers.iter_mut().filter(of_it) {
+            // A task that has been running for a while has left the failure of its predecessor behind.
+            let mut running = caller
+                .service
+                .into_iter()
+                .flat_map(|it| view.tasks_of(it))
+                .filter(|it| it.state == "running");
+            if running.any(|task| crate::model::task_slots::seconds_since(task.since, view) > RECOVERED) {
+                continue;
+            }
+            caller.exits = true;
+            let addresses = |host: &str| {
+                let of_tasks =
+                    |service| view.tasks_of(service).flat_map(|task| task.addresses.iter().copied());
+                let all =
+                    |service: &'a Service| service.vips.iter().map(|(_, vip)| *vip).chain(of_tasks(service));
+                view.services_called(host).flat_map(all).collect()
+            };
+            add_failures(&mut caller.dependencies, exited.lines.iter().rev().map(String::as_str), addresses);
+        }
+    }
+    callers
+}
+
+/// After how many seconds a running task shows that its service starts.
+const RECOVERED: i64 = 60;
+
+fn dependencies_of(service: &Service) -> Vec<Dependency> {
+    let env = service.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    of_settings(env, service.command.iter().chain(&service.args))
+}

@@ -1,0 +1,152 @@
+//! Whether the sockets of a container accept a connection to an address and port, and how to make them.
+
+use crate::model::loopback_servers::loopback_server;
+use crate::model::task_slots::listed;
+use crate::remedy::shell_quote;
+use crate::{Remedy, Step, Target};
+use facts::host::{Listener, Owner, Protocol};
+use facts::service::Service;
+use std::collections::BTreeSet;
+use std::fmt;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+/// The address of the engine's DNS server, whose sockets are in each container.
+const EMBEDDED_DNS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
+
+/// Why a container refuses a connection.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Deaf {
+    /// It listens on the port, at other addresses.
+    Elsewhere(Vec<IpAddr>),
+    /// It listens on other ports.
+    OtherPorts(Vec<u16>),
+    /// It listens on no port.
+    Silent,
+}
+
+/// The TCP sockets of the program.
+pub(crate) fn sockets(listeners: &[Listener]) -> impl Iterator<Item = &Listener> + Clone {
+    listeners.iter().filter(|it| it.protocol == Protocol::Tcp && it.addr != EMBEDDED_DNS)
+}
+
+/// Why no socket accepts a connection to one of the addresses; `None` if one does. A UDP socket on the port is taken to be meant.
+pub(crate) fn deaf(listeners: &[Listener], addrs: &[IpAddr], port: u16) -> Option<Deaf> {
+    // A socket at `::` accepts IPv4, too; one at 0.0.0.0 accepts no IPv6.
+    let takes = |own: IpAddr| {
+        addrs.iter().any(|addr| {
+            own.to_canonical() == *addr || (own.is_unspecified() && (own.is_ipv6() || addr.is_ipv4()))
+        })
+    };
+    if listeners.iter().any(|it| it.port == port && takes(it.addr)) {
+        return None;
+    }
+    let at: BTreeSet<IpAddr> =
+        sockets(listeners).filter(|it| it.port == port).map(|it| it.addr.to_canonical()).collect();
+    let ports: BTreeSet<u16> = sockets(listeners).filter(|it| takes(it.addr)).map(|it| it.port).collect();
+    Some(match (at.is_empty(), ports.is_empty()) {
+        (false, _) => Deaf::Elsewhere(at.into_iter().collect()),
+        (true, false) => Deaf::OtherPorts(ports.into_iter().collect()),
+        (true, true) => Deaf::Silent,
+    })
+}
+
+/// As it follows "listens".
+impl fmt::Display for Deaf {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Elsewhere(addrs) => write!(f, "only on {}", listed(addrs)),
+            Self::OtherPorts(ports) => write!(f, "on {}", listed(ports)),
+            Self::Silent => f.write_str("on no port that others reach"),
+        }
+    }
+}
+
+/// The sockets, for evidence.
+pub(crate) fn shown(listeners: &[Listener]) -> String {
+    let all: Vec<String> =
+        sockets(listeners).map(|it| SocketAddr::new(it.addr, it.port).to_string()).collect();
+    if all.is_empty() { "no TCP socket".to_owned() } else { all.join(", ") }
+}
+
+/// Programs by the name of their process, with the setting that makes them listen on all addresses.
+///
+/// Source: the manual of each program.
+const BIND_SETTINGS: &[(&str, &str)] = &[
+    ("postgres", "listen_addresses = '*'"),
+    ("redis-server", "bind 0.0.0.0"),
+    ("valkey-server", "bind 0.0.0.0"),
+    ("mysqld", "bind-address = 0.0.0.0"),
+    ("mariadbd", "bind-address = 0.0.0.0"),
+    ("mongod", "--bind_ip_all"),
+    ("php-fpm", "listen = 0.0.0.0:9000"),
+    ("dotnet", "ASPNETCORE_URLS=http://0.0.0.0:PORT"),
+];
+
+/// The name of the process that listens on the port.
+pub(crate) fn owner(listeners: &[Listener], port: u16) -> &str {
+    let named = sockets(listeners).filter(|it| it.port == port).find_map(|it| match &it.owner {
+        Owner::Process { name, .. } => Some(name.as_str()),
+        _ => None,
+    });
+    named.unwrap_or_default()
+}
+
+/// Whether the process or program is Node.js or a server on it. Next.js and others bind the address in `HOSTNAME`, which the
+/// engine sets to the hostname of the container.
+pub(crate) fn binds_hostname(program: &str) -> bool {
+    ["node", "next-", "bun"].iter().any(|name| program.starts_with(name))
+}
+
+/// Makes a service listen on all addresses, with a command where its specification has the address.
+pub(crate) fn listen_everywhere(name: &str, service: Option<&Service>, program: &str, port: u16) -> Remedy {
+    let setting = BIND_SETTINGS.iter().find(|(of, _)| program.starts_with(of)).map(|(_, setting)| *setting);
+    let by_command = service.and_then(|service| {
+        let words: Vec<String> = service.command.iter().chain(&service.args).cloned().collect();
+        Some(loopback_server(&words, service.env.keys().map(String::as_str))?.fix)
+    });
+    let setting = setting.or(by_command).map(|it| format!(" ({})", it.replace("PORT", &port.to_string())));
+    let option = service.and_then(|service| unbound(service, port));
+    let option = option.or_else(|| binds_hostname(program).then(|| "--env-add HOSTNAME=0.0.0.0".to_owned()));
+    Remedy::restarting_tasks(
+        format!("Make {name} listen on 0.0.0.0:{port}"),
+        vec![Step::Manual {
+            node: Target::AnyManager,
+            text: format!(
+                "let the program listen on all addresses{}, in the stack file too",
+                setting.unwrap_or_default()
+            ),
+            commands: option
+                .map(|it| format!("docker service update {it} {}", shell_quote(name)))
+                .into_iter()
+                .collect(),
+        }],
+    )
+}
+
+/// The option of `docker service update` that replaces the only loopback address in the settings that may be the one it binds.
+fn unbound(service: &Service, port: u16) -> Option<String> {
+    let opened = |text: &str| {
+        let (at, local) =
+            ["127.0.0.1", "localhost"].iter().find_map(|local| Some((text.find(local)?, local.len())))?;
+        let (before, after) = (&text[..at], &text[at + local..]);
+        let other_port = after.starts_with(':') && !after.starts_with(&format!(":{port}"));
+        let is_only = !other_port && !after.contains("127.0.0.1") && !after.contains("localhost");
+        (is_only && !text.contains("***")).then(|| format!("{before}0.0.0.0{after}"))
+    };
+    let line = |words: &[String]| words.iter().map(|word| shell_quote(word)).collect::<Vec<_>>().join(" ");
+    let of_words = [("--args", &service.args), ("--entrypoint", &service.command)]
+        .into_iter()
+        .filter_map(|(option, words)| Some(format!("{option} {}", shell_quote(&opened(&line(words))?))));
+    let binds = |name: &str| {
+        ["HOST", "HOSTNAME", "ASPNETCORE_URLS"].contains(&name)
+            || ["BIND", "LISTEN", "HTTP_HOST", "HTTP_ADDR", "SERVER_ADDRESS", "SERVER_HOST", "RUN_HOST"]
+                .iter()
+                .any(|it| name.contains(it))
+    };
+    let variables = service.env.iter().filter(|(name, _)| binds(name));
+    let of_env = variables.filter_map(|(name, value)| {
+        Some(format!("--env-add {}", shell_quote(&format!("{name}={}", opened(value)?))))
+    });
+    let mut options = of_words.chain(of_env);
+    options.next().filter(|_| options.next().is_none())
+}

@@ -1,0 +1,15 @@
+//! The path from a container to what it connects to, hop by hop: the name, the tasks behind it, the overlay, the listener.
+//!
+//! One [`Trace`] serves the checks and `why`. It uses a probe from the client where there is one, and otherwise what the managers
+//! and the examined tasks show.
+
+mod client;
+mod finding;
+pub(crate) mod listening;
+mod target;
+mod trace;
+
+pub(crate) use client::{Caller, callers};
+pub(crate) use finding::report;
+pub(crate) use target::{Instance, Server};
+pub(crate) use trace::{Fault, Trace};

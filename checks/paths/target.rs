@@ -1,0 +1,117 @@
+//! What a name or an address stands for: a service, and its tasks with their sockets.
+
+use super::Caller;
+use crate::View;
+use crate::model::task_slots::{is_on_down_node, seconds_since};
+use facts::container::{Container, Netns};
+use facts::network::{EndpointRecord, Network};
+use facts::service::Service;
+use facts::{NodeName, Seen, TaskId};
+use std::net::IpAddr;
+
+/// The service that a client connects to.
+pub(crate) struct Server<'a> {
+    pub(crate) name: &'a str,
+    /// Its specification, where a manager was examined.
+    pub(crate) service: Option<&'a Service>,
+    /// The id of a network that it shares with the client.
+    pub(crate) network: Option<&'a str>,
+    /// Its running tasks.
+    pub(crate) instances: Vec<Instance<'a>>,
+}
+
+/// One running task.
+#[derive(Clone)]
+pub(crate) struct Instance<'a> {
+    /// Its addresses on the networks of the client.
+    pub(crate) addrs: Vec<IpAddr>,
+    pub(crate) node: Option<NodeName>,
+    /// For how many seconds it has been running, where that is known.
+    pub(crate) age: Option<i64>,
+    /// Its network namespace, where its node was examined.
+    pub(crate) netns: Option<&'a Seen<Netns>>,
+}
+
+impl<'a> Server<'a> {
+    /// The service behind a host: on a network of the client, else on any.
+    pub(crate) fn behind(host: &str, caller: &Caller<'a>, view: &View<'a>) -> Option<Self> {
+        let own = caller.networks();
+        let name = host.strip_prefix("tasks.").unwrap_or(host);
+        let addr = host.parse::<IpAddr>().ok();
+        let Ok(services) = view.snapshot.services.get() else {
+            return Self::recorded(name, addr, &own, view);
+        };
+        let found = match addr {
+            Some(addr) => services.iter().find(|service| {
+                let mut running = view.tasks_of(service).filter(|task| task.state == "running");
+                service.vips.iter().any(|(_, vip)| *vip == addr)
+                    || running.any(|task| task.addresses.contains(&addr))
+            }),
+            None => {
+                let mut called = view.services_called(name);
+                let shared = called.clone().find(|service| own.iter().any(|id| service.goes_by(name, id)));
+                // Many stacks have a db.
+                let stack = caller.service.and_then(Service::stack);
+                let of_stack = called.clone().find(|service| stack.is_some() && service.stack() == stack);
+                shared.or(of_stack).or_else(|| called.next())
+            }
+        };
+        let service = found?;
+        let shares = |id: &&str| {
+            if addr.is_some() {
+                service.networks.iter().any(|it| it == id)
+            } else {
+                service.goes_by(name, id)
+            }
+        };
+        Some(Self { network: own.iter().copied().find(shares), ..Self::of(service, &own, view) })
+    }
+
+    /// A service with the addresses of its tasks on these networks.
+    pub(crate) fn of(service: &'a Service, networks: &[&str], view: &View<'a>) -> Self {
+        let nodes = view.snapshot.nodes.get().map(|nodes| nodes.as_slice()).unwrap_or_default();
+        let running = view.tasks_of(service).filter(|it| it.state == "running" && it.desired == "running");
+        let instances = running.filter(|task| !is_on_down_node(task, nodes)).map(|task| {
+            let shared =
+                task.attachments.iter().filter(|it| !it.ingress && networks.contains(&it.network.as_str()));
+            Instance {
+                addrs: shared.flat_map(|it| it.addresses.iter().copied()).collect(),
+                node: nodes
+                    .iter()
+                    .find(|node| Some(&node.id) == task.node.as_ref())
+                    .map(|node| node.name.clone()),
+                age: Some(seconds_since(task.since, view)),
+                netns: container(&task.id, view).and_then(|it| it.netns.get().ok()),
+            }
+        });
+        Self { name: &service.name, service: Some(service), network: None, instances: instances.collect() }
+    }
+
+    /// The same from service discovery, which is all that a worker knows.
+    fn recorded(name: &str, addr: Option<IpAddr>, own: &[&str], view: &View<'a>) -> Option<Self> {
+        let networks = view.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok());
+        let is_it =
+            |it: &&EndpointRecord| !it.service.is_empty() && (Some(it.addr) == addr || it.may_go_by(name));
+        let has = |network: &'a Network| Some((network, network.records.iter().flatten().find(is_it)?));
+        let shared =
+            networks.flat_map(|it| &it.value).filter(|it| !it.ingress && own.contains(&it.id.as_str()));
+        let (network, first) = shared.into_iter().find_map(has)?;
+        let records = network.records.iter().flatten().filter(|it| it.service == first.service);
+        let instances = records.map(|record| {
+            let container = record.task().and_then(|task| container(&task, view));
+            Instance {
+                addrs: vec![record.addr],
+                node: record.host.map(|addr| view.name_of(addr)),
+                age: container.map(|it| seconds_since(it.created, view)),
+                netns: container.and_then(|it| it.netns.get().ok()),
+            }
+        });
+        let network = Some(network.id.as_str());
+        Some(Self { name: &first.service, service: None, network, instances: instances.collect() })
+    }
+}
+
+fn container<'a>(task: &TaskId, view: &View<'a>) -> Option<&'a Container> {
+    let all = view.snapshot.hosts.iter().filter_map(|host| host.containers.get().ok());
+    all.flat_map(|containers| &containers.value).find(|container| container.task == *task)
+}

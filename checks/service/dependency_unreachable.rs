@@ -1,0 +1,120 @@
+use crate::paths::listening::Deaf;
+use crate::paths::{Fault, Trace, callers, report};
+use crate::{Findings, Judged, Severity, Subject, View};
+use facts::connection::Origin;
+use std::collections::BTreeSet;
+
+check! {
+    /// A service or container cannot reach what it connects to.
+    ///
+    /// ## Why it matters
+    /// Swarm counts a task as running while each of its requests fails: a proxy answers 502, an application waits for its database.
+    /// The check takes the hosts from the environment, the command, the configuration of nginx, Caddy and HAProxy, Traefik's labels,
+    /// the last lines of output, and sockets that wait for an answer. It resolves and probes each from inside the container, and
+    /// names the first hop that fails. It is an error where the program is seen to fail there, and a warning for a setting alone
+    /// or a host outside the swarm.
+    ///
+    /// ## How to fix it
+    /// Use the name of the service and the port inside its container, not `localhost` or the published port. Put both on one
+    /// network, and let the server listen on 0.0.0.0. `swarm-doctor why CLIENT NAME:PORT` shows each hop.
+    ///
+    /// ## When it is wrong
+    /// The setting is not used, the port is one of UDP, or the server takes minutes to open its port.
+    ///
+    /// Source: Docker docs, "Networking overview" (DNS services) and "Overlay network driver".
+    "service/dependency-unreachable": Error, "a service or container cannot reach what it connects to";
+    healthy "the examined containers reach what they connect to";
+    needs Connections, Services, Tasks, Nodes, Networks, Containers, TaskNetns, Apps;
+    shows Reach;
+    may rest on Name, Records, Overlay, Payload, Backends, Vip, Published, Upstream, Egress;
+    for each Cluster: run
+}
+
+/// For how many seconds a server has to run before its closed port counts: with a failure of the client, and without.
+const STARTED: (i64, i64) = (8, 30);
+
+fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let callers = callers(view, |node, gap| out.inconclusive(Subject::Node(node.clone()), gap));
+    // A worker has neither list, and judges by service discovery.
+    let lists = [view.snapshot.services.get().map(drop), view.snapshot.tasks.get().map(drop)];
+    if let Some(gap) = lists.into_iter().filter_map(Result::err).find(|gap| gap.why.leaves_open()) {
+        return Err(gap);
+    }
+    for host in &view.snapshot.hosts {
+        let seen =
+            host.containers.get().and_then(|all| all.iter().try_for_each(|it| it.netns.get().map(drop)));
+        let gaps = [seen, host.networks.get().map(drop), host.apps.get().map(drop)]
+            .into_iter()
+            .filter_map(Result::err);
+        gaps.filter(|gap| gap.why.leaves_open())
+            .for_each(|gap| out.inconclusive(Subject::Node(host.name.clone()), gap));
+    }
+    let mut reported = BTreeSet::new();
+    let dependencies =
+        callers.iter().flat_map(|caller| caller.dependencies.iter().map(move |it| (caller, it)));
+    // Settings name many hosts outside the swarm, which only a failure makes interesting.
+    let of_interest = dependencies.filter(|(_, it)| {
+        let name = it.host.trim_start_matches("tasks.");
+        it.origin != Origin::Asked
+            && (it.failure.is_some() || it.probe.is_some() || view.services_called(name).next().is_some())
+    });
+    let mut traces: Vec<_> =
+        of_interest.map(|(caller, dependency)| Trace::of(caller, dependency, view)).collect();
+    traces.sort_by_key(|trace| (!trace.is_tried(), trace.caller.name));
+    for trace in &traces {
+        let Some((fault, severity)) = trace.fault.as_ref().and_then(|it| Some((it, severity(trace, it)?)))
+        else {
+            continue;
+        };
+        // One finding says that a server is deaf, however many clients it has.
+        let (client, to) = match (fault, &trace.server) {
+            (Fault::Refused(_, Some(Deaf::Elsewhere(_))), Some(server)) => ("", server.name),
+            (_, Some(server)) => (trace.caller.name, server.name),
+            (_, None) => (trace.caller.name, trace.dependency.host.as_str()),
+        };
+        if reported.insert((client, to)) {
+            report(trace, fault, view, out).severity(severity);
+        } else if let Some(first) =
+            out.found.iter_mut().find(|it| client.is_empty() && it.subject == Subject::Service(to.to_owned()))
+        {
+            first.also_affects(Subject::Service(trace.caller.name.to_owned()));
+        }
+    }
+    Ok(())
+}
+
+/// The severity of a fault; `None` where it may be the normal state, or another check has better words for it.
+fn severity(trace: &Trace<'_, '_>, fault: &Fault<'_>) -> Option<Severity> {
+    let (caller, tried) = (trace.caller, trace.is_tried());
+    let is_route = trace.dependency.origin == Origin::Label;
+    // The members of a cluster name each other; the checks of applications know their rules.
+    if trace.server.as_ref().is_some_and(|server| server.name == caller.name) {
+        return None;
+    }
+    let started = if tried { STARTED.0 } else { STARTED.1 };
+    let counts = match fault {
+        Fault::Refused(_, Some(Deaf::Elsewhere(_))) => {
+            !is_route || tried || trace.connects().next().is_some()
+        }
+        // `service/traefik-route` compares the labels with what examined tasks listen on.
+        Fault::Refused(task, _) if is_route && task.netns.is_some() => false,
+        Fault::Refused(_, Some(Deaf::Silent) | None) if caller.exits || !(tried || is_route) => false,
+        Fault::Refused(task, _) | Fault::Unanswered(task) => task.age.map_or(tried, |age| age >= started),
+        Fault::Itself(meant) => tried && (meant.is_some() || !caller.exits && !caller.is_plain()),
+        // `service/crash-loop` reads the last lines of a program that exits.
+        _ if caller.exits || is_route => false,
+        // `dns/no-common-network` reads the settings of services.
+        Fault::NoSharedNetwork if caller.is_plain() => {
+            tried || trace.server.as_ref().is_some_and(|server| server.name == trace.dependency.host)
+        }
+        Fault::NoSharedNetwork => tried || matches!(trace.dependency.origin, Origin::File { .. }),
+        Fault::NoSuchName(_) | Fault::Outside(_) => tried && !caller.is_plain(),
+        Fault::NoTask | Fault::NoRecord | Fault::Gone(_) | Fault::Vip => tried,
+    };
+    let is_certain = match fault {
+        Fault::Outside(_) | Fault::Itself(None) => false,
+        Fault::NoSuchName(None) => trace.dependency.origin != Origin::Output,
+        _ => true,
+    };
+    counts.then_some(if is_certain && (tried || is_route) { Severity::Error } else { Severity::Warning })
+}

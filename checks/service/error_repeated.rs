@@ -1,0 +1,47 @@
+use crate::model::last_words::explained;
+use crate::model::workload::is_stateful;
+use crate::remedy::shell_quote;
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
+use facts::Host;
+
+check! {
+    /// A task runs, and writes the same known error again and again.
+    ///
+    /// ## Why it matters
+    /// A program that retries instead of exiting stays at 1/1 while it does no work: its password is refused, or it may not use the
+    /// socket of the engine. The check knows the same errors as `service/crash-loop`, and wants three of them in the last minute.
+    ///
+    /// ## How to fix it
+    /// Correct what the line names.
+    ///
+    /// ## When it is wrong
+    /// The error is about one request or one user, and the service works for the others.
+    ///
+    /// Source: the messages of each program.
+    "service/error-repeated": Warning, "a running task writes the same known error again and again";
+    healthy "no examined task keeps writing a known error";
+    needs Connections, Containers;
+    for each Host: run
+}
+
+fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let clients = host.clients.get()?;
+    for client in clients.iter().filter(|client| !client.service.is_empty()) {
+        let Some(cause) = explained(&client.repeated) else { continue };
+        // A database logs the errors of its clients.
+        if host.containers.get()?.iter().any(|it| it.id == client.container && is_stateful(&it.image)) {
+            continue;
+        }
+        let (name, quoted) = (&client.service, shell_quote(&client.service));
+        let summary = format!("{name} runs, and keeps failing: {}", cause.state());
+        let shown = format!("{}, three times or more in the last minute: {}", client.name, client.repeated.join(" | "));
+        let commands = cause.command(&quoted).into_iter().chain([format!("docker service logs --tail 50 {quoted}")]);
+        out.report(Subject::Service(name.clone()), summary, Evidence::value(clients, shown)).confidence(Confidence::Medium).remedy(Remedy {
+            title: format!("Stop the error of {name}").into(),
+            risk: Risk::Manual,
+            impact: "An update restarts the tasks of the service.".into(),
+            steps: vec![Step::Manual { node: Target::AnyManager, text: cause.text(), commands: commands.collect() }],
+        });
+    }
+    Ok(())
+}

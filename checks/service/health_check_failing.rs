@@ -1,0 +1,241 @@
+use crate::model::health_output::Cause;
+use crate::model::last_words::unhealthy;
+use crate::paths::listening::{self, Deaf, binds_hostname, deaf};
+use crate::remedy::shell_quote;
+use crate::{
+    Confidence, Evidence, Finding, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View,
+};
+use facts::Host;
+use facts::connection::{Error, has_failure, host_and_port};
+use facts::host::Listener;
+use facts::service::Service;
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+check! {
+    /// The health check of a service fails.
+    ///
+    /// ## Why it matters
+    /// A task gets no requests before its health check passes, and the engine stops it after the last retry. The service stays at
+    /// 0/1, and a program that exits cleanly on SIGTERM leaves a task that is `Complete` without an error. The check compares the
+    /// address in the health check with the sockets of the container.
+    ///
+    /// ## How to fix it
+    /// Let the health check use the port on which the program listens, and 127.0.0.1 rather than `localhost`. Let the program listen
+    /// on 0.0.0.0.
+    ///
+    /// ## When it is wrong
+    /// A program that opens its ports one after the other may still pass a later retry.
+    ///
+    /// Source: moby `daemon/health.go` and `daemon/cluster/executor/container/controller.go`.
+    "service/health-check-failing": Error, "the health check of a service fails";
+    healthy "no health check of an examined task fails";
+    needs Containers, TaskNetns, Apps, Services, Tasks;
+    explains Healthy;
+    for each Cluster: run
+}
+
+/// A health check that failed, in a container that runs or was stopped for it.
+struct Failing<'a> {
+    name: &'a str,
+    service: Option<&'a Service>,
+    /// `CMD` or `CMD-SHELL`, and the command.
+    test: &'a [String],
+    output: &'a str,
+    /// How many times in a row it failed after the start period; `None` once the engine stopped the container.
+    streak: Option<u32>,
+    listeners: Option<&'a [Listener]>,
+    evidence: Vec<Evidence>,
+}
+
+fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let mut all = Vec::new();
+    for host in &view.snapshot.hosts {
+        if let Err(gap) = failing_on(host, view, &mut all) {
+            out.inconclusive(Subject::Node(host.name.clone()), gap);
+        }
+    }
+    // The sockets of a running container say most.
+    all.sort_by_key(|it| (it.name, it.listeners.is_none()));
+    let mut reported = BTreeSet::new();
+    for failing in &all {
+        if !reported.contains(failing.name) && judge(failing, view, out) {
+            reported.insert(failing.name);
+        }
+    }
+    let lists = [view.snapshot.services.get().map(drop), view.snapshot.tasks.get().map(drop)];
+    lists.into_iter().find(|list| list.as_ref().is_err_and(|gap| gap.why.leaves_open())).unwrap_or(Ok(()))
+}
+
+fn failing_on<'a>(host: &'a Host, view: &View<'a>, all: &mut Vec<Failing<'a>>) -> Judged {
+    let containers = host.containers.get()?;
+    for container in containers.iter().filter(|it| it.pid != 0) {
+        let Some((health, output)) =
+            container.health.as_ref().and_then(|it| Some((it, it.failure.as_ref()?)))
+        else {
+            continue;
+        };
+        let netns = container.netns.get()?;
+        all.push(Failing {
+            name: &container.service_name,
+            service: view.service(&container.service),
+            test: &health.test,
+            output,
+            streak: Some(health.streak),
+            listeners: Some(&netns.listeners),
+            evidence: vec![
+                Evidence::value(
+                    containers,
+                    format!("{}: its last health check: {}", container.name, gist(output)),
+                ),
+                Evidence::value(
+                    netns,
+                    format!("listening in {}: {}", container.name, listening::shown(&netns.listeners)),
+                ),
+            ],
+        });
+    }
+    let apps = host.apps.get()?;
+    for exited in apps.exited.iter().filter(|it| !it.health.is_empty()) {
+        let Some(service) = view.service(&exited.service) else { continue };
+        // Swarm itself says why a task that exits with an error was stopped, and `service/crash-loop` reports that.
+        let is_hidden = view
+            .task(&exited.task)
+            .is_some_and(|task| task.state == "complete" && task.template == service.template);
+        if is_hidden && !service.job && !view.tasks_of(service).any(|task| task.state == "running") {
+            let shown = format!("{}: its last health check: {}", exited.name, gist(&exited.health));
+            let (name, test, output) = (&service.name, &service.health_test, &exited.health);
+            let evidence = vec![Evidence::value(apps, shown)];
+            all.push(Failing {
+                name,
+                service: Some(service),
+                test,
+                output,
+                streak: None,
+                listeners: None,
+                evidence,
+            });
+        }
+    }
+    Ok(())
+}
+
+/// The line of an output that says most: that with the error, else the last.
+fn gist(output: &str) -> &str {
+    let mut lines = output.lines().map(str::trim).filter(|line| !line.is_empty());
+    lines
+        .clone()
+        .find(|line| has_failure(line, Error::Refused))
+        .or_else(|| lines.next_back())
+        .unwrap_or("no output")
+}
+
+/// The address of the container itself that the health check connects to: as it is written, and the port.
+fn local_target<'a>(failing: &Failing<'a>) -> Option<(&'a str, u16)> {
+    let texts = failing.test.iter().map(String::as_str).chain([failing.output]);
+    let words =
+        texts.flat_map(|text| text.split(|char: char| char.is_whitespace() || "\"'`(),;".contains(char)));
+    let is_local =
+        |host: &str| host == "localhost" || host.parse::<IpAddr>().is_ok_and(|addr| addr.is_loopback());
+    words.filter_map(host_and_port).find_map(|(host, port)| Some((host, port?)).filter(|_| is_local(host)))
+}
+
+/// Whether something was reported.
+fn judge(failing: &Failing<'_>, view: &View<'_>, out: &mut Findings<'_>) -> bool {
+    let Failing { name, service, output, streak, listeners, .. } = failing;
+    let refused = has_failure(output, Error::Refused);
+    let tried: [IpAddr; 2] = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
+    let target = local_target(failing);
+    let why = target.zip(*listeners).and_then(|((_, port), listeners)| deaf(listeners, &tried, port));
+    let killed =
+        service.iter().flat_map(|service| view.tasks_of(service)).filter(|task| unhealthy(task)).count();
+    let lasts = streak.is_none_or(|streak| streak >= 2);
+    let mut sure = true;
+    let (state, remedy) = match (target, why, Cause::of(output)) {
+        (Some((host, port)), Some(why @ Deaf::Elsewhere(_)), _) => {
+            let program = listeners.map(|it| listening::owner(it, port)).unwrap_or_default();
+            let state = format!("it connects to {host}:{port}, and the program listens {why}");
+            (state, listening::listen_everywhere(name, *service, program, port))
+        }
+        (Some((host, port)), Some(Deaf::OtherPorts(ports)), _)
+            if lasts || killed > 0 || *streak > Some(0) =>
+        {
+            let own = ports.first().copied().unwrap_or(port);
+            let state =
+                format!("it connects to {host}:{port}, and the program listens {}", Deaf::OtherPorts(ports));
+            let written = if failing.test.join(" ").contains(&format!("{host}:{port}")) {
+                format!("{host}:{port}")
+            } else {
+                host.to_owned()
+            };
+            (state, edited(failing, &written, &format!("127.0.0.1:{own}")))
+        }
+        // A socket accepts the address, so the check tried only the other family.
+        (Some(("localhost", port)), None, _) if refused && listeners.is_some() && (lasts || killed > 0) => {
+            let state =
+                format!("localhost is ::1 there, and the program listens on port {port} only over IPv4");
+            (state, edited(failing, "localhost", "127.0.0.1"))
+        }
+        // From the second kill on, `service/crash-loop` has the same output and the history.
+        _ if killed > 1 => return false,
+        (Some((host, port)), _, _) if refused && streak.is_none() => {
+            let program =
+                failing.test.get(1).map(String::as_str).filter(|it| binds_hostname(it)).unwrap_or_default();
+            let state = format!("nothing accepts its connection to {host}:{port}");
+            (state, listening::listen_everywhere(name, *service, program, port))
+        }
+        (_, _, Some(cause @ Cause::Missing(_))) => (
+            cause.state(),
+            advice(
+                name,
+                cause.text(),
+                format!("docker service update --health-cmd 'COMMAND' {}", shell_quote(name)),
+            ),
+        ),
+        _ if lasts => {
+            sure = streak.is_none();
+            let text =
+                "read what the program wrote; if it only needs long to start, set a start period".to_owned();
+            (
+                gist(output).to_owned(),
+                advice(name, text, format!("docker service logs --tail 50 {}", shell_quote(name))),
+            )
+        }
+        _ => return false,
+    };
+    let [first, more @ ..] = failing.evidence.as_slice() else { return false };
+    let summary = format!("the tasks of {name} do not pass their health check: {state}");
+    let finding = out.report(Subject::Service((*name).to_owned()), summary, first.clone());
+    more.iter().cloned().fold(&mut *finding, Finding::with).remedy(remedy);
+    if !sure {
+        finding.severity(Severity::Warning).confidence(Confidence::Medium);
+    }
+    true
+}
+
+/// The health check with one part replaced.
+fn edited(failing: &Failing<'_>, old: &str, new: &str) -> Remedy {
+    let command = match failing.test {
+        [kind, line] if kind == "CMD-SHELL" => line.clone(),
+        words => words.iter().skip(1).map(|word| shell_quote(word)).collect::<Vec<_>>().join(" "),
+    };
+    let update = (command.contains(old) && !command.contains("***")).then(|| {
+        format!(
+            "docker service update --health-cmd {} {}",
+            shell_quote(&command.replace(old, new)),
+            shell_quote(failing.name)
+        )
+    });
+    let text = format!("let it connect to {new}, in the stack file too");
+    let step = Step::Manual { node: Target::AnyManager, text, commands: update.into_iter().collect() };
+    Remedy::restarting_tasks(format!("Correct the health check of {}", failing.name), vec![step])
+}
+
+fn advice(name: &str, text: String, command: String) -> Remedy {
+    Remedy {
+        title: format!("Make the health check of {name} pass").into(),
+        risk: Risk::Manual,
+        impact: "An update restarts the tasks of the service.".into(),
+        steps: vec![Step::Manual { node: Target::AnyManager, text, commands: vec![command] }],
+    }
+}

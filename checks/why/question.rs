@@ -1,0 +1,82 @@
+//! The forms of a question.
+
+use facts::connection::host_and_port;
+
+/// What the user asks about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Question {
+    /// A service, a container, a stack or a node.
+    Name(String),
+    /// The connection of a service or container to a host.
+    Connection {
+        /// The service or container.
+        client: String,
+        /// The name or address.
+        host: String,
+        /// The TCP port.
+        port: Option<u16>,
+    },
+    /// A published port.
+    Port(u16),
+    /// A request through a proxy.
+    Url {
+        /// The host name in the request.
+        host: String,
+        /// The published port.
+        port: u16,
+        /// The path.
+        path: String,
+    },
+}
+
+impl Question {
+    /// Reads `NAME`, `CLIENT HOST:PORT`, `:PORT` or a URL.
+    ///
+    /// # Errors
+    /// If the words have none of these forms.
+    pub fn of(first: &str, second: Option<&str>) -> Result<Self, String> {
+        let address = |text| {
+            host_and_port(text)
+                .ok_or_else(|| format!("{text:?} is no address; write NAME:PORT, such as db:5432"))
+        };
+        if let Some(second) = second {
+            let (host, port) = address(second)?;
+            return Ok(Self::Connection { client: first.to_owned(), host: host.to_owned(), port });
+        }
+        if let Some(port) = first.strip_prefix(':') {
+            let port = port.parse().ok().filter(|port| *port != 0);
+            return port.map(Self::Port).ok_or_else(|| format!("{first:?} is no port; write :1 to :65535"));
+        }
+        match first.split_once("://") {
+            Some(("http" | "https", rest)) => {
+                let (host, port) = address(first)?;
+                let path = rest.find('/').map_or("/", |at| &rest[at..]).to_owned();
+                Ok(Self::Url { host: host.to_ascii_lowercase(), port: port.unwrap_or(80), path })
+            }
+            Some(_) => {
+                Err(format!("{first:?} is no http or https URL; name the client too: why CLIENT {first}"))
+            }
+            None if first.contains(':') => Err(format!("name the client too: why CLIENT {first}")),
+            None => Ok(Self::Name(first.to_owned())),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Question;
+
+    #[test]
+    fn each_form_is_read_and_others_are_refused() {
+        assert_eq!(Question::of(":443", None), Ok(Question::Port(443)));
+        let url = Question::Url { host: "shop.example".into(), port: 443, path: "/api".into() };
+        assert_eq!(Question::of("https://Shop.example/api", None), Ok(url));
+        let connection = Question::Connection { client: "web".into(), host: "db".into(), port: Some(5432) };
+        assert_eq!(Question::of("web", Some("postgres://db")), Ok(connection));
+        for (first, second) in
+            [(":0", None), (":http", None), ("db:5432", None), ("web", Some("db:x")), ("ftp://a", None)]
+        {
+            assert!(Question::of(first, second).is_err(), "{first} {second:?}");
+        }
+    }
+}

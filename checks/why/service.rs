@@ -1,0 +1,118 @@
+//! The hops of a service: its tasks, its published ports, and what it connects to.
+
+use super::{Asking, State, is_about};
+use crate::model::task_slots::listed;
+use crate::paths::listening::{self, deaf};
+use crate::paths::{Instance, Server};
+use crate::placement::has_to_run;
+use crate::{Condition, Severity};
+use facts::host::Protocol;
+use facts::service::{PublishedPort, Service};
+use std::collections::BTreeSet;
+
+impl<'a> Asking<'a, '_> {
+    pub(super) fn service(&mut self, service: &'a Service) {
+        let server = Server::of(service, &[], self.view);
+        self.runs(&server);
+        if service.ports.iter().any(|port| port.ingress) {
+            self.mesh();
+        }
+        for port in service.ports.iter().filter(|port| port.protocol == Some(Protocol::Tcp)) {
+            self.published(&server, port);
+        }
+        if let Some(netns) =
+            server.instances.iter().find_map(|it| it.netns).filter(|_| service.ports.is_empty())
+        {
+            self.hop(
+                State::Holds,
+                format!("{} has sockets", service.name),
+                listening::shown(&netns.listeners),
+            );
+        }
+        let before = self.answer.hops.iter().filter(|hop| hop.state == State::Broken).count();
+        self.caller(&service.name).into_iter().for_each(|caller| self.dependencies(caller));
+        let is_explained =
+            self.answer.hops.iter().filter(|hop| hop.state == State::Broken).count() > before || before > 0;
+        if let Some((Severity::Error, summary)) =
+            self.relate(|it| is_about(it, &service.name)).filter(|_| !is_explained)
+        {
+            self.hop(State::Broken, format!("{} works", service.name), summary);
+        }
+    }
+
+    /// Whether it runs all its tasks; returns whether any runs.
+    pub(super) fn runs(&mut self, server: &Server<'a>) -> bool {
+        let what = format!("{} runs", server.name);
+        if let (Some(_), Err(gap)) = (server.service, self.view.snapshot.tasks.get()) {
+            self.hop(State::Unknown, what, gap.why.to_string());
+            return false;
+        }
+        let nodes = self.view.snapshot.nodes.get().map(|all| all.as_slice()).unwrap_or_default();
+        let running = server.instances.len();
+        let wanted = server.service.filter(|it| !it.job).map_or(running, |service| match service.replicas {
+            Some(replicas) => usize::try_from(replicas).unwrap_or(usize::MAX),
+            None => nodes.iter().filter(|node| has_to_run(service, node)).count(),
+        });
+        let on: BTreeSet<_> = server.instances.iter().filter_map(|it| it.node.as_ref()).collect();
+        let on = match on.len() {
+            0 => String::new(),
+            1..=3 => format!(", on {}", listed(&Vec::from_iter(on))),
+            many => format!(", on {many} nodes"),
+        };
+        let is_job = server.service.is_some_and(|it| it.job);
+        let state = if running >= wanted && (running > 0 || is_job) { State::Holds } else { State::Broken };
+        self.hop(state, what, format!("{running} of {wanted} tasks{on}"));
+        if state == State::Broken {
+            self.relate(|it| is_about(it, server.name));
+        }
+        running > 0
+    }
+
+    pub(super) fn mesh(&mut self) {
+        use Condition::{
+            Balancer, Chains, ForwardRules, Forwarding, Ingress, IngressSandbox, Ipvs, MeshRules,
+        };
+        let of_mesh = |it| {
+            matches!(
+                it,
+                Ipvs | Chains | Forwarding | ForwardRules | Ingress | IngressSandbox | MeshRules | Balancer
+            )
+        };
+        self.of_conditions("the routing mesh works", of_mesh, |_| true);
+    }
+
+    /// Whether the tasks listen where a published port leads.
+    pub(super) fn published(&mut self, server: &Server<'a>, port: &PublishedPort) {
+        let what = format!("{} listens on {}", server.name, port.target);
+        let why = |instance: &Instance<'_>| {
+            let netns = instance.netns?;
+            let addrs = netns.interfaces.iter().flat_map(|it| &it.addresses).map(|it| it.addr);
+            Some(deaf(
+                &netns.listeners,
+                &addrs.filter(|it| it.is_ipv4() && !it.is_loopback()).collect::<Vec<_>>(),
+                port.target,
+            ))
+        };
+        let seen: Vec<_> = server.instances.iter().filter_map(why).collect();
+        let is_reported =
+            self.relate(|it| it.role.shows.contains(&Condition::Published) && is_about(it, server.name));
+        match (seen.iter().flatten().next(), is_reported) {
+            (Some(why), _) => self.hop(State::Broken, what, format!("it listens {why}")),
+            (None, Some((_, summary))) => self.hop(State::Broken, what, summary),
+            _ if server.instances.is_empty() => {}
+            _ if seen.is_empty() => self.not_examined(what, &server.instances),
+            _ => self.hop(State::Holds, what, format!("published as {}", port.published)),
+        }
+    }
+
+    /// A hop that only the nodes of these tasks show.
+    pub(super) fn not_examined(&mut self, what: String, instances: &[Instance<'_>]) {
+        let node = instances.iter().find_map(|it| it.node.clone());
+        let detail = node.as_ref().map_or_else(
+            || "no task was examined".to_owned(),
+            |node| format!("its task on {node} was not examined"),
+        );
+        self.hop(State::Unknown, what, detail);
+        self.answer.elsewhere.extend(node);
+    }
+}

@@ -1,0 +1,75 @@
+//! A host with a port, as settings and logs write it.
+
+use std::net::IpAddr;
+
+/// The TCP ports of URL schemes.
+const SCHEMES: &[(&[&str], u16)] = &[
+    (&["http", "ws", "h2c"], 80),
+    (&["https", "wss"], 443),
+    (&["postgres", "postgresql", "postgis", "pgsql"], 5432),
+    (&["mysql", "mysql2", "mariadb"], 3306),
+    (&["redis", "rediss", "valkey"], 6379),
+    (&["mongodb"], 27017),
+    (&["amqp"], 5672),
+    (&["amqps"], 5671),
+    (&["mqtt"], 1883),
+    (&["nats"], 4222),
+    (&["ldap"], 389),
+    (&["memcached"], 11211),
+    (&["sqlserver"], 1433),
+];
+/// Schemes that name no TCP server.
+const OTHER_SCHEMES: &[&str] = &["udp", "unix", "file", "sqlite", "s3", "gs", "statsd", "mongodb+srv", "dns"];
+
+/// One address.
+pub(super) struct Address<'a> {
+    pub(super) host: &'a str,
+    /// The port that is written, else that of the scheme.
+    pub(super) port: Option<u16>,
+    /// The host and the port as they are written.
+    pub(super) written: &'a str,
+    /// Whether a scheme or a port shows that it is an address and not just a word.
+    pub(super) is_evident: bool,
+}
+
+impl<'a> Address<'a> {
+    /// Reads `[scheme://][user@]host[:port][/path]`.
+    pub(super) fn of(text: &'a str) -> Option<Self> {
+        let (scheme, rest) =
+            text.split_once("://").map_or((None, text), |(scheme, rest)| (Some(scheme), rest));
+        // `jdbc:postgresql`, `--url=http`.
+        let scheme = scheme.and_then(|scheme| scheme.rsplit([':', '=']).next());
+        if scheme.is_some_and(|scheme| OTHER_SCHEMES.contains(&scheme)) {
+            return None;
+        }
+        let authority = rest.split(['/', '?', '#']).next()?;
+        let written = authority.rsplit(['@', '=']).next()?;
+        let (host, port) = match written.strip_prefix('[') {
+            Some(rest) => rest.split_once(']').map(|(host, port)| (host, port.strip_prefix(':')))?,
+            None => written.split_once(':').map_or((written, None), |(host, port)| (host, Some(port))),
+        };
+        // ZooKeeper writes two ports.
+        let port = port.map(|port| port.split(':').next().unwrap_or(port).parse::<u16>()).transpose().ok()?;
+        // `postgresql+psycopg2`.
+        let name = scheme.and_then(|scheme| scheme.split('+').next());
+        let usual = SCHEMES.iter().find(|(names, _)| name.is_some_and(|name| names.contains(&name)));
+        (is_host(host) && port != Some(0)).then(|| Self {
+            host,
+            port: port.or(usual.map(|(_, port)| *port)),
+            written,
+            is_evident: scheme.is_some() || port.is_some(),
+        })
+    }
+}
+
+/// Whether the text is an address that can be connected to, or may be a host name.
+pub(super) fn is_host(text: &str) -> bool {
+    match text.parse::<IpAddr>() {
+        Ok(addr) => !addr.is_unspecified() && !addr.is_multicast(),
+        Err(_) => {
+            text.len() <= 253
+                && text.starts_with(|char: char| char.is_ascii_alphabetic())
+                && text.chars().all(|char| char.is_ascii_alphanumeric() || "-_.".contains(char))
+        }
+    }
+}

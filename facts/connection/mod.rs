@@ -1,0 +1,189 @@
+//! What the containers of a node connect to, by their settings and their output, and what a probe from inside gets there.
+
+mod address;
+mod output;
+mod proxy;
+mod settings;
+
+pub use output::{add_failures, has_failure, repeated_errors};
+pub use proxy::{PROXY_FILES, Proxy, includes, upstreams};
+pub use settings::of_settings;
+
+use crate::container::{Attachment, Connect};
+use crate::host::Listener;
+use crate::{ContainerId, Why};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::net::IpAddr;
+
+/// A running container: that of a task, or a plain one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Client {
+    /// Its id.
+    pub container: ContainerId,
+    /// Its name.
+    pub name: String,
+    /// The name of its service; empty for a plain container.
+    pub service: String,
+    /// Its networks.
+    pub attachments: Vec<Attachment>,
+    /// Its listening sockets, where a dependency was probed.
+    pub listeners: Vec<Listener>,
+    /// What it connects to.
+    pub dependencies: Vec<Dependency>,
+    /// The errors that the program of a task wrote three times or more in the last minute, other than failed connections.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub repeated: Vec<String>,
+    /// Why it could not be examined from inside.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unseen: Option<Why>,
+}
+
+impl Client {
+    /// The name of its service, else its own.
+    pub fn label(&self) -> &str {
+        if self.service.is_empty() { &self.name } else { &self.service }
+    }
+}
+
+/// A host, and usually a TCP port, that a container connects to.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Dependency {
+    /// A name or an address.
+    pub host: String,
+    /// The port, where it is known.
+    pub port: Option<u16>,
+    /// Where it is named.
+    pub origin: Origin,
+    /// An attempt of the program that failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<Failure>,
+    /// The same attempt, made now. Absent for a host outside the swarm that no failure names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub probe: Option<Probe>,
+}
+
+impl Dependency {
+    /// One that was neither seen to fail nor probed.
+    pub fn new(host: &str, port: Option<u16>, origin: Origin) -> Self {
+        Self { host: host.to_owned(), port, origin, failure: None, probe: None }
+    }
+
+    /// Whether its host is the container itself.
+    pub fn is_loopback(&self) -> bool {
+        self.host.eq_ignore_ascii_case("localhost")
+            || self.host.parse::<IpAddr>().is_ok_and(|addr| addr.is_loopback())
+    }
+}
+
+impl fmt::Display for Dependency {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.port {
+            Some(port) if self.host.contains(':') => write!(f, "[{}]:{port}", self.host),
+            Some(port) => write!(f, "{}:{port}", self.host),
+            None => f.write_str(&self.host),
+        }
+    }
+}
+
+/// Where a dependency is named.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(tag = "kind", rename_all = "kebab-case")]
+pub enum Origin {
+    /// In the environment.
+    Variable {
+        /// The variable with the host.
+        variable: String,
+        /// The variable with the port, where that is another one.
+        port_variable: Option<String>,
+    },
+    /// On the command line.
+    Argument,
+    /// In the configuration of a proxy.
+    File {
+        /// The proxy.
+        proxy: Proxy,
+        /// The path in the container.
+        path: String,
+        /// The path on the node, where the file is a bind mount.
+        source: Option<String>,
+        /// The line, from 1.
+        line: u32,
+        /// The address as it is written, without its scheme and path.
+        written: String,
+        /// The host names that the proxy serves with it; empty for all.
+        sites: Vec<String>,
+    },
+    /// In a label for Traefik on the service that is the host.
+    Label,
+    /// Only in the output of the program.
+    Output,
+    /// A socket waits for an answer from there.
+    Socket,
+    /// In a question to `why`.
+    Asked,
+}
+
+/// An attempt that failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Failure {
+    /// How.
+    pub error: Error,
+    /// The line of the output.
+    pub line: String,
+}
+
+/// The few ways in which a connection fails, whatever the program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Error {
+    /// The name does not resolve.
+    Unresolved,
+    /// Nothing listens.
+    Refused,
+    /// A timeout, or no route.
+    Unanswered,
+}
+
+/// A lookup and half-open connections from the network namespace of a container.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Probe {
+    /// The addresses of the host, or the reason why it has none.
+    pub resolved: Result<Vec<IpAddr>, String>,
+    /// The connections to them, and to the tasks behind a VIP.
+    pub connects: Vec<Connect>,
+}
+
+/// A connection that the user asks about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Connection {
+    /// The service or container that connects.
+    pub client: String,
+    /// The name or address that it connects to.
+    pub host: String,
+    /// The TCP port.
+    pub port: Option<u16>,
+}
+
+/// `CLIENT=HOST:PORT`.
+impl fmt::Display for Connection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}={}", self.client, Dependency::new(&self.host, self.port, Origin::Asked))
+    }
+}
+
+impl std::str::FromStr for Connection {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let parts = text.split_once('=').and_then(|(client, to)| Some((client, host_and_port(to)?)));
+        let (client, (host, port)) = parts.ok_or("write CLIENT=NAME:PORT, such as web=db:5432")?;
+        Ok(Self { client: client.to_owned(), host: host.to_owned(), port })
+    }
+}
+
+/// The host and the port in an address or URL such as `db:5432`, as people type it.
+pub fn host_and_port(text: &str) -> Option<(&str, Option<u16>)> {
+    address::Address::of(text).map(|address| (address.host, address.port))
+}

@@ -1,0 +1,268 @@
+//! Failed connections in the output of any program. The C library and the runtimes have few words for them.
+
+use super::address::{Address, is_host};
+use super::{Dependency, Error, Failure, Origin};
+use std::net::IpAddr;
+
+/// The errors in lower case.
+///
+/// Source: `strerror` and `gai_strerror` of glibc and musl; busybox, curl, Go's `net`, Node.js, Java, nginx.
+const ERRORS: &[(Error, &[&str])] = &[
+    (
+        Error::Unresolved,
+        &[
+            "name or service not known",
+            "failure in name resolution",
+            "name does not resolve",
+            "no address associated",
+            "no such host",
+            "server misbehaving",
+            "enotfound",
+            "eai_again",
+            "unknownhostexception",
+            "bad address",
+            "could not resolve",
+            "could not be resolved",
+            "could not translate host name",
+            "host not found",
+            "getaddrinfo",
+            "unknown server host",
+            "unknown mysql server host",
+            "nxdomain",
+        ],
+    ),
+    (
+        Error::Refused,
+        &["connection refused", "econnrefused", "could not connect to server", "couldn't connect to server"],
+    ),
+    (
+        Error::Unanswered,
+        &[
+            "timed out",
+            "etimedout",
+            "i/o timeout",
+            "timeout expired",
+            "no route to host",
+            "ehostunreach",
+            "host is unreachable",
+            "network is unreachable",
+            "enetunreach",
+        ],
+    ),
+];
+/// What stands before a name that does not resolve, in lower case.
+const BEFORE_NAME: &[&str] = &[
+    "lookup ",
+    "enotfound ",
+    "eai_again ",
+    "unknownhostexception: ",
+    "bad address ",
+    "resolve host: ",
+    "host name ",
+    "in upstream ",
+    "getaddrinfo for ",
+    "server host ",
+    "failed to resolve ",
+];
+/// The longest line that is kept, in characters.
+const MAX_CHARS: usize = 300;
+/// The most dependencies that only the output names.
+const MAX_NEW: usize = 4;
+/// The first port that the kernel gives to clients.
+const EPHEMERAL: u16 = 32768;
+
+fn error_in(lower: &str) -> Option<Error> {
+    ERRORS.iter().find(|(_, words)| words.iter().any(|words| lower.contains(words))).map(|(error, _)| *error)
+}
+
+/// Whether a text reports that a connection failed in this way.
+pub fn has_failure(text: &str, error: Error) -> bool {
+    text.lines().any(|line| error_in(&line.to_ascii_lowercase()) == Some(error))
+}
+
+/// Notes the newest failure of each dependency, and adds those that only the output names. `addresses_of` gives the addresses
+/// behind a name, because programs often log these. A line without any host is the failure of each dependency.
+pub fn add_failures<'a>(
+    dependencies: &mut Vec<Dependency>,
+    newest_first: impl Iterator<Item = &'a str>,
+    addresses_of: impl Fn(&str) -> Vec<IpAddr>,
+) {
+    let known = dependencies.len();
+    let mut without_host = None;
+    for line in newest_first {
+        let lower = line.to_ascii_lowercase();
+        let Some(error) = error_in(&lower) else { continue };
+        let failure = Failure { error, line: line.trim().chars().take(MAX_CHARS).collect() };
+        let named = named_in(&lower, error);
+        let is_mentioned =
+            |host: &str| words(&lower).any(|word| word.split(':').next() == Some(&host.to_ascii_lowercase()));
+        let is_it = |it: &Dependency, (host, port): &(&str, Option<u16>)| {
+            let same_host = it.host.eq_ignore_ascii_case(host)
+                || host.parse().is_ok_and(|addr: IpAddr| {
+                    addresses_of(&it.host).contains(&addr) || (addr.is_loopback() && it.is_loopback())
+                });
+            same_host && (port.is_none() || it.port.is_none() || it.port == *port)
+        };
+        let mut is_known = false;
+        for dependency in dependencies.iter_mut() {
+            let same = named.iter().find(|address| is_it(dependency, address));
+            if same.is_some() || (named.is_empty() && is_mentioned(&dependency.host)) {
+                dependency.port = dependency.port.or(same.and_then(|(_, port)| *port));
+                dependency.failure.get_or_insert_with(|| failure.clone());
+                is_known = true;
+            }
+        }
+        match named.first() {
+            _ if is_known => {}
+            None => drop(without_host.get_or_insert(failure)),
+            Some(_) if dependencies.len() - known >= MAX_NEW => {}
+            Some((host, port)) if port.is_some() || error == Error::Unresolved => {
+                dependencies.push(Dependency {
+                    failure: Some(failure),
+                    ..Dependency::new(host, *port, Origin::Output)
+                });
+            }
+            Some(_) => {}
+        }
+    }
+    // Hosts outside the swarm are not probed on such weak grounds.
+    let of_swarm = |it: &&mut Dependency| {
+        let is_host =
+            matches!(&it.origin, Origin::Variable { variable, .. } if super::settings::names_host(variable));
+        it.failure.is_none() && !it.host.contains('.') && (is_host || !addresses_of(&it.host).is_empty())
+    };
+    dependencies.iter_mut().filter(of_swarm).for_each(|it| it.failure.clone_from(&without_host));
+}
+
+/// The last form of each error that these lines have three times or more, without failed connections; the oldest first.
+pub fn repeated_errors<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<String> {
+    const SIGNS: &[&str] = &["err", "fatal", "fail", "denied", "cannot", "unable", "refused", "noauth", "wrongpass"];
+    const TIMES: usize = 3;
+    let mut shapes: Vec<(String, usize, &str)> = Vec::new();
+    for line in lines {
+        let mut shape = line.to_ascii_lowercase();
+        if error_in(&shape).is_some() || !SIGNS.iter().any(|sign| shape.contains(sign)) {
+            continue;
+        }
+        shape.retain(|char| !char.is_ascii_digit());
+        let before = shapes.iter().position(|(other, ..)| *other == shape).map_or(0, |at| shapes.remove(at).1);
+        shapes.push((shape, before + 1, line));
+    }
+    shapes.retain(|(_, count, _)| *count >= TIMES);
+    let newest = shapes.iter().skip(shapes.len().saturating_sub(MAX_NEW));
+    newest.map(|(.., line)| line.trim().chars().take(MAX_CHARS).collect()).collect()
+}
+
+fn words(line: &str) -> impl Iterator<Item = &str> {
+    let words = line.split(|char: char| char.is_whitespace() || "\"'`,;(){}<>=\\".contains(char));
+    words.map(|word| word.trim_end_matches([':', '.'])).filter(|word| !word.is_empty())
+}
+
+/// The hosts that a line says the program tried, each with its port.
+fn named_in(line: &str, error: Error) -> Vec<(&str, Option<u16>)> {
+    let after = |words_before: &&str| words(line.split_once(words_before)?.1).next();
+    let unresolved = BEFORE_NAME.iter().filter(|_| error == Error::Unresolved).filter_map(after);
+    let mut named: Vec<_> = unresolved.filter_map(Address::of).map(|it| (it.host, it.port)).collect();
+    // What follows these in a line of nginx is about its own client.
+    let own = |word: &&str| !["host", "referrer"].contains(word);
+    let of_nginx = line.contains(", request: ");
+    let all: Vec<&str> = words(line).take_while(|word| !of_nginx || own(word)).collect();
+    // `server at "db" (10.0.1.2), port 5432`, `connect to db port 80`, `host='db', port=80`.
+    let port_at = all.iter().position(|word| *word == "port");
+    let port = port_at.and_then(|at| all.get(at + 1)?.parse::<u16>().ok());
+    for (at, word) in all.iter().enumerate() {
+        // Java writes `db/10.0.1.2:5432`.
+        let word = if word.contains("://") { word } else { word.rsplit('/').next().unwrap_or(word) };
+        let Some(address) = Address::of(word) else { continue };
+        let is_addr = address.host.parse::<IpAddr>().is_ok();
+        let leads_port = port.is_some()
+            && port_at > Some(at)
+            && (is_addr
+                || at > 0
+                    && ["at", "to", "host"].contains(&all[at - 1])
+                    && !["server", "host"].contains(&word));
+        // `main.go:12` is a place in the source.
+        let is_place = !is_addr && !word.contains("://") && address.host.contains('.');
+        let is_dns = address.port == Some(53);
+        match address.port {
+            _ if is_dns || (error == Error::Unresolved && is_addr) => {}
+            Some(port) if port < EPHEMERAL && !is_place => named.push((address.host, Some(port))),
+            None if leads_port && is_host(address.host) => named.push((address.host, port)),
+            None if is_addr && !of_nginx => named.push((address.host, None)),
+            _ => {}
+        }
+    }
+    named
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn failed(known: &[(&str, Option<u16>)], line: &str) -> String {
+        let mut all =
+            known.iter().map(|(host, port)| Dependency::new(host, *port, Origin::Argument)).collect();
+        add_failures(&mut all, [line].into_iter(), |host| {
+            if host == "db" { vec![[10, 0, 1, 2].into()] } else { vec![] }
+        });
+        let shown = |it: &Dependency| Some(format!("{it} {:?}", it.failure.as_ref()?.error));
+        all.iter().filter_map(shown).collect::<Vec<_>>().join(", ")
+    }
+
+    #[test]
+    fn a_line_of_any_program_names_the_host_and_the_error() {
+        for (line, wanted) in [
+            ("Error: connect ECONNREFUSED 127.0.0.1:6379", "127.0.0.1:6379 Refused"),
+            ("Error: getaddrinfo ENOTFOUND cache", "cache Unresolved"),
+            ("main.go:12: dial tcp: lookup db on 127.0.0.11:53: no such host", "db Unresolved"),
+            ("read tcp 10.0.1.5:43210->10.0.1.2:5432: i/o timeout", "10.0.1.2:5432 Unanswered"),
+            (
+                "psql: error: connection to server at \"db\" (10.0.1.2), port 5432 failed: Connection refused",
+                "db:5432 Refused",
+            ),
+            ("could not translate host name \"db\" to address: Name or service not known", "db Unresolved"),
+            (
+                "Could not connect to Redis at cache:6379: Temporary failure in name resolution",
+                "cache:6379 Unresolved",
+            ),
+            (
+                "curl: (7) Failed to connect to api port 80 after 1 ms: Could not connect to server",
+                "api:80 Refused",
+            ),
+            (
+                "HTTPConnectionPool(host='api', port=80): Max retries exceeded: [Errno 111] Connection refused",
+                "api:80 Refused",
+            ),
+            ("java.net.ConnectException: Connection refused: db/10.0.1.2:5432", "10.0.1.2:5432 Refused"),
+            ("wget: bad address 'api:81'", "api:81 Unresolved"),
+            ("12:00:01 GET /db:5432 200", ""),
+        ] {
+            assert_eq!(failed(&[], line), wanted, "{line}");
+        }
+    }
+
+    #[test]
+    fn an_error_is_repeated_from_its_third_line_on() {
+        let lines = ["1 FATAL: no password", "2 ok", "3 FATAL: no password", "4 error once", "5 FATAL: no password"];
+        assert_eq!(repeated_errors(lines.into_iter()), ["5 FATAL: no password"]);
+        assert!(repeated_errors(lines[1..].iter().copied()).is_empty());
+        assert!(repeated_errors(["error: Connection refused"; 3].into_iter()).is_empty(), "a probe judges that");
+    }
+
+    #[test]
+    fn a_failure_belongs_to_the_dependency_with_its_name_or_address() {
+        let known = [("db", Some(80)), ("cache", None), ("mail.example", Some(25))];
+        let nginx = "[error] 7#7: *1 connect() failed (111: Connection refused) while connecting to upstream, client: 10.0.0.2, \
+            server: , request: \"GET / HTTP/1.1\", upstream: \"http://10.0.1.2:80/\", host: \"127.0.0.1:8080\"";
+        assert_eq!(failed(&known, nginx), "db:80 Refused");
+        assert_eq!(
+            failed(&known, "wget: can't connect to remote host (10.0.1.2): Connection refused"),
+            "db:80 Refused"
+        );
+        assert_eq!(
+            failed(&known, "Error 111 connecting to cache:6379. Connection refused."),
+            "cache:6379 Refused"
+        );
+        assert_eq!(failed(&known, "gaierror: Name or service not known"), "db:80 Unresolved");
+    }
+}

@@ -1,0 +1,135 @@
+//! The upstream servers in the configuration of a proxy.
+
+use super::address::Address;
+use super::{Dependency, Origin};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// A proxy whose configuration is read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Proxy {
+    /// nginx or OpenResty.
+    Nginx,
+    /// Caddy.
+    Caddy,
+    /// HAProxy.
+    Haproxy,
+}
+
+/// Where the usual images have the main configuration.
+pub const PROXY_FILES: [(Proxy, &str); 5] = [
+    (Proxy::Nginx, "/etc/nginx/nginx.conf"),
+    (Proxy::Nginx, "/usr/local/openresty/nginx/conf/nginx.conf"),
+    (Proxy::Caddy, "/etc/caddy/Caddyfile"),
+    (Proxy::Haproxy, "/usr/local/etc/haproxy/haproxy.cfg"),
+    (Proxy::Haproxy, "/etc/haproxy/haproxy.cfg"),
+];
+
+/// The statements of a file as words, each with the number of its line. A statement that opens a block ends with `{`.
+fn statements(proxy: Proxy, text: &str) -> impl Iterator<Item = (u32, Vec<&str>)> {
+    let ends: &[char] = if proxy == Proxy::Nginx { &[';', '{', '}'] } else { &[] };
+    (1..).zip(text.lines()).flat_map(move |(number, line)| {
+        let code = line.split('#').next().unwrap_or_default();
+        code.split_inclusive(ends).map(move |statement| {
+            let words = statement.split_whitespace().map(|word| word.trim_matches([';', '"', '\'']));
+            (number, words.filter(|word| !word.is_empty()).collect())
+        })
+    })
+}
+
+/// The paths and patterns of the files that this one includes.
+pub fn includes(proxy: Proxy, text: &str) -> Vec<&str> {
+    let included = |(_, words): (u32, Vec<_>)| match words[..] {
+        ["include" | "import", path] => Some(path),
+        _ => None,
+    };
+    statements(proxy, text).filter_map(included).collect()
+}
+
+/// The upstream servers in the files of one proxy, each given with its path.
+pub fn upstreams(proxy: Proxy, files: &[(String, String)]) -> Vec<Dependency> {
+    // The name of a group of servers is no host.
+    let all = files.iter().flat_map(|(_, text)| statements(proxy, text));
+    let groups: Vec<&str> = all
+        .filter_map(|(_, words)| Some(words.get(1)?.trim_end_matches('{')).filter(|_| words[0] == "upstream"))
+        .collect();
+    let mut found = Vec::new();
+    for (path, text) in files {
+        let mut sites: Vec<String> = Vec::new();
+        for (line, words) in statements(proxy, text) {
+            let servers: &[&str] = match (proxy, words.as_slice()) {
+                (Proxy::Nginx, ["server" | "server{" | "upstream", .., "{"] | ["server{"]) => {
+                    sites.clear();
+                    &[]
+                }
+                (Proxy::Nginx, ["server_name", names @ ..]) => {
+                    sites =
+                        names.iter().filter(|name| **name != "_").map(|name| (*name).to_owned()).collect();
+                    &[]
+                }
+                (_, [.., "down" | "backup" | "disabled"]) => &[],
+                (
+                    Proxy::Nginx,
+                    ["proxy_pass" | "fastcgi_pass" | "uwsgi_pass" | "grpc_pass" | "server", server, ..],
+                ) => std::slice::from_ref(server),
+                (Proxy::Nginx, ["set", _, value]) if value.contains(':') => std::slice::from_ref(value),
+                (Proxy::Caddy, ["reverse_proxy" | "php_fastcgi" | "to", servers @ ..]) => servers,
+                (Proxy::Caddy, [names @ .., "{"]) if names.iter().any(|name| name.contains('.')) => {
+                    let hosts = names.iter().filter_map(|name| Address::of(name.trim_end_matches(',')));
+                    sites = hosts.map(|address| address.host.to_owned()).collect();
+                    &[]
+                }
+                (Proxy::Haproxy, ["server", _, server, ..] | ["server-template", _, _, server, ..]) => {
+                    std::slice::from_ref(server)
+                }
+                _ => &[],
+            };
+            // `http://api:80$request_uri`.
+            let fixed =
+                servers.iter().filter(|it| !it.starts_with('@')).filter_map(|it| it.split('$').next());
+            for address in fixed.filter_map(Address::of).filter(|it| !groups.contains(&it.host)) {
+                let (path, written, sites) = (path.clone(), address.written.to_owned(), sites.clone());
+                let origin = Origin::File { proxy, path, source: None, line, written, sites };
+                let usual = (proxy != Proxy::Haproxy).then_some(80);
+                found.push(Dependency::new(address.host, address.port.or(usual), origin));
+            }
+        }
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn found(proxy: Proxy, text: &str) -> Vec<String> {
+        let shown = |it: Dependency| match &it.origin {
+            Origin::File { line, sites, .. } => format!("{line} {it} {}", sites.join(",")).trim().to_owned(),
+            _ => String::new(),
+        };
+        upstreams(proxy, &[(String::new(), text.to_owned())]).into_iter().map(shown).collect()
+    }
+
+    #[test]
+    fn nginx_names_servers_in_directives_groups_and_variables() {
+        let text = "upstream pool { server api:81; server old:81 down; }\n\
+            server { server_name shop.example; location / { proxy_pass http://pool; }\n\
+            # proxy_pass http://gone;\n\
+            location /a { set $a http://web; proxy_pass $a; fastcgi_pass unix:/run/php.sock; } }\n\
+            server { proxy_pass http://blog:82$request_uri; proxy_pass http://$host:83; } include conf.d/*.conf;";
+        assert_eq!(found(Proxy::Nginx, text), ["1 api:81", "4 web:80 shop.example", "5 blog:82"]);
+        assert_eq!(includes(Proxy::Nginx, text), ["conf.d/*.conf"]);
+    }
+
+    #[test]
+    fn caddy_and_haproxy_name_them_by_line() {
+        let caddy = "shop.example {\n reverse_proxy @api api:81 api2:81 {\n }\n reverse_proxy /b/* web\n}";
+        assert_eq!(
+            found(Proxy::Caddy, caddy),
+            ["2 api:81 shop.example", "2 api2:81 shop.example", "4 web:80 shop.example"]
+        );
+        let haproxy = "backend b\n server one api:81 check\n server-template w 3 tasks.web:80 check";
+        assert_eq!(found(Proxy::Haproxy, haproxy), ["2 api:81", "3 tasks.web:80"]);
+    }
+}

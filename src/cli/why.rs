@@ -1,0 +1,28 @@
+//! Arguments of `why`.
+
+use super::{Fleet, Source, TableOutput};
+use clap::Args;
+use std::path::PathBuf;
+
+/// Arguments of `why`.
+#[derive(Clone, Debug, Args)]
+pub struct Why {
+    /// Service, stack, container, node, :PORT or URL
+    #[arg(value_name = "WHAT")]
+    pub subject: String,
+    /// What the service or container connects to
+    #[arg(value_name = "NAME:PORT")]
+    pub target: Option<String>,
+    /// Where facts are collected from.
+    #[command(flatten)]
+    pub source: Source,
+    /// Which other nodes are examined.
+    #[command(flatten)]
+    pub fleet: Fleet,
+    /// Answer from a bundle instead (repeatable)
+    #[arg(long, value_name = "PATH", conflicts_with_all = ["host", "context", "root", "all_nodes"], help_heading = "Source options")]
+    pub bundle: Vec<PathBuf>,
+    /// How the answer is written.
+    #[command(flatten)]
+    pub output: TableOutput,
+}

@@ -1,0 +1,162 @@
+//! Reads and probes inside one container. The thread that does this must end afterwards: it stays in the namespace.
+
+use super::Mount;
+use super::directory::Directory;
+use crate::collect::netns::{Process, ask};
+use crate::collect::probe::tcp;
+use crate::collect::{sockets, why};
+use facts::Why;
+use facts::connection::{Client, Dependency, Error, Failure, Origin, PROXY_FILES, Probe, includes};
+use facts::container::Connect;
+use futures_util::future::join_all;
+use std::collections::BTreeSet;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+/// The most files of a proxy that are read.
+const MAX_FILES: usize = 128;
+/// The most dependencies of a container that are probed, those with a failure first.
+const MAX_PROBES: usize = 32;
+/// The most addresses of a name, and the most tasks behind it, that are probed.
+const MAX_ADDRESSES: usize = 4;
+/// Timeout of one connection.
+const TIMEOUT: Duration = Duration::from_millis(600);
+
+/// The upstream servers of the proxy in the container.
+pub(super) fn upstreams(process: &Process, mounts: &[Mount]) -> Vec<Dependency> {
+    let mut found = Vec::new();
+    for (proxy, main) in PROXY_FILES {
+        let folder = Path::new(main).parent().unwrap_or(Path::new("/"));
+        let (mut files, mut waiting) = (Vec::new(), vec![main.to_owned()]);
+        let mut seen = BTreeSet::new();
+        while let Some(path) = waiting.pop().filter(|_| seen.len() < MAX_FILES) {
+            let content = seen.insert(path.clone()).then(|| process.file(path.trim_start_matches('/')));
+            let Some(Ok(Some(content))) = content else { continue };
+            let text = String::from_utf8_lossy(&content).into_owned();
+            waiting.extend(
+                includes(proxy, &text).into_iter().flat_map(|it| matching(process, &folder.join(it))),
+            );
+            files.push((path, text));
+        }
+        found.extend(facts::connection::upstreams(proxy, &files));
+    }
+    for dependency in &mut found {
+        if let Origin::File { path, source, .. } = &mut dependency.origin {
+            let on_node =
+                |mount: &Mount| Some(format!("{}{}", mount.source, path.strip_prefix(&mount.destination)?));
+            let above = mounts.iter().filter(|mount| Path::new(path).starts_with(&mount.destination));
+            *source = above
+                .max_by_key(|mount| mount.destination.len())
+                .filter(|it| it.r#type == "bind")
+                .and_then(on_node);
+        }
+    }
+    found
+}
+
+/// The files of the container that a path with wildcards in its last part stands for.
+fn matching(process: &Process, pattern: &Path) -> Vec<String> {
+    let name = pattern.file_name().and_then(|name| glob::Pattern::new(name.to_str()?).ok());
+    let Some((folder, name)) = pattern.parent().zip(name) else { return Vec::new() };
+    let names = process.list(folder, MAX_FILES).into_iter().filter(|it| name.matches(it));
+    names.map(|name| folder.join(name).display().to_string()).collect()
+}
+
+/// The addresses that did not answer a SYN of the container for a second or more, from `/proc/PID/net/tcp`.
+fn unanswered(table: &str) -> BTreeSet<SocketAddr> {
+    const SYN_SENT: &str = "02";
+    let waits = |line: &str| {
+        let [_, _, remote, SYN_SENT, _, _, repeated, ..] = line.split_whitespace().collect::<Vec<_>>()[..]
+        else {
+            return None;
+        };
+        let (addr, port) = remote.split_once(':').filter(|_| repeated != "00000000")?;
+        let addr = Ipv4Addr::from(u32::from_str_radix(addr, 16).ok()?.to_ne_bytes());
+        Some(SocketAddr::from((addr, u16::from_str_radix(port, 16).ok()?)))
+    };
+    table.lines().filter_map(waits).collect()
+}
+
+/// Resolves the dependencies of the client and connects to them, as its program would.
+pub(super) fn probe(process: &Process, client: &mut Client, directory: &Directory) -> Result<(), Why> {
+    let Client { dependencies, attachments, .. } = client;
+    for addr in unanswered(&process.tcp_table()).into_iter().take(MAX_ADDRESSES) {
+        let failure = Failure { error: Error::Unanswered, line: format!("a socket in SYN_SENT to {addr}") };
+        let is_it = |it: &&mut Dependency| {
+            it.port == Some(addr.port())
+                && (it.host == addr.ip().to_string()
+                    || directory.addresses(&it.host, attachments).contains(&addr.ip()))
+        };
+        match dependencies.iter_mut().find(is_it) {
+            Some(known) => drop(known.failure.get_or_insert(failure)),
+            None => dependencies.push(Dependency {
+                failure: Some(failure),
+                ..Dependency::new(&addr.ip().to_string(), Some(addr.port()), Origin::Socket)
+            }),
+        }
+    }
+    let is_tried = |it: &Dependency| it.failure.is_some() || it.origin == Origin::Asked;
+    dependencies.sort_by_key(|it| (it.origin != Origin::Asked, !is_tried(it)));
+    // What only looks like a host may be a secret, such as `admin:1234`.
+    dependencies.retain(|it| is_tried(it) || directory.knows(&it.host, attachments));
+    let is_probed = |it: &&mut Dependency| is_tried(it) || !directory.tasks(&it.host, attachments).is_empty();
+    let mut probed: Vec<&mut Dependency> =
+        dependencies.iter_mut().filter(is_probed).take(MAX_PROBES).collect();
+    if probed.is_empty() {
+        return Ok(());
+    }
+    let text = |path: &str| {
+        String::from_utf8_lossy(&process.file(path).ok().flatten().unwrap_or_default()).into_owned()
+    };
+    let hosts = facts::parse::hosts_file(&text("etc/hosts"));
+    let has_embedded_dns = text("etc/resolv.conf").contains("127.0.0.11");
+    process.enter()?;
+    let failed = |error: io::Error| why(&error, "probe from the network namespace");
+    let fixed = |host: &str| match host.parse() {
+        Ok(addr) => vec![addr],
+        Err(_) => hosts.lines_for(host).map(|line| line.addr).collect::<Vec<IpAddr>>(),
+    };
+    let names: BTreeSet<String> =
+        probed.iter().map(|it| it.host.clone()).filter(|host| fixed(host).is_empty()).collect();
+    let answers = if has_embedded_dns { ask(&Vec::from_iter(names)).map_err(failed)? } else { Vec::new() };
+    let one = async |dependency: &mut &mut Dependency| {
+        let answer =
+            answers.iter().find(|answer| answer.name == dependency.host).map(|answer| answer.result.clone());
+        // Other DNS servers are not asked, and know no service.
+        let Some(resolved) = Some(fixed(&dependency.host)).filter(|it| !it.is_empty()).map(Ok).or(answer)
+        else {
+            return;
+        };
+        let own = resolved.iter().flatten().copied().take(MAX_ADDRESSES);
+        let tasks = directory.tasks(&dependency.host, attachments).into_iter().take(MAX_ADDRESSES);
+        let addrs: BTreeSet<IpAddr> = own.chain(tasks).collect();
+        let targets = addrs.into_iter().filter_map(|addr| Some(SocketAddr::new(addr, dependency.port?)));
+        dependency.probe = Some(Probe { connects: join_all(targets.map(connect)).await, resolved });
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
+    runtime.block_on(join_all(probed.iter_mut().map(one)));
+    client.listeners = sockets::listeners_of(process.pid()).map_err(failed)?;
+    Ok(())
+}
+
+async fn connect(target: SocketAddr) -> Connect {
+    let began = Instant::now();
+    let outcome = tcp::connect_despite_loss(target, TIMEOUT).await;
+    let took_us = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
+    Connect { addr: target.ip(), port: target.port(), outcome, took_us }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    #[cfg(target_endian = "little")]
+    fn only_a_syn_that_was_repeated_counts() {
+        let table = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt\n\
+            0: 0501000A:A001 0201000A:1538 02 00000001:00000000 01:00000120 00000002 0\n\
+            1: 0501000A:A002 0301000A:0050 02 00000001:00000000 01:00000020 00000000 0\n\
+            2: 0501000A:A003 0401000A:0050 01 00000001:00000000 01:00000020 00000003 0\n";
+        assert_eq!(super::unanswered(table), ["10.0.1.2:5432".parse().unwrap()].into());
+    }
+}

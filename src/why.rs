@@ -1,0 +1,109 @@
+//! `why`: one question, answered from a run.
+
+use crate::cli::Why;
+use crate::error::ExpectedError;
+use crate::exit::ExitCode;
+use crate::judge::{Cause, Diagnosis};
+use crate::policy::Policy;
+use crate::request::Asked;
+use crate::spelling::hint;
+use crate::{examine, fleet};
+use checks::conditions::Graph;
+use checks::why::{Answer, Hop, Question, State};
+use checks::{Finding, View};
+use facts::connection::Connection;
+use facts::{NodeName, Snapshot};
+
+/// The hops of a question, and why those that are broken are so.
+#[derive(Debug)]
+pub struct Explanation {
+    /// The question as it was typed.
+    pub question: String,
+    /// What has to hold.
+    pub hops: Vec<Hop>,
+    /// The root causes, the worst first.
+    pub causes: Vec<Cause>,
+    /// The nodes on which more can be seen.
+    pub elsewhere: Vec<NodeName>,
+}
+
+impl Explanation {
+    /// The worst state of its hops.
+    pub fn state(&self) -> State {
+        self.hops.iter().map(|hop| hop.state).max().unwrap_or(State::Unknown)
+    }
+
+    /// 0 if all holds, 1 if something is broken, 3 if something is unknown.
+    pub fn exit_code(&self) -> ExitCode {
+        match self.state() {
+            State::Holds => ExitCode::Healthy,
+            State::Broken => ExitCode::Errors,
+            State::Unknown => ExitCode::Unknown,
+        }
+    }
+}
+
+/// Examines what the options name, and answers.
+pub(crate) async fn why(why: &Why) -> Result<Explanation, ExpectedError> {
+    let question = Question::of(&why.subject, why.target.as_deref()).map_err(ExpectedError::usage)?;
+    let mut source = why.source.clone();
+    if let Question::Connection { client, host, port } = question {
+        source.connections.push(Connection { client, host, port });
+    }
+    // A finding that a gate ignores is still the answer.
+    let policy = Policy::default();
+    let (snapshot, diagnosis) = if !why.bundle.is_empty() {
+        examine::offline(&why.bundle, &policy)?
+    } else if why.fleet.all_nodes {
+        let gathered = fleet::gather(&source, &why.fleet, Asked::default(), fleet::Wanted::default()).await?;
+        examine::all_nodes(gathered, &policy)?
+    } else {
+        let member = examine::live(&source, None, &policy, Asked::default()).await?;
+        let diagnosis = examine::judged(&member.snapshot, &member.manifest, &policy);
+        (member.snapshot, diagnosis)
+    };
+    explain(&why.subject, why.target.as_deref(), &snapshot, &diagnosis)
+}
+
+/// Answers a question from a run.
+///
+/// # Errors
+/// If the words are no question, or name nothing.
+pub fn explain(
+    subject: &str,
+    target: Option<&str>,
+    snapshot: &Snapshot,
+    diagnosis: &Diagnosis,
+) -> Result<Explanation, ExpectedError> {
+    let question = Question::of(subject, target).map_err(ExpectedError::usage)?;
+    let found: Vec<Finding> = diagnosis.all_findings().cloned().collect();
+    let metas = checks::built_in().map(|check| &check.meta);
+    let open: Vec<_> =
+        metas.filter(|meta| diagnosis.open().any(|verdict| verdict.check == meta.id)).collect();
+    let Answer { hops, found: own, mut related, elsewhere } =
+        checks::why::answer(&question, &View::of(snapshot), &found, &open).map_err(|unknown| {
+            let hint = hint(&unknown.name, unknown.known.iter().map(String::as_str));
+            ExpectedError::usage(format!(
+                "there is no service, stack, container or node {:?}{hint}",
+                unknown.name
+            ))
+        })?;
+    let graph = Graph::of(&found, snapshot.taken);
+    let mut causes: Vec<Cause> = Vec::new();
+    for finding in own {
+        let same = || found.iter().find(|other| other.summary == finding.summary);
+        let needed = || found.iter().find(|other| finding.follows_from(other));
+        match graph.causes(&finding).first().map(|at| &found[*at]).or_else(needed).or_else(same) {
+            Some(cause) => related.push(cause.clone()),
+            None if causes.iter().any(|cause| cause.finding.summary == finding.summary) => {}
+            None => causes.push(Cause { finding, consequences: Vec::new() }),
+        }
+    }
+    let is_related = |cause: &&Cause| {
+        related.contains(&cause.finding) || cause.consequences.iter().any(|it| related.contains(it))
+    };
+    causes.extend(diagnosis.findings.iter().filter(is_related).cloned());
+    causes.sort_by_key(|cause| std::cmp::Reverse(cause.finding.severity));
+    let question = [subject].into_iter().chain(target).map(checks::shell_quote).collect::<Vec<_>>().join(" ");
+    Ok(Explanation { question, hops, causes, elsewhere: elsewhere.into_iter().collect() })
+}
