@@ -171,6 +171,12 @@ impl Names {
                 self.image(&container.image);
                 self.networks.extend(container.attachments.iter().map(|it| it.name.clone()));
             }
+            for client in host.clients.get().iter().flat_map(|all| all.iter()) {
+                self.service(client.label());
+                self.networks.extend(client.attachments.iter().map(|it| it.name.clone()));
+                let named = client.dependencies.iter().filter(|it| !it.is_loopback() && it.host.parse::<std::net::IpAddr>().is_err());
+                named.for_each(|it| self.service(it.host.trim_start_matches("tasks.")));
+            }
             for app in host.apps.get().iter().flat_map(|apps| &apps.apps) {
                 self.service(&app.service_name);
                 self.image(&app.image);

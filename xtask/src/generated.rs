@@ -1,0 +1,86 @@
+//! `cargo xtask faults --generate`: the options, and the table of grades.
+
+use anyhow::Result;
+use bench::Bench;
+use bench::generated::{Generate, Grade, Layer, Trial};
+use checks::Condition;
+use checks::conditions::Layer as Model;
+use clap::Args;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::Duration;
+
+#[derive(Args)]
+#[command(next_help_heading = "Generated faults")]
+pub(crate) struct Generated {
+    /// Break this many random parts of a working request, in place of the written faults
+    #[arg(long, value_name = "COUNT", conflicts_with_all = ["names", "ci", "list", "fix", "workers", "healthy", "churn"])]
+    generate: Option<u64>,
+    /// The same seed gives the same faults
+    #[arg(long, default_value_t = 1, requires = "generate")]
+    seed: u64,
+    /// Break two parts at a time
+    #[arg(long, requires = "generate")]
+    pairs: bool,
+    /// Judge each fault again after this time
+    #[arg(long, value_name = "SECONDS", default_value_t = 0, requires = "generate")]
+    hold: u64,
+    /// Another binary that judges each fault too
+    #[arg(long, value_name = "FILE", requires = "generate")]
+    baseline: Option<PathBuf>,
+}
+
+impl Generated {
+    /// Runs the trials, if any are asked for.
+    pub(crate) fn run(self, bench: &Bench, json: Option<&Path>) -> Result<Option<ExitCode>> {
+        let Some(count) = self.generate else { return Ok(None) };
+        let (faults, hold) = (1 + usize::from(self.pairs), Duration::from_secs(self.hold));
+        let generate = Generate { count, seed: self.seed, faults, hold, baseline: self.baseline, layers_of };
+        let trials: Vec<Trial> = generate.run(bench, show).into_iter().flatten().collect();
+        let mut counts: BTreeMap<Grade, (usize, usize)> = BTreeMap::new();
+        for trial in &trials {
+            counts.entry(trial.grade.0).or_default().0 += 1;
+            trial.baseline.iter().for_each(|(grade, _)| counts.entry(*grade).or_default().1 += 1);
+        }
+        println!("{:<12} {:>6} {:>8}", "grade", "doctor", "baseline");
+        for (grade, (doctor, baseline)) in counts {
+            println!("{:<12} {doctor:>6} {baseline:>8}", format!("{grade:?}"));
+        }
+        let recovered = trials.iter().filter_map(|trial| trial.after_undo.as_ref());
+        let lingering = recovered.clone().filter(|errors| !errors.is_empty()).count();
+        println!("{} of {count} trials ran; {lingering} of {} that recovered left an error", trials.len(), recovered.count());
+        if let Some(path) = json {
+            std::fs::write(path, serde_json::to_string_pretty(&trials)?)?;
+        }
+        let is_right = trials.len() as u64 == count && lingering == 0 && trials.iter().all(|trial| trial.grade.0.is_right());
+        Ok(Some(if is_right { ExitCode::SUCCESS } else { ExitCode::FAILURE }))
+    }
+}
+
+fn show(trial: &Result<Trial>) {
+    let trial = match trial {
+        Ok(trial) => trial,
+        Err(error) => return eprintln!("{error:#}"),
+    };
+    let baseline = trial.baseline.as_ref().map(|(grade, _)| format!(" (baseline {grade:?})")).unwrap_or_default();
+    eprintln!("{:4} {:?}{baseline}  {}", trial.number, trial.grade.0, trial.faults.join(" AND "));
+    let details = trial.symptom.iter().chain(&trial.grade.1).filter(|_| !trial.grade.0.is_right());
+    details.for_each(|line| eprintln!("       {line}"));
+    trial.after_undo.iter().flatten().for_each(|line| eprintln!("       after the undo: {line}"));
+}
+
+/// The layers of faults that a check can be right about, by the conditions that it finds broken.
+fn layers_of(check: &str) -> Vec<Layer> {
+    let role = checks::built_in().find(|it| it.meta.id == check).map(|it| it.meta.role).unwrap_or_default();
+    let layers = |condition: Condition| match (condition, condition.layer()) {
+        (Condition::ForwardRules, _) => vec![Layer::Engine, Layer::Underlay],
+        (Condition::Reach, _) => vec![Layer::Service, Layer::Overlay],
+        (_, Model::Engine) => vec![Layer::Engine],
+        (_, Model::Host | Model::Underlay) => vec![Layer::Underlay],
+        (_, Model::Data) => vec![Layer::Overlay],
+        (_, Model::Task | Model::Path) => vec![Layer::Service],
+        (_, Model::Control) => Vec::new(),
+    };
+    role.broken().flat_map(layers).collect()
+}
