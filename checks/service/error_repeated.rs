@@ -34,14 +34,25 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let (name, quoted) = (&client.service, shell_quote(&client.service));
         let summary = format!("{name} runs, and keeps failing: {}", cause.state());
-        let shown = format!("{}, three times or more in the last minute: {}", client.name, client.repeated.join(" | "));
-        let commands = cause.command(&quoted).into_iter().chain([format!("docker service logs --tail 50 {quoted}")]);
-        out.report(Subject::Service(name.clone()), summary, Evidence::value(clients, shown)).confidence(Confidence::Medium).remedy(Remedy {
-            title: format!("Stop the error of {name}").into(),
-            risk: Risk::Manual,
-            impact: "An update restarts the tasks of the service.".into(),
-            steps: vec![Step::Manual { node: Target::AnyManager, text: cause.text(), commands: commands.collect() }],
-        });
+        let shown = format!(
+            "{}, three times or more in the last minute: {}",
+            client.name,
+            client.repeated.join(" | ")
+        );
+        let commands =
+            cause.command(&quoted).into_iter().chain([format!("docker service logs --tail 50 {quoted}")]);
+        out.report(Subject::Service(name.clone()), summary, Evidence::value(clients, shown))
+            .confidence(Confidence::Medium)
+            .remedy(Remedy {
+                title: format!("Stop the error of {name}").into(),
+                risk: Risk::Manual,
+                impact: "An update restarts the tasks of the service.".into(),
+                steps: vec![Step::Manual {
+                    node: Target::AnyManager,
+                    text: cause.text(),
+                    commands: commands.collect(),
+                }],
+            });
     }
     Ok(())
 }

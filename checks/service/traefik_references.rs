@@ -47,13 +47,20 @@ impl Defined {
         Some(Self {
             entry_points: below("entrypoints."),
             providers: below("providers."),
-            needs_enable: options.iter().any(|(name, value)| name.ends_with("exposedbydefault") && value == "false"),
+            needs_enable: options
+                .iter()
+                .any(|(name, value)| name.ends_with("exposedbydefault") && value == "false"),
             in_labels: labels.filter(|name| name.starts_with("traefik.")).filter_map(defined).collect(),
         })
     }
 
     /// Reports the first wrong label of the service; returns whether there is one.
-    pub(super) fn report(&self, service: &Service, services: &Seen<Vec<Service>>, out: &mut Findings<'_>) -> bool {
+    pub(super) fn report(
+        &self,
+        service: &Service,
+        services: &Seen<Vec<Service>>,
+        out: &mut Findings<'_>,
+    ) -> bool {
         let Some(Wrong { text, label, value }) = self.wrong(service) else { return false };
         let (name, shown) = (&service.name, service.labels.get(&label).map_or("not set", String::as_str));
         let option = match &value {
@@ -61,11 +68,22 @@ impl Defined {
             None => format!("--label-rm {}", shell_quote(&label)),
         };
         let evidence = Evidence::value(services, format!("{name}: {label}: {shown}"));
-        let how = if value.is_some() { "correct the label" } else { "define what the label names, or remove the label" };
-        out.report(Subject::Service(name.clone()), format!("Traefik does not serve the route of {name}: {text}"), evidence).remedy(Remedy {
+        let how = if value.is_some() {
+            "correct the label"
+        } else {
+            "define what the label names, or remove the label"
+        };
+        out.report(
+            Subject::Service(name.clone()),
+            format!("Traefik does not serve the route of {name}: {text}"),
+            evidence,
+        )
+        .remedy(Remedy {
             title: format!("Correct the route of {name}").into(),
             risk: if value.is_some() { Risk::Safe } else { Risk::Manual },
-            impact: "Labels of a service restart no task. A route without its middleware may be open to everyone.".into(),
+            impact:
+                "Labels of a service restart no task. A route without its middleware may be open to everyone."
+                    .into(),
             steps: vec![Step::Manual {
                 node: Target::AnyManager,
                 text: format!("{how}, in the stack file too"),
@@ -81,11 +99,13 @@ impl Defined {
             return None;
         }
         if self.needs_enable && !service.labels.contains_key("traefik.enable") {
-            let text = "it lacks the label traefik.enable=true, and Traefik has exposedByDefault=false".to_owned();
+            let text =
+                "it lacks the label traefik.enable=true, and Traefik has exposedByDefault=false".to_owned();
             return Some(Wrong { text, label: "traefik.enable".into(), value: Some("true".into()) });
         }
         // A withheld value names nothing.
-        let mut of_routers = labels.filter(|(label, value)| label.contains(".routers.") && !value.contains("***"));
+        let mut of_routers =
+            labels.filter(|(label, value)| label.contains(".routers.") && !value.contains("***"));
         of_routers.find_map(|(label, value)| {
             let names: Vec<&str> = value.split(',').map(str::trim).filter(|name| !name.is_empty()).collect();
             let (text, value) = match label.rsplit('.').next()?.to_ascii_lowercase().as_str() {
@@ -100,18 +120,25 @@ impl Defined {
 
     /// A router needs one entry point that exists. `traefik` is that of the API.
     fn entry_point(&self, names: &[&str]) -> Option<(String, Option<String>)> {
-        let exists = |name: &&str| *name == "traefik" || self.entry_points.contains(&name.to_ascii_lowercase());
+        let exists =
+            |name: &&str| *name == "traefik" || self.entry_points.contains(&name.to_ascii_lowercase());
         let first = names.first().filter(|_| !self.entry_points.is_empty() && !names.iter().any(exists))?;
         let is_secure = |name: &str| ["sec", "https", "tls", "ssl"].iter().any(|part| name.contains(part));
-        let meant = self.entry_points.iter().rev().max_by_key(|it| (is_secure(it) == is_secure(first), it.contains("web") || it.contains("http")));
+        let meant =
+            self.entry_points.iter().rev().max_by_key(|it| {
+                (is_secure(it) == is_secure(first), it.contains("web") || it.contains("http"))
+            });
         let all = listed(&Vec::from_iter(&self.entry_points));
         Some((format!("there is no entry point {first}, only {all}"), meant.cloned()))
     }
 
     /// A middleware or service of a provider that is off, or one that no label defines.
     fn reference(&self, kind: &str, names: &[&str], service: &Service) -> Option<(String, Option<String>)> {
-        let is_defined = |name: &str| self.in_labels.contains(&format!("{kind}s.{name}").to_ascii_lowercase());
-        let replaced = |old: &str, new: &str| names.iter().map(|it| if *it == old { new } else { it }).collect::<Vec<_>>().join(",");
+        let is_defined =
+            |name: &str| self.in_labels.contains(&format!("{kind}s.{name}").to_ascii_lowercase());
+        let replaced = |old: &str, new: &str| {
+            names.iter().map(|it| if *it == old { new } else { it }).collect::<Vec<_>>().join(",")
+        };
         names.iter().find_map(|written| match written.split_once('@') {
             Some((name, provider @ ("docker" | "swarm"))) if !self.providers.contains(provider) => Some((
                 format!("the {kind} {written} belongs to the provider {provider}, which is off"),
@@ -119,15 +146,23 @@ impl Defined {
             )),
             None if !is_defined(written) => {
                 let of_kind = format!(".{kind}s.");
-                let own = service.labels.keys().filter_map(|label| label.split_once(&of_kind)?.1.split('.').next());
+                let own =
+                    service.labels.keys().filter_map(|label| label.split_once(&of_kind)?.1.split('.').next());
                 let meant = match (kind, self.providers.contains("file")) {
                     ("service", _) => own.into_iter().next().map(str::to_owned),
                     (_, true) => Some(format!("{written}@file")),
                     (_, false) => None,
                 };
                 // Without a definition Traefik names the service after the one of the swarm.
-                let is_default = kind == "service" && written.replace('_', "-") == service.name.replace('_', "-") && meant.is_none();
-                (!is_default).then(|| (format!("no label defines the {kind} {written}"), meant.map(|meant| replaced(written, &meant))))
+                let is_default = kind == "service"
+                    && written.replace('_', "-") == service.name.replace('_', "-")
+                    && meant.is_none();
+                (!is_default).then(|| {
+                    (
+                        format!("no label defines the {kind} {written}"),
+                        meant.map(|meant| replaced(written, &meant)),
+                    )
+                })
             }
             _ => None,
         })

@@ -136,7 +136,8 @@ pub fn add_failures<'a>(
 
 /// The last form of each error that these lines have three times or more, without failed connections; the oldest first.
 pub fn repeated_errors<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<String> {
-    const SIGNS: &[&str] = &["err", "fatal", "fail", "denied", "cannot", "unable", "refused", "noauth", "wrongpass"];
+    const SIGNS: &[&str] =
+        &["err", "fatal", "fail", "denied", "cannot", "unable", "refused", "noauth", "wrongpass"];
     const TIMES: usize = 3;
     let mut shapes: Vec<(String, usize, &str)> = Vec::new();
     for line in lines {
@@ -145,7 +146,8 @@ pub fn repeated_errors<'a>(lines: impl Iterator<Item = &'a str>) -> Vec<String> 
             continue;
         }
         shape.retain(|char| !char.is_ascii_digit());
-        let before = shapes.iter().position(|(other, ..)| *other == shape).map_or(0, |at| shapes.remove(at).1);
+        let before =
+            shapes.iter().position(|(other, ..)| *other == shape).map_or(0, |at| shapes.remove(at).1);
         shapes.push((shape, before + 1, line));
     }
     shapes.retain(|(_, count, _)| *count >= TIMES);
@@ -243,10 +245,14 @@ mod tests {
 
     #[test]
     fn an_error_is_repeated_from_its_third_line_on() {
-        let lines = ["1 FATAL: no password", "2 ok", "3 FATAL: no password", "4 error once", "5 FATAL: no password"];
+        let lines =
+            ["1 FATAL: no password", "2 ok", "3 FATAL: no password", "4 error once", "5 FATAL: no password"];
         assert_eq!(repeated_errors(lines.into_iter()), ["5 FATAL: no password"]);
         assert!(repeated_errors(lines[1..].iter().copied()).is_empty());
-        assert!(repeated_errors(["error: Connection refused"; 3].into_iter()).is_empty(), "a probe judges that");
+        assert!(
+            repeated_errors(["error: Connection refused"; 3].into_iter()).is_empty(),
+            "a probe judges that"
+        );
     }
 
     #[test]

@@ -24,8 +24,8 @@ use std::borrow::Cow;
 
 pub use certificate::of_der as certificate_of_der;
 pub use certificate::of_pem as certificate_of_pem;
-pub use stack::{compose, redact as redact_compose, withhold as withhold_compose};
 pub use hosts::hosts_file;
+pub use stack::{compose, redact as redact_compose, withhold as withhold_compose};
 pub use token::token;
 
 /// An artifact as it stands in a bundle, or the reason why it does not.

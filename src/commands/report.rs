@@ -21,7 +21,10 @@ pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCo
     let policy = Policy::of(&run.gate, checks).map_err(|error| match checks {
         // Only a check or a category can be wrong where the options alone are right.
         [name] if !name.contains(['/', '!']) && Policy::of(&run.gate, &[]).is_ok() => {
-            ExpectedError::usage(format!("{error}; to ask about a service, stack or node: swarm-doctor why {}", checks::shell_quote(name)))
+            ExpectedError::usage(format!(
+                "{error}; to ask about a service, stack or node: swarm-doctor why {}",
+                checks::shell_quote(name)
+            ))
         }
         _ => error,
     })?;

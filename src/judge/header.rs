@@ -5,8 +5,8 @@ use facts::bundle::Manifest;
 use facts::link::{Attempt, Outcome, Peer, Probe};
 use facts::{Host, NodeName, Snapshot, Timestamp, Why};
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 /// Where, when and on what.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,8 +93,17 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
 
 fn other_task_nodes(snapshot: &Snapshot) -> usize {
     let examined: BTreeSet<_> = snapshot.hosts.iter().filter_map(facts::Host::own_id).collect();
-    let running = snapshot.tasks.get().into_iter().flat_map(|tasks| &tasks.value).filter(|task| task.state == "running");
-    running.filter_map(|task| task.node.as_ref()).filter(|node| !examined.contains(node)).collect::<BTreeSet<_>>().len()
+    let running = snapshot
+        .tasks
+        .get()
+        .into_iter()
+        .flat_map(|tasks| &tasks.value)
+        .filter(|task| task.state == "running");
+    running
+        .filter_map(|task| task.node.as_ref())
+        .filter(|node| !examined.contains(node))
+        .collect::<BTreeSet<_>>()
+        .len()
 }
 
 fn role(snapshot: &Snapshot) -> String {

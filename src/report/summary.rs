@@ -30,7 +30,8 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: 
     }
     let has_error = diagnosis.all_findings().any(|finding| finding.severity == checks::Severity::Error);
     if let (nodes @ 1.., false) = (diagnosis.header.other_task_nodes, has_error) {
-        let text = format!("Tasks on {} were not examined: run with --all-nodes.", count(nodes, "other node"));
+        let text =
+            format!("Tasks on {} were not examined: run with --all-nodes.", count(nodes, "other node"));
         writer.flow(Indent(0, 2), &[Span::plain(text)])?;
     }
     let Some(first) = firsts.first() else { return Ok(()) };

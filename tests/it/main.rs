@@ -5,6 +5,7 @@ mod anonymous;
 mod contract;
 mod coverage;
 mod damaged;
+mod field;
 mod formats;
 mod imports;
 mod isolated;

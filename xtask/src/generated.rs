@@ -49,11 +49,17 @@ impl Generated {
         }
         let recovered = trials.iter().filter_map(|trial| trial.after_undo.as_ref());
         let lingering = recovered.clone().filter(|errors| !errors.is_empty()).count();
-        println!("{} of {count} trials ran; {lingering} of {} that recovered left an error", trials.len(), recovered.count());
+        println!(
+            "{} of {count} trials ran; {lingering} of {} that recovered left an error",
+            trials.len(),
+            recovered.count()
+        );
         if let Some(path) = json {
             std::fs::write(path, serde_json::to_string_pretty(&trials)?)?;
         }
-        let is_right = trials.len() as u64 == count && lingering == 0 && trials.iter().all(|trial| trial.grade.0.is_right());
+        let is_right = trials.len() as u64 == count
+            && lingering == 0
+            && trials.iter().all(|trial| trial.grade.0.is_right());
         Ok(Some(if is_right { ExitCode::SUCCESS } else { ExitCode::FAILURE }))
     }
 }
@@ -63,7 +69,8 @@ fn show(trial: &Result<Trial>) {
         Ok(trial) => trial,
         Err(error) => return eprintln!("{error:#}"),
     };
-    let baseline = trial.baseline.as_ref().map(|(grade, _)| format!(" (baseline {grade:?})")).unwrap_or_default();
+    let baseline =
+        trial.baseline.as_ref().map(|(grade, _)| format!(" (baseline {grade:?})")).unwrap_or_default();
     eprintln!("{:4} {:?}{baseline}  {}", trial.number, trial.grade.0, trial.faults.join(" AND "));
     let details = trial.symptom.iter().chain(&trial.grade.1).filter(|_| !trial.grade.0.is_right());
     details.for_each(|line| eprintln!("       {line}"));

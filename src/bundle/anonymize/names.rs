@@ -20,6 +20,8 @@ const COMMON: &[&str] = &[
     "any",
     "apache",
     "app",
+    "argument",
+    "asked",
     "backend",
     "bool",
     "bridge",
@@ -51,6 +53,7 @@ const COMMON: &[&str] = &[
     "false",
     "fatal",
     "file",
+    "filtered",
     "grpc",
     "host",
     "hostname",
@@ -87,7 +90,9 @@ const COMMON: &[&str] = &[
     "nodes",
     "none",
     "null",
+    "open",
     "opt",
+    "output",
     "overlay",
     "pause",
     "peer",
@@ -97,6 +102,7 @@ const COMMON: &[&str] = &[
     "process",
     "raft",
     "ready",
+    "refused",
     "rejected",
     "remote",
     "replicas",
@@ -125,10 +131,13 @@ const COMMON: &[&str] = &[
     "true",
     "type",
     "udp",
+    "unanswered",
     "unknown",
+    "unresolved",
     "usr",
     "value",
     "var",
+    "variable",
     "version",
     "volume",
     "vxlan",
@@ -174,7 +183,10 @@ impl Names {
             for client in host.clients.get().iter().flat_map(|all| all.iter()) {
                 self.service(client.label());
                 self.networks.extend(client.attachments.iter().map(|it| it.name.clone()));
-                let named = client.dependencies.iter().filter(|it| !it.is_loopback() && it.host.parse::<std::net::IpAddr>().is_err());
+                let named = client
+                    .dependencies
+                    .iter()
+                    .filter(|it| !it.is_loopback() && it.host.parse::<std::net::IpAddr>().is_err());
                 named.for_each(|it| self.service(it.host.trim_start_matches("tasks.")));
             }
             for app in host.apps.get().iter().flat_map(|apps| &apps.apps) {

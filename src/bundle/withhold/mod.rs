@@ -25,7 +25,12 @@ pub fn withheld(bundle: &Bundle) -> Bundle {
         let Some(content) = stored.artifacts.get_mut(&entry.artifact) else { continue };
         match entry.need {
             Need::EngineLog => edit_text(content, |text| harmless.output(text)),
-            Need::Services | Need::Tasks | Need::Containers | Need::Connections | Need::Apps | Need::Programs => {
+            Need::Services
+            | Need::Tasks
+            | Need::Containers
+            | Need::Connections
+            | Need::Apps
+            | Need::Programs => {
                 edit_text(content, |text| json::edited(text, &mut Messages(&harmless)));
             }
             _ => {}

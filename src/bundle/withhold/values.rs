@@ -28,7 +28,8 @@ const ARGUMENTS: [&str; 3] = ["Args", "Cmd", "runtimeArgs"];
 /// Single values that may hold a login.
 const SINGLE: [&str; 7] = ["HttpProxy", "HttpsProxy", "Mirrors", "NoProxy", "Output", "URL", "value"];
 /// Messages, which may repeat a value.
-const MESSAGES: [&str; 11] = ["Err", "Error", "Message", "body", "health", "line", "lines", "log", "repeated", "stderr", "stdout"];
+const MESSAGES: [&str; 11] =
+    ["Err", "Error", "Message", "body", "health", "line", "lines", "log", "repeated", "stderr", "stdout"];
 /// Labels and options that Docker and this program set.
 const OWN: [&str; 4] = ["com.docker.swarm.", "com.docker.stack.", "com.docker.network.", "swarm-doctor."];
 

@@ -184,7 +184,8 @@ async fn examine(session: &Session, mut client: Client, directory: Arc<Directory
     let taken = session.taken;
     apart(move || {
         let lines = || output.lines().filter_map(|line| line.split_once(' '));
-        let is_new = |at: &str| at.parse().is_ok_and(|at| taken.duration_since(at).as_secs() <= REPEATED_WITHIN);
+        let is_new =
+            |at: &str| at.parse().is_ok_and(|at| taken.duration_since(at).as_secs() <= REPEATED_WITHIN);
         if !client.service.is_empty() {
             client.repeated = repeated_errors(lines().filter(|(at, _)| is_new(at)).map(|(_, line)| line));
         }

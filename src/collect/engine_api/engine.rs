@@ -28,7 +28,7 @@ const MAX_LOAD_FACTOR: f64 = 3.0;
 /// Timeout of the client in seconds. Each request has a shorter one.
 const CLIENT_TIMEOUT: u64 = 24 * 60 * 60;
 /// Maximum size of an answer in bytes. A task takes 1 to 2 KiB, so tens of thousands fit.
-const MAX_ANSWER: usize = 64 << 20;
+const MAX_ANSWER: usize = 128 << 20;
 /// Maximum size of a file read from a container, in bytes.
 const MAX_FILE: usize = 1 << 20;
 /// Size of a tar archive without its file, in bytes: headers, long names and the zeros at the end.
@@ -129,7 +129,11 @@ impl Engine {
         since: i64,
         limit: Duration,
     ) -> Result<String, Why> {
-        let options = || LogsOptions { since: i32::try_from(since).unwrap_or(0), timestamps: true, ..log_options(Some(last)) };
+        let options = || LogsOptions {
+            since: i32::try_from(since).unwrap_or(0),
+            timestamps: true,
+            ..log_options(Some(last))
+        };
         self.call(limit, |client| text(client.logs(container, Some(options())))).await
     }
 

@@ -55,10 +55,13 @@ fn causes(lab: &Lab, program: &str) -> Result<Vec<Value>> {
     };
     let files = std::thread::scope(|scope| {
         let all: Vec<_> = lab.nodes().iter().map(|node| scope.spawn(|| collect(node))).collect();
-        all.into_iter().map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect::<Result<Vec<_>>>()
+        all.into_iter()
+            .map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+            .collect::<Result<Vec<_>>>()
     })?;
     let words = [program, "merge", "-o", "json"].into_iter().chain(files.iter().map(String::as_str));
-    let report = Report { exit: 0, json: serde_json::from_str(&first.exec(&words.collect::<Vec<_>>())?.stdout)? };
+    let report =
+        Report { exit: 0, json: serde_json::from_str(&first.exec(&words.collect::<Vec<_>>())?.stdout)? };
     let is_red = |finding: &&Value| {
         let consequences = finding["consequences"].as_array().into_iter().flatten();
         consequences.chain([*finding]).any(|it| it["severity"] == "error")
@@ -71,16 +74,25 @@ pub(super) fn errors(lab: &Lab) -> Result<Vec<String>> {
     Ok(causes(lab, DOCTOR)?.iter().map(line).collect())
 }
 
-pub(super) fn grade(lab: &Lab, program: &str, breaks: &[Break], is_red: bool, layers_of: LayersOf) -> Result<(Grade, Vec<String>)> {
+pub(super) fn grade(
+    lab: &Lab,
+    program: &str,
+    breaks: &[Break],
+    is_red: bool,
+    layers_of: LayersOf,
+) -> Result<(Grade, Vec<String>)> {
     let causes = causes(lab, program)?;
     let names = |cause: &Value, fault: &Break| {
         let text = line(cause);
         let mut words = text.split(|char: char| !char.is_ascii_alphanumeric() && char != '.');
         layers_of(cause["check"].as_str().unwrap_or_default()).contains(&fault.layer)
-            && words.any(|word| fault.names.iter().any(|name| word == name || word.starts_with(&format!("{name}."))))
+            && words.any(|word| {
+                fault.names.iter().any(|name| word == name || word.starts_with(&format!("{name}.")))
+            })
     };
     let is_first = causes.first().is_some_and(|cause| breaks.iter().any(|fault| names(cause, fault)));
-    let is_exact = causes.len() == breaks.len() && breaks.iter().all(|fault| causes.iter().any(|cause| names(cause, fault)));
+    let is_exact = causes.len() == breaks.len()
+        && breaks.iter().all(|fault| causes.iter().any(|cause| names(cause, fault)));
     let grade = match (is_red, causes.is_empty()) {
         (false, true) => Grade::Harmless,
         (false, false) if is_first => Grade::Early,

@@ -102,7 +102,11 @@ impl Generate {
         let began = Instant::now();
         let mut grade = judge(grade::DOCTOR, NAMED)?;
         // The baseline has as long as the doctor had.
-        let baseline = self.baseline.as_ref().map(|_| judge(grade::BASELINE, NAMED.saturating_sub(began.elapsed()))).transpose()?;
+        let baseline = self
+            .baseline
+            .as_ref()
+            .map(|_| judge(grade::BASELINE, NAMED.saturating_sub(began.elapsed())))
+            .transpose()?;
         if grade.0.is_right() && !self.hold.is_zero() {
             thread::sleep(self.hold);
             grade = judge(grade::DOCTOR, Duration::ZERO)?;

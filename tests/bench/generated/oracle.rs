@@ -21,7 +21,9 @@ pub(super) fn deploy(lab: &Lab) -> Result<()> {
             sh -c 'echo web > /var/www/index.html; httpd -p 8081 -h /var/www; while sleep 3; do wget -q -T 2 -O /dev/null $API_URL; done'"#
     );
     lab.node("node1").shell(&script, &[])?;
-    lab.wait("a working application", Duration::from_secs(120), || symptom(lab).map_or(Ok(true), |it| bail!(it)))
+    lab.wait("a working application", Duration::from_secs(120), || {
+        symptom(lab).map_or(Ok(true), |it| bail!(it))
+    })
 }
 
 /// The first thing that does not work.
@@ -38,12 +40,15 @@ pub(super) fn symptom(lab: &Lab) -> Option<String> {
             for task; do timeout 4 wget -q -O /dev/null http://$task:${port}big || { echo web does not reach $task; exit 1; }; done'
         curl -fsS -m 3 -o /dev/null "http://$1:8000/" || { echo the published port of $1 does not answer; exit 1; }"#;
     let nodes = lab.nodes();
-    let requests = nodes.iter().zip(nodes.iter().cycle().skip(1)).map(|(node, next)| (node, REQUESTS, next.address()));
+    let requests =
+        nodes.iter().zip(nodes.iter().cycle().skip(1)).map(|(node, next)| (node, REQUESTS, next.address()));
     [(&nodes[0], LISTS, "")].into_iter().chain(requests).find_map(|(node, script, argument)| {
         let command = node.command(&["sh", "-ec", script, "sh", argument]);
         let said = match command.and_then(|command| command.timeout(Duration::from_secs(20)).run()) {
             Ok(output) if output.success() => return None,
-            Ok(output) => output.stdout.lines().chain(output.stderr.lines()).next().unwrap_or_default().to_owned(),
+            Ok(output) => {
+                output.stdout.lines().chain(output.stderr.lines()).next().unwrap_or_default().to_owned()
+            }
             Err(_) => "no answer".to_owned(),
         };
         Some(format!("{}: {said}", node.name()))

@@ -117,8 +117,14 @@ fn interface(node: &Node, peer: &Node) -> Result<Ways> {
         way("ip link set eth0 mtu 1100", "ip link set eth0 mtu 1500"),
         way("ip link set eth0 arp off; ip neigh flush dev eth0", "ip link set eth0 arp on"),
         way(format!("ip addr del {own}/24 dev eth0"), format!("ip addr add {own}/24 dev eth0")),
-        way("ip link add br9 type bridge; ip link set eth0 master br9", format!("ip link del br9; ip link set eth0 address {mac}")),
-        way(format!("ip neigh replace {peer} dev eth0 lladdr 02:00:00:00:00:99 nud permanent"), format!("ip neigh del {peer} dev eth0")),
+        way(
+            "ip link add br9 type bridge; ip link set eth0 master br9",
+            format!("ip link del br9; ip link set eth0 address {mac}"),
+        ),
+        way(
+            format!("ip neigh replace {peer} dev eth0 lladdr 02:00:00:00:00:99 nud permanent"),
+            format!("ip neigh del {peer} dev eth0"),
+        ),
         way(format!("ip addr add {peer}/32 dev lo"), format!("ip addr del {peer}/32 dev lo")),
     ])
 }
@@ -127,12 +133,24 @@ fn routes(node: &Node, peer: &Node) -> Result<Ways> {
     let peer = peer.address();
     let mut ways = Ways::new();
     for route in node.shell("ip route show dev eth0", &[])?.lines() {
-        ways.push(way(format!("ip route del {route} dev eth0"), format!("ip route replace {route} dev eth0")));
+        ways.push(way(
+            format!("ip route del {route} dev eth0"),
+            format!("ip route replace {route} dev eth0"),
+        ));
     }
-    for to in [format!("blackhole {peer}"), format!("prohibit {peer}"), format!("{peer} dev docker_gwbridge"), format!("{peer} via 192.0.2.250")] {
+    for to in [
+        format!("blackhole {peer}"),
+        format!("prohibit {peer}"),
+        format!("{peer} dev docker_gwbridge"),
+        format!("{peer} via 192.0.2.250"),
+    ] {
         ways.push(way(format!("ip route add {to}"), format!("ip route del {to}")));
     }
-    for rule in [format!("to {peer} blackhole"), format!("to {peer} unreachable"), "ipproto udp dport 4789 prohibit".to_owned()] {
+    for rule in [
+        format!("to {peer} blackhole"),
+        format!("to {peer} unreachable"),
+        "ipproto udp dport 4789 prohibit".to_owned(),
+    ] {
         ways.push(way(format!("ip rule add {rule}"), format!("ip rule del {rule}")));
     }
     Ok(ways)
@@ -140,15 +158,25 @@ fn routes(node: &Node, peer: &Node) -> Result<Ways> {
 
 /// A rule in a table of its own, in the namespace that `prefix` enters.
 fn rule(prefix: &str, hook: &str, rule: &str) -> (String, String) {
-    let table = format!("table inet site {{ chain guard {{ type filter hook {hook} priority -10; {rule}; }}; }}");
+    let table =
+        format!("table inet site {{ chain guard {{ type filter hook {hook} priority -10; {rule}; }}; }}");
     way(format!("{prefix}nft '{table}'"), format!("{prefix}nft delete table inet site"))
 }
 
 fn firewall(_: &Node, peer: &Node) -> Result<Ways> {
-    let mut ways = vec![rule("", "forward", "tcp dport 8081 drop"), rule("", "prerouting", "tcp dport 8000 drop")];
-    for (hook, end) in [("prerouting", "saddr"), ("input", "saddr"), ("output", "daddr"), ("postrouting", "daddr")] {
+    let mut ways =
+        vec![rule("", "forward", "tcp dport 8081 drop"), rule("", "prerouting", "tcp dport 8000 drop")];
+    for (hook, end) in
+        [("prerouting", "saddr"), ("input", "saddr"), ("output", "daddr"), ("postrouting", "daddr")]
+    {
         let of_peer = format!("ip {end} {}", peer.address());
-        for flow in ["tcp dport 2377", "th dport 7946", "udp dport 4789", &of_peer, &format!("{of_peer} meta l4proto udp")] {
+        for flow in [
+            "tcp dport 2377",
+            "th dport 7946",
+            "udp dport 4789",
+            &of_peer,
+            &format!("{of_peer} meta l4proto udp"),
+        ] {
             ways.push(rule("", hook, &format!("{flow} drop")));
         }
     }
@@ -166,20 +194,30 @@ fn engine(node: &Node, _: &Node) -> Result<Ways> {
     ];
     for (table, chain) in [("nat", "DOCKER"), ("nat", "PREROUTING"), ("filter", "DOCKER")] {
         let rules = node.shell(r#"iptables -t "$1" -S "$2""#, &[table, chain])?;
-        for rule in rules.lines().filter(|rule| rule.contains("8081") || rule.ends_with("-j DOCKER")).filter_map(|it| it.strip_prefix("-A ")) {
-            ways.push(way(format!("iptables -t {table} -D {rule}"), format!("iptables -t {table} -I {rule}")));
+        for rule in rules
+            .lines()
+            .filter(|rule| rule.contains("8081") || rule.ends_with("-j DOCKER"))
+            .filter_map(|it| it.strip_prefix("-A "))
+        {
+            ways.push(way(
+                format!("iptables -t {table} -D {rule}"),
+                format!("iptables -t {table} -I {rule}"),
+            ));
         }
     }
     Ok(ways)
 }
 
 fn overlay(node: &Node, peer: &Node) -> Result<Ways> {
-    let namespace = node.shell("ls /run/docker/netns/*-$(docker network inspect -f '{{.Id}}' app | cut -c 1-10)", &[])?;
+    let namespace =
+        node.shell("ls /run/docker/netns/*-$(docker network inspect -f '{{.Id}}' app | cut -c 1-10)", &[])?;
     let inside = format!("nsenter --net={namespace} ");
     let mut ways = vec![rule(&inside, "forward", "drop")];
-    for link in node.shell(&format!("{inside}ip -o link | sed -n 's/^[0-9]*: \\([^:@]*\\).*/\\1/p'"), &[])?.lines().filter(|it| {
-        it.starts_with("br") || it.starts_with("vxlan") || it.starts_with("veth")
-    }) {
+    for link in node
+        .shell(&format!("{inside}ip -o link | sed -n 's/^[0-9]*: \\([^:@]*\\).*/\\1/p'"), &[])?
+        .lines()
+        .filter(|it| it.starts_with("br") || it.starts_with("vxlan") || it.starts_with("veth"))
+    {
         let set = format!("{inside}ip link set {link}");
         ways.push(way(format!("{set} down"), format!("{set} up")));
         if link != "br0" {
@@ -191,22 +229,40 @@ fn overlay(node: &Node, peer: &Node) -> Result<Ways> {
     let of_peer = entries.lines().filter(|entry| entry.contains(&format!("dst {} ", peer.address())));
     let each = |verb: &str, to: &str| {
         let macs = of_peer.clone().filter_map(|entry| entry.split(' ').next());
-        macs.map(|mac| format!("{inside}bridge fdb {verb} {mac} dev vxlan0 dst {to} self")).collect::<Vec<_>>().join("; ")
+        macs.map(|mac| format!("{inside}bridge fdb {verb} {mac} dev vxlan0 dst {to} self"))
+            .collect::<Vec<_>>()
+            .join("; ")
     };
-    ways.extend([each("del", peer.address()), each("replace", "192.0.2.250")].map(|make| (make, each("replace", peer.address()))));
+    ways.extend(
+        [each("del", peer.address()), each("replace", "192.0.2.250")]
+            .map(|make| (make, each("replace", peer.address()))),
+    );
     Ok(ways)
 }
 
 fn task(node: &Node, service: &str) -> Result<Ways> {
-    let found = node.shell(r#"docker inspect -f '{{.Id}} {{.State.Pid}}' "$(docker ps -q -f "name=^$1" | head -n 1)""#, &[service])?;
+    let found = node.shell(
+        r#"docker inspect -f '{{.Id}} {{.State.Pid}}' "$(docker ps -q -f "name=^$1" | head -n 1)""#,
+        &[service],
+    )?;
     let (id, pid) = found.split_once(' ').context("no task runs")?;
     let inside = format!("nsenter -t {pid} -n ");
     // A new task has none of these faults.
     let replace = format!("docker rm -f {id} || true");
-    let mut makes = vec![format!("docker pause {}", &id[..12]), rule(&inside, "input", "tcp dport { 8080, 8081 } iifname != lo drop").0];
+    let mut makes = vec![
+        format!("docker pause {}", &id[..12]),
+        rule(&inside, "input", "tcp dport { 8080, 8081 } iifname != lo drop").0,
+    ];
     let links = node.shell(&format!("{inside}ip -o -4 addr | awk '$2 != \"lo\" {{ print $2 }}'"), &[])?;
     for link in links.lines() {
-        makes.extend([format!("link set {link} down"), format!("addr flush dev {link}"), format!("route flush dev {link}")].map(|it| format!("{inside}ip {it}")));
+        makes.extend(
+            [
+                format!("link set {link} down"),
+                format!("addr flush dev {link}"),
+                format!("route flush dev {link}"),
+            ]
+            .map(|it| format!("{inside}ip {it}")),
+        );
     }
     makes.push(rule(&inside, "output", "ip daddr 127.0.0.11 drop").0);
     Ok(makes.into_iter().map(|make| (make, replace.clone())).collect())
@@ -237,7 +293,8 @@ fn settings_of_api() -> Ways {
 
 fn settings_of_web() -> Ways {
     let url = "--env-add API_URL=http://api:8080/";
-    let (health, port) = (format!("--health-cmd '{HEALTH}'"), "--publish-add mode=host,published=8000,target");
+    let (health, port) =
+        (format!("--health-cmd '{HEALTH}'"), "--publish-add mode=host,published=8000,target");
     updates(
         "web",
         &[
@@ -249,7 +306,10 @@ fn settings_of_web() -> Ways {
             ("--health-cmd 'wget -q -O /dev/null http://127.0.0.1:80/'", &health),
             ("--health-cmd 'curl -f http://127.0.0.1:8081/'", &health),
             ("--health-cmd 'wget -q -O /dev/null http://127.0.0.1:8081/missing'", &health),
-            (&format!("--publish-rm mode=host,target=8081 {port}=80"), &format!("--publish-rm mode=host,target=80 {port}=8081")),
+            (
+                &format!("--publish-rm mode=host,target=8081 {port}=80"),
+                &format!("--publish-rm mode=host,target=80 {port}=8081"),
+            ),
         ],
     )
 }

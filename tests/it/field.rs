@@ -1,0 +1,93 @@
+//! Public reports, made again on real engines: each gives its true cause first. `fixtures/field/README.md` names the sources.
+
+#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
+
+use crate::support::fixtures;
+use checks::why::State;
+use checks::{Finding, Severity};
+use facts::Snapshot;
+use regex::Regex;
+use swarm_doctor::examine::offline;
+use swarm_doctor::judge::{Cause, Diagnosis};
+use swarm_doctor::policy::Policy;
+use swarm_doctor::why::explain;
+
+fn examined(name: &str) -> (Snapshot, Diagnosis) {
+    offline(&[fixtures().join(format!("field/{name}.tar.zst"))], &Policy::default()).unwrap()
+}
+
+/// The root causes, without the lack of IPVS in the kernel that they were recorded on.
+fn causes(diagnosis: &Diagnosis) -> impl Iterator<Item = &Cause> {
+    diagnosis.findings.iter().filter(|cause| cause.finding.check != "host/ipvs-missing")
+}
+
+/// Id, summary and commands in one line.
+fn said(finding: &Finding) -> String {
+    let commands: Vec<String> =
+        finding.remedy.iter().flat_map(|it| &it.steps).flat_map(|step| step.commands()).collect();
+    format!("{} {} {}", finding.check, finding.summary, commands.join("; "))
+}
+
+#[test]
+fn the_true_cause_comes_first() {
+    for (name, right) in [
+        ("gwbridge-hides-route", "subnet-overlap.*network disconnect.*docker_gwbridge"),
+        ("join-rejected", "firewall-drops-swarm.*-j REJECT.*--dport 2377 -j ACCEPT"),
+        ("manager-new-address", r"stale-advertise-addr.*src 192\.0\.2\.1\b"),
+        ("next-healthcheck-localhost", r"admin_studio.*health check.*localhost.*HOSTNAME=0\.0\.0\.0"),
+        (
+            "next-healthcheck-localhost-early",
+            r"admin_studio.*health check.*listens only on.*HOSTNAME=0\.0\.0\.0",
+        ),
+        ("snap-takes-socket", "second-engine.*snap"),
+        ("traefik-endpoint-2377", r"traefik.*2377.*endpoint=unix:///var/run/docker\.sock"),
+        ("vpn-mtu", r"path-mtu.*driver\.mtu=1420"),
+        ("worker-behind-nat", r"advertise-addr.*--advertise-addr 192\.0\.2\.2"),
+    ] {
+        let first = causes(&examined(name).1).next().map(|cause| said(&cause.finding)).unwrap_or_default();
+        assert!(Regex::new(right).unwrap().is_match(&first), "{name}: {first}");
+    }
+}
+
+#[test]
+fn an_error_in_the_log_is_history_once_tasks_start() {
+    let (_, diagnosis) = examined("stale-log-line");
+    assert_eq!(diagnosis.all_findings().find(|it| it.severity == Severity::Error).map(said), None);
+}
+
+#[test]
+fn each_fault_of_a_node_has_its_own_consequences() {
+    let (_, diagnosis) = examined("two-faults");
+    let below = |cause: &Cause, check: &str| cause.consequences.iter().any(|it| it.check == check);
+    let [engine, firewall, others @ ..] = &causes(&diagnosis).collect::<Vec<_>>()[..] else {
+        unreachable!("two faults")
+    };
+    assert_eq!(
+        [&engine.finding.check, &firewall.finding.check],
+        ["engine/live-restore", "host/firewall-drops-swarm"]
+    );
+    assert!(below(engine, "swarm/manager-unreachable") && !below(firewall, "swarm/manager-unreachable"));
+    assert!(below(firewall, "network/endpoint-missing"));
+    // The stack in this swarm has two faults of its own: a wrong target port, and a database on the loopback address.
+    let others: Vec<&str> = others.iter().map(|cause| cause.finding.check.as_ref()).collect();
+    assert_eq!(others, ["service/target-port-closed", "service/dependency-unreachable"]);
+}
+
+#[test]
+fn a_question_ends_at_the_broken_hop_and_names_its_cause() {
+    let (snapshot, diagnosis) = examined("two-faults");
+    let ask = |subject, target| explain(subject, target, &snapshot, &diagnosis);
+    for (subject, target, hop, cause) in [
+        ("shop_web", Some("db:5432"), "shop_db listens on 5432", "only on 127.0.0.1"),
+        (":443", None, "shop_proxy listens on 443", "listens on 8443 instead"),
+        ("node3", None, "its engine runs", "live restore"),
+        ("node4", None, "the swarm ports are reachable", "7946"),
+    ] {
+        let answer = ask(subject, target).unwrap();
+        assert!(answer.hops.iter().any(|it| it.what == hop && it.state == State::Broken), "{answer:#?}");
+        assert!(answer.causes.iter().any(|it| it.finding.summary.contains(cause)), "{answer:#?}");
+    }
+    assert_eq!(ask(":444", None).unwrap().state(), State::Broken);
+    let misspelt = ask("shop_wbe", None).unwrap_err().to_string();
+    assert!(misspelt.ends_with("did you mean shop_web?"), "{misspelt}");
+}
