@@ -55,10 +55,16 @@ pub(crate) async fn why(why: &Why) -> Result<Explanation, ExpectedError> {
     let (snapshot, diagnosis) = if !why.bundle.is_empty() {
         examine::offline(&why.bundle, &policy)?
     } else if why.fleet.all_nodes {
-        let gathered = fleet::gather(&source, &why.fleet, Asked::default(), fleet::Wanted::default()).await?;
+        let gathered = fleet::gather(
+            &source,
+            &why.fleet,
+            Asked::default(),
+            fleet::Wanted { save: why.save.as_deref(), ..fleet::Wanted::default() },
+        )
+        .await?;
         examine::all_nodes(gathered, &policy)?
     } else {
-        let member = examine::live(&source, None, &policy, Asked::default()).await?;
+        let member = examine::live(&source, why.save.as_deref(), &policy, Asked::default()).await?;
         let diagnosis = examine::judged(&member.snapshot, &member.manifest, &policy);
         (member.snapshot, diagnosis)
     };

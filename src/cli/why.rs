@@ -22,6 +22,9 @@ pub struct Why {
     /// Answer from a bundle instead (repeatable)
     #[arg(long, value_name = "PATH", conflicts_with_all = ["host", "context", "root", "all_nodes"], help_heading = "Source options")]
     pub bundle: Vec<PathBuf>,
+    /// Also save the collected facts as a bundle
+    #[arg(long, value_name = "PATH", conflicts_with = "bundle", help_heading = "Source options")]
+    pub save: Option<PathBuf>,
     /// How the answer is written.
     #[command(flatten)]
     pub output: TableOutput,

@@ -18,7 +18,7 @@ pub(super) fn deploy(lab: &Lab) -> Result<()> {
         $create --name api -e BIND=0.0.0.0:8080 lab/busybox:1 {API_ARGS}
         $create --name web -e API_URL=http://api:8080/ -p mode=host,published=8000,target=8081 \
             --health-cmd '{HEALTH}' --health-interval 3s --health-retries 4 lab/busybox:1 \
-            sh -c 'echo web > /var/www/index.html; httpd -p 8081 -h /var/www; while sleep 3; do wget -q -T 2 -O /dev/null $API_URL; done'"#
+            sh -c 'echo web > /var/www/index.html; httpd -p 8081 -h /var/www; while sleep 3; do timeout 3 wget -q -O /dev/null $API_URL; done'"#
     );
     lab.node("node1").shell(&script, &[])?;
     lab.wait("a working application", Duration::from_secs(120), || {
