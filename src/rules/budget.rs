@@ -43,10 +43,8 @@ pub(super) fn count(node: &mut IdedExpr, reads_values: bool) {
         Expr::List(list) => list.elements.iter_mut().for_each(|element| wrap(BUILT, element)),
         Expr::Call(it) if it.func_name == operators::ADD => {
             // What `map` and `filter` have so far was counted before.
-            if !matches!(it.args.first().map(|it| &it.expr), Some(Expr::Ident(name)) if name.starts_with('@'))
-            {
-                it.args.iter_mut().for_each(|operand| wrap(BUILT, operand));
-            }
+            let is_counted = matches!(it.args.first().map(|it| &it.expr), Some(Expr::Ident(name)) if name.starts_with('@'));
+            it.args.iter_mut().filter(|_| !is_counted).for_each(|operand| wrap(BUILT, operand));
         }
         Expr::Call(it) if looks_inside(&it.func_name) => {
             if it.func_name == "matches" {

@@ -10,7 +10,6 @@ use clap::CommandFactory as _;
 use release::Interface;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use swarm_doctor::cli::Cli;
 
 /// Lines of a9f26d8 to which 78b1bd62 gave another value, by their end. `docs/compatibility.md` has a row for each. The list
@@ -50,18 +49,7 @@ pub(crate) fn promised(set: &Path) -> Interface {
 }
 
 fn doctor(set: &Path, words: &[&str]) -> lab::Output {
-    #[expect(clippy::disallowed_methods, reason = "the program itself is tested")]
-    let mut command = Command::new("unshare");
-    command.args([
-        "--user",
-        "--map-root-user",
-        "--net",
-        "--pid",
-        "--fork",
-        "--mount-proc",
-        env!("CARGO_BIN_EXE_swarm-doctor"),
-    ]);
-    let output = command.args(words).current_dir(set).output().unwrap();
+    let output = crate::isolated::doctor().args(words).current_dir(set).output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     lab::Output { status: output.status, stdout: text(output.stdout), stderr: text(output.stderr) }
 }
