@@ -4,9 +4,10 @@ use crate::model::gateway_bridge::{GATEWAY, working};
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, FirewallChange, Judged, Remedy, Risk, Severity, Step, Subject, View};
 use facts::firewall::{Direction, Flow, Location, Outcome, Ruleset, evaluate, evaluate_on_bridge};
-use facts::host::Protocol;
+use facts::host::{Address, Interface, Protocol};
 use facts::{Gap, Host, Seen, Why};
 use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
 
 check! {
     /// The firewall of this node does not forward outgoing traffic of containers on overlay networks, or the replies.
@@ -22,7 +23,7 @@ check! {
     /// ## When it is wrong
     /// When containers must not reach anything outside. A published port may be closed on purpose, so that is a warning
     /// only. The check evaluates one outgoing connection, to port 443 of an address behind the default route, and one
-    /// connection from there to each port that is published through the routing mesh. Rules for other addresses or ports
+    /// connection from there to each port that a service publishes. Rules for other addresses or ports
     /// are not detected. A rule that blocks single tasks is a warning, unless fail2ban or CrowdSec added it.
     ///
     /// Source: moby `libnetwork/drivers/bridge/setup_ip_tables.go`; Docker docs "Packet filtering and firewalls";
@@ -115,10 +116,7 @@ fn single_tasks(
                 continue;
             }
         };
-        let mut addresses = netns.interfaces.iter().flat_map(|one| &one.addresses).map(|own| own.addr);
-        let Some(addr) = addresses.find(|addr| *addr != subnet.addr && subnet.covers(*addr)) else {
-            continue;
-        };
+        let Some(addr) = on_bridge(&netns.interfaces, subnet) else { continue };
         for packet in &forwarding.with_container(addr).outward() {
             let Outcome::Blocked { location, .. } = evaluate(&firewall.value, packet) else { continue };
             if !reported.insert(&container.service_name) {
@@ -147,15 +145,28 @@ fn single_tasks(
     Ok(())
 }
 
-/// A port that is published through the routing mesh, with its service.
+/// The address that a container has in the subnet of the bridge.
+fn on_bridge(interfaces: &[Interface], subnet: Address) -> Option<IpAddr> {
+    let mut addresses = interfaces.iter().flat_map(|one| &one.addresses).map(|own| own.addr);
+    addresses.find(|addr| *addr != subnet.addr && subnet.covers(*addr))
+}
+
+/// A published port, with its service.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Published<'a> {
     service: &'a str,
     port: u16,
     protocol: Protocol,
+    /// The address and port of the task, where the port bypasses the routing mesh.
+    task: Option<SocketAddr>,
 }
 
 impl Published<'_> {
+    /// The port that forwarding rules see.
+    fn forwarded(&self) -> u16 {
+        self.task.map_or(self.port, |task| task.port())
+    }
+
     /// The port with its service, as a summary names it.
     fn describe(&self) -> String {
         match self.protocol {
@@ -179,8 +190,22 @@ fn published_ports<'a>(host: &'a Host, view: &'a View<'_>) -> Result<BTreeSet<Pu
         service: &port.service,
         port: port.published,
         protocol: protocol(&port.service, port.published),
+        task: None,
     });
-    Ok(ports.collect())
+    let mut ports: BTreeSet<_> = ports.collect();
+    let Some((_, subnet)) = working(host)? else { return Ok(ports) };
+    let containers = host.containers.get().into_iter().flat_map(|all| all.iter());
+    for container in containers.filter(|container| !container.ports.is_empty()) {
+        let netns = container.netns.get().ok();
+        let Some(addr) = netns.and_then(|netns| on_bridge(&netns.interfaces, subnet)) else { continue };
+        ports.extend(container.ports.iter().map(|port| Published {
+            service: &container.service_name,
+            port: port.published,
+            protocol: Protocol::Tcp,
+            task: Some(SocketAddr::new(addr, port.target)),
+        }));
+    }
+    Ok(ports)
 }
 
 /// Packets to published ports. Packets that reach the engine's own chains, or the end of the chain, are not judged here.
@@ -195,7 +220,9 @@ fn inward(
     let mut blocked: Vec<(Location<'_>, bool, Vec<Published<'_>>)> = Vec::new();
     let mut undetermined = None;
     for port in published_ports(host, view)? {
-        match evaluate(&firewall.value, &forwarding.inward(port.protocol, port.port)) {
+        let mut packet = forwarding.inward(port.protocol, port.forwarded());
+        packet.destination = port.task.map_or(packet.destination, |task| task.ip());
+        match evaluate(&firewall.value, &packet) {
             Outcome::Blocked { location, rejected, .. }
                 if location.rule.is_some() && !location.path.iter().any(|chain| own(chain)) =>
             {
@@ -249,7 +276,7 @@ fn inward(
 fn let_in_by_ufw(host: &Host, ports: &[Published<'_>]) -> Remedy {
     let allow = |port: &Published<'_>| {
         let protocol = if port.protocol == Protocol::Udp { "udp" } else { "tcp" };
-        format!("ufw route allow proto {protocol} from any to any port {}", port.port)
+        format!("ufw route allow proto {protocol} from any to any port {}", port.forwarded())
     };
     Remedy {
         title: format!("Allow connections to the published ports in ufw on {}", host.name).into(),

@@ -1,7 +1,7 @@
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::Host;
-use facts::container::Container;
+use facts::container::{Container, Netns};
 use facts::host::Interface;
 use facts::network::Network;
 use std::net::IpAddr;
@@ -48,6 +48,9 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             (format!("interface {} on {on} is down", interface.name), format!("{} is down", interface.name))
         } else if let Some((addr, on)) = lost_address(container, &netns.interfaces) {
             (format!("it has lost its address {addr} on {on}"), format!("no interface has {addr}"))
+        } else if let Some(bare) = bare_gateway(container, netns) {
+            let state = format!("interface {bare} on docker_gwbridge has lost its address");
+            (state, format!("{bare} has no address, and there is no default route"))
         } else if container.attachments.is_empty() && netns.interfaces.iter().all(|one| one.name == "lo") {
             ("it is connected to no network".to_owned(), "no interface but lo".to_owned())
         } else if netns.default_route == Some(false)
@@ -81,6 +84,14 @@ fn lost_address<'a>(container: &'a Container, interfaces: &[Interface]) -> Optio
         .find(|one| one.kind == "veth" && !one.addresses.iter().any(|own| own.addr.is_ipv4()))?;
     let mut assigned = container.attachments.iter().filter_map(|it| Some((it.addr?, it.name.as_str())));
     assigned.find(|(addr, _)| !interfaces.iter().any(|one| one.holds(*addr)))
+}
+
+/// The interface to the outside, if it is left without an address. The engine does not list it among the networks.
+fn bare_gateway<'a>(container: &Container, netns: &'a Netns) -> Option<&'a str> {
+    let veths = || netns.interfaces.iter().filter(|one| one.kind == "veth");
+    let is_cut_off = netns.default_route == Some(false) && veths().count() > container.attachments.len();
+    let bare = veths().find(|one| !one.addresses.iter().any(|own| own.addr.is_ipv4()))?;
+    is_cut_off.then_some(&bare.name)
 }
 
 /// The network of an interface by its address; one that is down keeps it.
