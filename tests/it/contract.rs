@@ -7,7 +7,7 @@ use checks::{Check, Findings, Step, Target, View, built_in};
 use facts::{Need, NodeName, Snapshot};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use swarm_doctor::bundle::{read, write};
+use swarm_doctor::bundle::{read, withheld, write};
 use swarm_doctor::examine::diagnose_by;
 use swarm_doctor::judge::{Cause, Diagnosis};
 use swarm_doctor::policy::{Policy, Selection};
@@ -57,6 +57,9 @@ fn no_check_is_silent_when_it_is_blind() {
 #[test]
 fn checks_read_only_what_they_say_they_need() {
     let bundles = scenarios().into_iter().map(|scenario| scenario.bundle).chain(healthy().into_values());
+    let field =
+        ["join-rejected", "stale-log-line"].map(|name| fixtures().join(format!("field/{name}.tar.zst")));
+    let bundles = bundles.chain(field.iter().map(|path| read(path).unwrap()));
     let mut read: BTreeMap<&str, BTreeSet<Need>> = BTreeMap::new();
     let mut wrong = BTreeSet::new();
     for bundle in bundles {
@@ -150,7 +153,7 @@ fn a_bundle_written_and_read_back_gives_the_same_report() {
     for scenario in scenarios() {
         write(&scenario.bundle, &path).unwrap();
         let back = read(&path).unwrap();
-        assert_eq!(report(&scenario.bundle), report(&back), "{}", scenario.folder.display());
+        assert_eq!(report(&withheld(&scenario.bundle)), report(&back), "{}", scenario.folder.display());
     }
     std::fs::remove_file(&path).unwrap();
 }

@@ -2,7 +2,7 @@
 
 use super::redact::{Level, edited};
 use super::yaml::indented;
-use redaction::Harmless;
+use redaction::{Harmless, WITHHELD};
 
 /// The keys below which all is a value.
 const VALUES: &str = "args command content driver_opts entrypoint environment labels options sysctls test";
@@ -22,7 +22,8 @@ pub fn withhold(text: &str, harmless: &mut Harmless) -> String {
     let value = |levels: &[Level], value: &str| kept(harmless, levels, value).filter(|kept| kept != value);
     match edited(&text, value, |_| "#".to_owned()) {
         Some(kept) => kept.into_owned(),
-        None => harmless.file(&text),
+        // A plain word for the mark, which YAML reads as an alias: the file keeps the error that it has.
+        None => harmless.file(&text).replace(WITHHELD, "withheld"),
     }
 }
 

@@ -147,6 +147,9 @@ const COMMON: &[&str] = &[
     "workers",
 ];
 
+/// The parts of Traefik's labels that a name of the user's choice follows.
+const BEFORE_OWN_NAME: [&str; 3] = [".middlewares.", ".routers.", ".services."];
+
 /// Names and what stands for them.
 #[derive(Default)]
 pub(super) struct Names {
@@ -385,7 +388,10 @@ impl Names {
                 names.iter().find(|(name, _)| {
                     let ends = at + name.len();
                     // Between two dots stands a part of a property's name, such as `nifi.web.http.port`.
-                    let inner = at > 0 && bytes[at - 1] == b'.' && bytes.get(ends) == Some(&b'.');
+                    let inner = at > 0
+                        && bytes[at - 1] == b'.'
+                        && bytes.get(ends) == Some(&b'.')
+                        && !BEFORE_OWN_NAME.iter().any(|part| bytes[..at].ends_with(part.as_bytes()));
                     bytes[at..].starts_with(name.as_bytes())
                         && !bytes.get(ends).is_some_and(u8::is_ascii_alphanumeric)
                         && !inner
@@ -426,6 +432,7 @@ const PUBLIC: &[&str] = &[
     "agent",
     "bind9",
     "bitnami",
+    "caddy",
     "bitnamilegacy",
     "caddy",
     "caddy-docker-proxy",

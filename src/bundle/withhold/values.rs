@@ -1,6 +1,7 @@
 //! Where values stand in the artifacts that are JSON.
 
 use super::json::Editor;
+use facts::connection::{Error, has_failure};
 use redaction::Harmless;
 use std::collections::BTreeMap;
 
@@ -26,7 +27,7 @@ const NAMED: [&str; 15] = [
 const COMMANDS: [&str; 5] = ["Command", "Entrypoint", "Path", "Test", "args"];
 const ARGUMENTS: [&str; 3] = ["Args", "Cmd", "runtimeArgs"];
 /// Single values that may hold a login.
-const SINGLE: [&str; 7] = ["HttpProxy", "HttpsProxy", "Mirrors", "NoProxy", "Output", "URL", "value"];
+const SINGLE: [&str; 6] = ["HttpProxy", "HttpsProxy", "Mirrors", "NoProxy", "URL", "value"];
 /// Messages, which may repeat a value.
 const MESSAGES: [&str; 11] =
     ["Err", "Error", "Message", "body", "health", "line", "lines", "log", "repeated", "stderr", "stdout"];
@@ -61,10 +62,18 @@ impl Values {
             _ if COMMANDS.contains(&key) || ARGUMENTS.contains(&key) => harmless.argument(before, text),
             // The setting of an application follows its name.
             "value" => harmless.value(before.last().map_or("", String::as_str), text),
+            "Output" => health_output(harmless, text),
             _ if self.everywhere || SINGLE.contains(&key) => harmless.value(key, text),
             _ => return None,
         })
     }
+}
+
+/// The output of a health check may be a whole page. Of its words only those of a refused connection stay.
+fn health_output(harmless: &mut Harmless, text: &str) -> String {
+    const REFUSED: &str = " (connection refused)";
+    let kept = harmless.value("Output", text.strip_suffix(REFUSED).unwrap_or(text));
+    if has_failure(text, Error::Refused) { kept + REFUSED } else { kept }
 }
 
 /// Whether the object below this path maps names to values.
