@@ -1,6 +1,8 @@
 //! The name that was probably meant.
 
-/// How many wrong letters a text may have to be taken for a misspelt name.
+use strsim::osa_distance as typos;
+
+/// How many wrong or swapped letters a text may have to be taken for a misspelt name.
 const TYPOS: usize = 3;
 
 /// `; did you mean ...?`, where a known name is near enough.
@@ -16,21 +18,6 @@ fn nearest<'a>(text: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a s
         .filter(|(typos, _)| *typos <= TYPOS.min(text.len() / 2))
         .min_by_key(|(typos, _)| *typos)
         .map(|(_, id)| id)
-}
-
-/// The Levenshtein distance of two texts: how many letters are inserted, deleted or replaced.
-fn typos(one: &str, other: &str) -> usize {
-    let other: Vec<char> = other.chars().collect();
-    let mut row: Vec<usize> = (0..=other.len()).collect();
-    for (at, char) in one.chars().enumerate() {
-        let mut next = vec![at + 1];
-        for ((expected, diagonal), above) in other.iter().zip(&row).zip(row.iter().skip(1)) {
-            let left = next.last().copied().unwrap_or(at + 1);
-            next.push((diagonal + usize::from(char != *expected)).min(above + 1).min(left + 1));
-        }
-        row = next;
-    }
-    row.last().copied().unwrap_or(0)
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use crate::paths::listening::{self, deaf};
 use crate::paths::{Instance, Server};
 use crate::placement::has_to_run;
 use crate::{Condition, Severity};
+use facts::NodeName;
 use facts::host::Protocol;
 use facts::service::{PublishedPort, Service};
 use std::collections::BTreeSet;
@@ -107,9 +108,10 @@ impl<'a> Asking<'a, '_> {
 
     /// A hop that only the nodes of these tasks show.
     pub(super) fn not_examined(&mut self, what: String, instances: &[Instance<'_>]) {
-        let node = instances.iter().find_map(|it| it.node.clone());
+        let is_other = |node: &&NodeName| self.view.snapshot.hosts.iter().all(|host| host.name != **node);
+        let node = instances.iter().filter_map(|it| it.node.as_ref()).find(is_other).cloned();
         let detail = node.as_ref().map_or_else(
-            || "no task was examined".to_owned(),
+            || "it was not probed".to_owned(),
             |node| format!("its task on {node} was not examined"),
         );
         self.hop(State::Unknown, what, detail);
