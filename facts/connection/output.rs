@@ -182,7 +182,7 @@ fn named_in(line: &str, error: Error) -> Vec<(&str, Option<u16>)> {
             && (is_addr
                 || at > 0
                     && ["at", "to", "host"].contains(&all[at - 1])
-                    && !["server", "host"].contains(&word));
+                    && !["connect", "server", "host"].contains(&word));
         // `main.go:12` is a place in the source.
         let is_place = !is_addr && !word.contains("://") && address.host.contains('.');
         let is_dns = address.port == Some(53);
