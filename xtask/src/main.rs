@@ -2,7 +2,6 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command prints")]
 #![expect(clippy::disallowed_methods, reason = "the developer commands start cargo, apt-get and chroot")]
 
-mod check;
 mod consumers;
 mod deny;
 mod dist;
@@ -36,14 +35,6 @@ enum Xtask {
         /// Only what needs neither root nor an engine: format, lints, pages, tests except live ones
         #[arg(long)]
         quick: bool,
-    },
-    /// Run the scenarios of one check
-    Check {
-        /// A check, a category or one scenario, such as swarm/even-managers [default: all]
-        id: Option<String>,
-        /// Rewrite their reports, for review
-        #[arg(long)]
-        rewrite: bool,
     },
     /// Install the packages that labs and tests need, with apt
     Install,
@@ -108,7 +99,6 @@ enum Xtask {
 fn main() -> ExitCode {
     let done = match Xtask::parse() {
         Xtask::Test { all, quick } => test::test(all, quick).map(|()| ExitCode::SUCCESS),
-        Xtask::Check { id, rewrite } => check::check(id.as_deref(), rewrite).map(|()| ExitCode::SUCCESS),
         Xtask::Install => test::install(false).map(|()| ExitCode::SUCCESS),
         Xtask::Dist => dist::dist("dist").map(|()| ExitCode::SUCCESS),
         Xtask::Package { binary } => package::package(binary).map(|()| ExitCode::SUCCESS),
