@@ -294,6 +294,7 @@ fn a_lab_whose_owner_was_killed_is_swept_up() {
 
 #[test]
 #[ignore = "the test above starts it"]
+#[expect(clippy::print_stdout, reason = "the test above reads this line")]
 fn owns_a_lab_until_it_is_killed() {
     let lab = Lab::builder().nodes(1).up().unwrap();
     println!("up: {}", lab.name());
