@@ -71,9 +71,12 @@ impl Values {
 
 /// The output of a health check may be a whole page. Of its words only those of a refused connection stay.
 fn health_output(harmless: &mut Harmless, text: &str) -> String {
-    const REFUSED: &str = " (connection refused)";
-    let kept = harmless.value("Output", text.strip_suffix(REFUSED).unwrap_or(text));
-    if has_failure(text, Error::Refused) { kept + REFUSED } else { kept }
+    const REFUSED: &str = "connection refused";
+    if !has_failure(text, Error::Refused) {
+        return harmless.value("Output", text);
+    }
+    let before = text.to_ascii_lowercase().find(REFUSED).map_or(text, |at| &text[..at]);
+    format!("{} {REFUSED}", harmless.value("Output", before.trim_end()))
 }
 
 /// Whether the object below this path maps names to values.
