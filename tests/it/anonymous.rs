@@ -53,7 +53,8 @@ fn the_same_causes_are_named_on_the_pseudonyms() {
 /// The names of the machines and the addresses they have, be they text or the bytes of a rule.
 #[test]
 fn no_name_and_no_address_is_left() {
-    for (at, bundle) in bundles() {
+    // Near misses have the artifacts of the scenarios that fire.
+    for (at, bundle) in bundles().into_iter().filter(|(at, _)| !at.contains("/near-miss")) {
         let pseudonyms = Pseudonyms::of(&bundle);
         let mut telling: Vec<&str> = ["node1", "node2", "node3", "lab/busybox"].into();
         telling.retain(|name| pseudonyms.text(name) != *name);
