@@ -304,23 +304,9 @@ impl Kind {
     }
 }
 
-/// The edit distance of two words.
+/// The edit distance of two words, in bytes.
 fn distance(one: &str, other: &str) -> usize {
-    let mut row: Vec<usize> = (0..=other.len()).collect();
-    for (at, a) in one.bytes().enumerate() {
-        let mut before = at;
-        let mut last = at + 1;
-        for (place, b) in row.iter_mut().skip(1).zip(other.bytes()) {
-            let changed = before + usize::from(a != b);
-            before = *place;
-            last = changed.min(last + 1).min(before + 1);
-            *place = last;
-        }
-        if let Some(first) = row.first_mut() {
-            *first = at + 1;
-        }
-    }
-    row.last().copied().unwrap_or(0)
+    strsim::generic_levenshtein(&Vec::from(one), &Vec::from(other))
 }
 
 #[cfg(test)]
