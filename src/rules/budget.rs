@@ -102,7 +102,7 @@ impl Counter {
     }
 
     /// Counts a value with all in it. Maps are facts, which their copies share.
-    fn weigh(&self, value: &dyn Val, must_be_stored: bool) -> Result<(), ExecutionError> {
+    fn add_size(&self, value: &dyn Val, must_be_stored: bool) -> Result<(), ExecutionError> {
         let text = values::text(value);
         if must_be_stored && text.is_some_and(|text| text.contains(redaction::WITHHELD)) {
             return Err(ExecutionError::function_error(
@@ -112,7 +112,7 @@ impl Counter {
         }
         let bytes = text.map(str::len).or_else(|| Some(value.downcast_ref::<CelBytes>()?.inner().len()));
         self.add(1 + (bytes.unwrap_or(0) / BYTES_OF_VALUE) as u64)?;
-        values::elements(value).iter().try_for_each(|element| self.weigh(element.as_ref(), must_be_stored))
+        values::elements(value).iter().try_for_each(|element| self.add_size(element.as_ref(), must_be_stored))
     }
 }
 
@@ -127,17 +127,17 @@ pub(super) fn add_functions(context: &mut Context<'_, '_>) {
     let read = Counter::new(MOST_READ, "values are read");
     // The standard library declares none of these names, which is all that adding one can fail for.
     drop(context.add_function(STEP, move || steps.add(1).map(|()| true)));
-    drop(context.add_function(BUILT, weighing(built, false)));
-    drop(context.add_function(READ, weighing(read.clone(), false)));
-    drop(context.add_function(READ_STORED, weighing(read.clone(), true)));
+    drop(context.add_function(BUILT, measuring(built, false)));
+    drop(context.add_function(READ, measuring(read.clone(), false)));
+    drop(context.add_function(READ_STORED, measuring(read.clone(), true)));
     drop(context.add_function(MATCHES, matching(read)));
 }
 
 /// Returns its argument, and counts it.
-fn weighing(counter: Arc<Counter>, must_be_stored: bool) -> Function {
+fn measuring(counter: Arc<Counter>, must_be_stored: bool) -> Function {
     Box::new(move |call| {
         let value = call.args.pop().ok_or_else(|| ExecutionError::function_error(call.name, "no value"))?;
-        counter.weigh(value.as_ref(), must_be_stored)?;
+        counter.add_size(value.as_ref(), must_be_stored)?;
         Ok(value)
     })
 }

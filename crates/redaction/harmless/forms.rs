@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::LazyLock;
 
-/// Words of configuration and names of programs that nobody chooses as a secret.
+/// Words of configuration and names of programs that are too common to be a secret.
 static VOCABULARY: LazyLock<BTreeSet<&str>> =
     LazyLock::new(|| include_str!("vocabulary.txt").split_whitespace().collect());
 
