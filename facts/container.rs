@@ -1,6 +1,7 @@
 //! The containers of tasks on this node, and the state inside each of them.
 
-use crate::host::{Interface, Listener};
+use crate::firewall::Ruleset;
+use crate::host::{Interface, Listener, Route};
 use crate::link::Outcome;
 use crate::service::PublishedPort;
 use crate::{ContainerId, Fact, NetworkId, ServiceId, TaskId};
@@ -96,6 +97,13 @@ pub struct Netns {
     /// Whether it has a default route. Older bundles lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub default_route: Option<bool>,
+    /// Its IPv4 routes. Older bundles lack them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub routes: Option<Vec<Route>>,
+    /// Its firewall tables, where one of them may drop packets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<serde_json::Value>")]
+    pub firewall: Option<Ruleset>,
     /// Whether a signal has stopped the first process of the container (SIGSTOP).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stopped: bool,

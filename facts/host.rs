@@ -194,7 +194,7 @@ pub fn mac_bytes(mac: &str) -> Option<[u8; 6]> {
     bytes?.try_into().ok()
 }
 
-/// A policy rule (`ip rule`) for the packets to or from some addresses that precedes the main table.
+/// A policy rule (`ip rule`) for the packets of some addresses or ports that precedes the main table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PolicyRule {
     /// Its place among the rules; the lowest comes first, before the main table (32766).
@@ -205,6 +205,12 @@ pub struct PolicyRule {
     pub from: Option<Address>,
     /// The addresses of the receivers; all without it.
     pub to: Option<Address>,
+    /// The number of the IP protocol; all without it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub protocol: Option<u8>,
+    /// The first and the last destination port; all without it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ports: Option<(u16, u16)>,
     /// The table that it looks up, with its routes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub table: Option<RouteTable>,
@@ -220,6 +226,11 @@ pub struct RouteTable {
 }
 
 impl PolicyRule {
+    /// Whether it applies only to some protocols or ports.
+    pub fn is_by_flow(&self) -> bool {
+        self.protocol.is_some() || self.ports.is_some()
+    }
+
     /// The errno for local programs (`fib4_rule_action`). That of `unreachable` differs from a route's.
     pub fn errno(&self) -> Option<i32> {
         match self.kind {

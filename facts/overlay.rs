@@ -1,5 +1,6 @@
 //! The data plane of an overlay in the kernel of one node, and the probes over it.
 
+use crate::firewall::Ruleset;
 use crate::link::{Burst, Outcome};
 use crate::network::Network;
 use crate::{NetworkId, Why};
@@ -47,6 +48,35 @@ pub struct EngineNamespaces {
     /// The interfaces of overlays that pass no packets. Absent in bundles of older versions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub idle: Vec<IdleInterface>,
+    /// The interfaces of overlays with a smaller MTU than the other ports of their bridge.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub narrow: Vec<NarrowInterface>,
+    /// The namespaces of overlays with firewall rules that see the packets of their bridge.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub filtered: Vec<FilteredOverlay>,
+}
+
+/// An interface in the namespace of an overlay that passes only small packets.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct NarrowInterface {
+    /// The namespace it is in.
+    pub namespace: String,
+    /// Its name.
+    pub name: String,
+    /// Its MTU in bytes.
+    pub mtu: u32,
+    /// The largest MTU of a port of the bridge.
+    pub others: u32,
+}
+
+/// The firewall in the namespace of an overlay.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct FilteredOverlay {
+    /// The namespace.
+    pub namespace: String,
+    /// The tables that may drop packets.
+    #[schemars(with = "serde_json::Value")]
+    pub firewall: Ruleset,
 }
 
 /// An interface in the namespace of an overlay that passes no packets: it is down, or it is no port of the bridge.

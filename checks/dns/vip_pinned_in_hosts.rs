@@ -1,4 +1,5 @@
 use crate::model::configured_hosts::contains_host;
+use crate::remedies::host_entry::remove_entry;
 use crate::remedy::shell_quote;
 use crate::service_change::update;
 use crate::{
@@ -225,34 +226,6 @@ fn tasks_elsewhere(host: &Host, containers: &[Container], view: &View<'_>, out: 
             finding.severity(Severity::Info);
         }
     }
-}
-
-fn remove_entry(service: &str, name: &str, addr: IpAddr, view: &View<'_>) -> Remedy {
-    Remedy {
-        title: format!("Remove {name} from the hosts file of {service}").into(),
-        risk: Risk::Disruptive,
-        impact: format!("The tasks of {service} restart.").into(),
-        steps: vec![remove_entry_step(service, name, addr, view)],
-    }
-}
-
-fn remove_entry_step(service: &str, name: &str, addr: IpAddr, view: &View<'_>) -> Step {
-    let services = view.snapshot.services.get().ok();
-    let spec = services.and_then(|all| all.iter().find(|it| it.name == service));
-    if spec.is_some_and(|spec| spec.mounts.iter().any(|mount| mount.target == "/etc/hosts")) {
-        return Step::Manual {
-            node: view.manager().map_or(Target::AnyManager, Target::Node),
-            text: format!(
-                "remove the line of {name} from the file that {service} mounts over /etc/hosts, or remove the mount"
-            ),
-            commands: vec![format!("docker service update --mount-rm /etc/hosts {}", shell_quote(service))],
-        };
-    }
-    let text = format!(
-        "remove the host entry for {name} from the service, and from `extra_hosts` in its stack file"
-    );
-    let change = ServiceChange::HostEntryGone { name: name.to_owned(), addr: addr.to_string() };
-    update(view, service, text, vec![change])
 }
 
 /// A hostname that is unique to each task and no service name. A setup that may be deliberate gets a manual choice.

@@ -1,13 +1,15 @@
-use super::firewall::forwarding::{Forwarding, published};
+use super::firewall::forwarding::{Forwarding, on_bridge};
+use super::firewall::published::{Block, Published, published_ports};
 use super::firewall::rule_owner::{BanProgram, RuleOwner, render};
 use crate::model::gateway_bridge::{GATEWAY, working};
 use crate::remedy::shell_quote;
-use crate::{Evidence, Findings, FirewallChange, Judged, Remedy, Risk, Severity, Step, Subject, View};
+use crate::{
+    Evidence, Findings, FirewallChange, Judged, Remedy, Risk, Severity, Step, Subject, Target, View,
+};
 use facts::firewall::{Direction, Flow, Location, Outcome, Ruleset, evaluate, evaluate_on_bridge};
-use facts::host::{Address, Interface, Protocol};
+use facts::host::Protocol;
 use facts::{Gap, Host, Seen, Why};
 use std::collections::BTreeSet;
-use std::net::{IpAddr, SocketAddr};
 
 check! {
     /// The firewall of this node does not forward outgoing traffic of containers on overlay networks, or the replies.
@@ -21,10 +23,10 @@ check! {
     /// Run the commands of the remedy. They use the tool that owns the rule.
     ///
     /// ## When it is wrong
-    /// When containers must not reach anything outside. A published port may be closed on purpose, so that is a warning
-    /// only. The check evaluates one outgoing connection, to port 443 of an address behind the default route, and one
-    /// connection from there to each port that a service publishes. Rules for other addresses or ports
-    /// are not detected. A rule that blocks single tasks is a warning, unless fail2ban or CrowdSec added it.
+    /// When containers must not reach anything outside. A port of the routing mesh, or one that some clients reach,
+    /// may be closed on purpose, so that is a warning. The check evaluates one outgoing connection, to port 443 of an address
+    /// behind the default route, and connections from there and from the networks of the node to each published port.
+    /// Rules for other addresses or ports are not detected. A rule that blocks single tasks is a warning, unless fail2ban or CrowdSec added it.
     ///
     /// Source: moby `libnetwork/drivers/bridge/setup_ip_tables.go`; Docker docs "Packet filtering and firewalls";
     /// tailscale#12206; firewalld.conf(5), `StrictForwardPorts`.
@@ -145,70 +147,7 @@ fn single_tasks(
     Ok(())
 }
 
-/// The address that a container has in the subnet of the bridge.
-fn on_bridge(interfaces: &[Interface], subnet: Address) -> Option<IpAddr> {
-    let mut addresses = interfaces.iter().flat_map(|one| &one.addresses).map(|own| own.addr);
-    addresses.find(|addr| *addr != subnet.addr && subnet.covers(*addr))
-}
-
-/// A published port, with its service.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Published<'a> {
-    service: &'a str,
-    port: u16,
-    protocol: Protocol,
-    /// The address and port of the task, where the port bypasses the routing mesh.
-    task: Option<SocketAddr>,
-}
-
-impl Published<'_> {
-    /// The port that forwarding rules see.
-    fn forwarded(&self) -> u16 {
-        self.task.map_or(self.port, |task| task.port())
-    }
-
-    /// The port with its service, as a summary names it.
-    fn describe(&self) -> String {
-        match self.protocol {
-            Protocol::Udp => format!("{}/udp of {}", self.port, self.service),
-            _ => format!("{} of {}", self.port, self.service),
-        }
-    }
-}
-
-/// The published ports. Only a manager knows the protocol; a worker knows ports alone, and they are taken as TCP.
-fn published_ports<'a>(host: &'a Host, view: &'a View<'_>) -> Result<BTreeSet<Published<'a>>, Gap> {
-    let services = view.snapshot.services.get().map(|services| services.value.as_slice()).unwrap_or_default();
-    let protocol = |service: &str, published: u16| {
-        let ports = services.iter().filter(|one| one.name == service).flat_map(|one| &one.ports);
-        ports
-            .filter(|port| port.published == published)
-            .find_map(|port| port.protocol)
-            .unwrap_or(Protocol::Tcp)
-    };
-    let ports = published(host)?.into_iter().map(|port| Published {
-        service: &port.service,
-        port: port.published,
-        protocol: protocol(&port.service, port.published),
-        task: None,
-    });
-    let mut ports: BTreeSet<_> = ports.collect();
-    let Some((_, subnet)) = working(host)? else { return Ok(ports) };
-    let containers = host.containers.get().into_iter().flat_map(|all| all.iter());
-    for container in containers.filter(|container| !container.ports.is_empty()) {
-        let netns = container.netns.get().ok();
-        let Some(addr) = netns.and_then(|netns| on_bridge(&netns.interfaces, subnet)) else { continue };
-        ports.extend(container.ports.iter().map(|port| Published {
-            service: &container.service_name,
-            port: port.published,
-            protocol: Protocol::Tcp,
-            task: Some(SocketAddr::new(addr, port.target)),
-        }));
-    }
-    Ok(ports)
-}
-
-/// Packets to published ports. Packets that reach the engine's own chains, or the end of the chain, are not judged here.
+/// Packets to published ports.
 fn inward(
     host: &Host,
     view: &View<'_>,
@@ -216,60 +155,57 @@ fn inward(
     firewall: &Seen<Ruleset>,
     out: &mut Findings<'_>,
 ) -> Judged {
-    let own = |chain: &str| chain.starts_with("DOCKER") && chain != "DOCKER-USER";
-    let mut blocked: Vec<(Location<'_>, bool, Vec<Published<'_>>)> = Vec::new();
+    let mut blocked: Vec<(Block<'_>, Vec<Published<'_>>)> = Vec::new();
     let mut undetermined = None;
     for port in published_ports(host, view)? {
-        let mut packet = forwarding.inward(port.protocol, port.forwarded());
-        packet.destination = port.task.map_or(packet.destination, |task| task.ip());
-        match evaluate(&firewall.value, &packet) {
-            Outcome::Blocked { location, rejected, .. }
-                if location.rule.is_some() && !location.path.iter().any(|chain| own(chain)) =>
-            {
-                match blocked
-                    .iter_mut()
-                    .find(|(other, ..)| other.rule == location.rule && other.chain == location.chain)
-                {
-                    Some((_, _, ports)) => ports.push(port),
-                    None => blocked.push((location, rejected.is_some(), vec![port])),
+        match port.blocked(host, forwarding, firewall) {
+            Ok(Some(block)) => match blocked.iter_mut().find(|(other, _)| other.is_like(&block)) {
+                Some((other, ports)) => {
+                    other.for_all |= block.for_all;
+                    ports.push(port);
                 }
-            }
-            Outcome::Undetermined { location, depends_on, .. } => {
-                undetermined.get_or_insert_with(|| {
-                    format!(
-                        "whether port {} is forwarded depends on {depends_on} in {}",
-                        port.describe(),
-                        render(&location)
-                    )
-                });
-            }
-            // Docker redirects packets to a published port itself.
-            Outcome::Blocked { .. } | Outcome::Passes | Outcome::Redirected { .. } => {}
+                None => blocked.push((block, vec![port])),
+            },
+            Ok(None) => {}
+            Err(what) => drop(undetermined.get_or_insert(what)),
         }
     }
-    for (location, rejects, ports) in blocked {
-        let owner = RuleOwner::of(&location);
+    for (Block { location, rejects, lacks_engine_rule, for_all }, ports) in blocked {
+        let (owner, rule, node) = (RuleOwner::of(&location), render(&location), &host.name);
+        let listed = ports.iter().map(Published::describe).collect::<Vec<_>>().join(", ");
         let verb = if rejects { "rejects" } else { "drops" };
+        let summary = match lacks_engine_rule {
+            true => format!("dockerd's firewall rule for the published port {listed} is missing on {node}"),
+            false => {
+                format!("{} on {node} {verb} packets to the published port {listed}: {rule}", owner.name())
+            }
+        };
         let remedy = match owner {
+            _ if lacks_engine_rule => publish_again(&ports),
             RuleOwner::Ufw => let_in_by_ufw(host, &ports),
             _ => remedy(host, &owner, &location, &firewall.value),
         };
-        let ports = ports.iter().map(Published::describe).collect::<Vec<_>>().join(", ");
-        let summary = format!(
-            "{} on {} {verb} packets to the published port {ports}: {}",
-            owner.name(),
-            host.name,
-            render(&location)
-        );
-        let shown = Evidence::value(firewall, format!("published port {ports}: {}", render(&location)));
-        out.report(Subject::Node(host.name.clone()), summary, shown)
-            .severity(Severity::Warning)
-            .remedy(remedy);
+        let shown = Evidence::value(firewall, format!("published port {listed}: {rule}"));
+        let severity = if for_all { Severity::Error } else { Severity::Warning };
+        out.report(Subject::Node(node.clone()), summary, shown).severity(severity).remedy(remedy);
     }
     match undetermined {
         Some(what) => Err(Gap { source: firewall.source.clone(), why: Why::Undecidable { what } }),
         None => Ok(()),
     }
+}
+
+/// The engine writes the rules for a port in host mode when it starts the container.
+fn publish_again(ports: &[Published<'_>]) -> Remedy {
+    let services: BTreeSet<&str> = ports.iter().map(|port| port.service).collect();
+    Remedy::restarting_tasks(
+        format!("Replace the tasks of {}", Vec::from_iter(services.iter().copied()).join(", ")),
+        vec![Step::Manual {
+            node: Target::AnyManager,
+            text: "the engine writes the rules for each new task; then find what deleted them, such as a firewall script".into(),
+            commands: services.iter().map(|it| format!("docker service update --force {}", shell_quote(it))).collect(),
+        }],
+    )
 }
 
 /// Routes new connections to published ports, which ufw-docker drops unless a rule of ufw allows them.

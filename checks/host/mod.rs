@@ -12,7 +12,7 @@ mod disk_errors;
 mod disk_full;
 mod docker_chains_missing;
 mod ephemeral_ports;
-mod firewall;
+pub(crate) mod firewall;
 mod firewall_drops_access;
 mod firewall_drops_swarm;
 mod forward_drop;
@@ -33,6 +33,7 @@ mod netfilter_modules_missing;
 mod nfs_server_unreachable;
 mod out_of_memory;
 mod packages;
+mod policy_rule_drops_swarm;
 mod port_range_overlap;
 mod reverse_path_filter;
 mod rule_refused;
@@ -48,6 +49,7 @@ use crate::BuiltIn;
 /// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[
     &firewall_drops_swarm::CHECK,
+    &policy_rule_drops_swarm::CHECK,
     &docker_chains_missing::CHECK,
     &forward_drop::CHECK,
     &disk_full::CHECK,

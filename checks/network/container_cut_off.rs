@@ -2,12 +2,12 @@ use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::Host;
 use facts::container::{Container, Netns};
-use facts::host::Interface;
+use facts::host::{Interface, Route};
 use facts::network::Network;
 use std::net::IpAddr;
 
 check! {
-    /// The container of a running task has lost an interface, an address, a network or its default route.
+    /// The container of a running task has lost an interface, an address, a network or a route.
     ///
     /// ## Why it matters
     /// The engine configures the network of a container once, when it starts the container. If a program in the container or on the
@@ -51,6 +51,8 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         } else if let Some(bare) = bare_gateway(container, netns) {
             let state = format!("interface {bare} on docker_gwbridge has lost its address");
             (state, format!("{bare} has no address, and there is no default route"))
+        } else if let Some((network, on)) = unrouted(container, netns) {
+            (format!("it has no route to {network}, the subnet of {on}"), format!("no route to {network}"))
         } else if container.attachments.is_empty() && netns.interfaces.iter().all(|one| one.name == "lo") {
             ("it is connected to no network".to_owned(), "no interface but lo".to_owned())
         } else if netns.default_route == Some(false)
@@ -84,6 +86,20 @@ fn lost_address<'a>(container: &'a Container, interfaces: &[Interface]) -> Optio
         .find(|one| one.kind == "veth" && !one.addresses.iter().any(|own| own.addr.is_ipv4()))?;
     let mut assigned = container.attachments.iter().filter_map(|it| Some((it.addr?, it.name.as_str())));
     assigned.find(|(addr, _)| !interfaces.iter().any(|one| one.holds(*addr)))
+}
+
+/// A subnet on which the container has an address and to which it has no direct route, with its network.
+fn unrouted<'a>(container: &'a Container, netns: &Netns) -> Option<(String, &'a str)> {
+    let routes = netns.routes.as_ref()?;
+    container.attachments.iter().find_map(|attachment| {
+        let addr = attachment.addr.filter(IpAddr::is_ipv4)?;
+        let interface = netns.interfaces.iter().find(|one| one.holds(addr))?;
+        let own = interface.addresses.iter().find(|own| own.addr == addr)?;
+        let is_direct =
+            |route: &Route| route.gateway.is_none() && route.interface.as_ref() == Some(&interface.name);
+        (!routes.iter().any(is_direct))
+            .then(|| (format!("{}/{}", own.network(), own.prefix), attachment.name.as_str()))
+    })
 }
 
 /// The interface to the outside, if it is left without an address. The engine does not list it among the networks.

@@ -8,6 +8,7 @@ mod attachment_missing;
 mod attachment_timeout;
 mod bridge_down;
 mod container_cut_off;
+mod container_firewall;
 mod data_path_unreachable;
 mod duplicate_address;
 mod duplicate_ip;
@@ -105,6 +106,7 @@ pub const CHECKS: &[&BuiltIn] = &[
     &addresses_exhausted::CHECK,
     &duplicate_address::CHECK,
     &container_cut_off::CHECK,
+    &container_firewall::CHECK,
     &ghost_endpoint::CHECK,
     &endpoint_missing::CHECK,
     &ipvs_backend_stale::CHECK,

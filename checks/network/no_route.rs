@@ -67,7 +67,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let mut cases: BTreeMap<Reason<'_>, Vec<Reach<'_>>> = BTreeMap::new();
     // Bundles of older versions lack the rules.
     let rules = host.policy_rules.get();
-    let rejecting = rules.as_ref().map(|rules| rules.as_slice()).unwrap_or_default();
+    let rejecting: Vec<_> =
+        rules.iter().flat_map(|rules| &rules.value).filter(|it| !it.is_by_flow()).collect();
     let sysctls = host.sysctls.get();
     // The kernel uses the larger of both values.
     let ignores_arp = |name: &str| {

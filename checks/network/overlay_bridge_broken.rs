@@ -1,8 +1,13 @@
+use crate::host::firewall::rule_owner::{removal, render};
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
 use facts::Host;
+use facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
+use facts::host::Protocol;
+use facts::network::Network;
+use facts::overlay::{EngineNamespaces, IdleInterface};
 
 check! {
-    /// In the namespace of an overlay network the bridge is down, or an interface is down or not connected to the bridge.
+    /// In the namespace of an overlay network an interface is down, off the bridge or has a small MTU, or a rule drops packets.
     ///
     /// ## Why it matters
     /// Every packet of a task passes the bridge of its overlay. Without a working connection to it a task reaches no other task,
@@ -10,7 +15,7 @@ check! {
     /// not look at the interfaces again.
     ///
     /// ## How to fix it
-    /// Connect the interface to the bridge, or set it up. Then find what changed it: a network manager, or a script that handles all
+    /// Run the command of the remedy, which undoes the change. Then find what changed it: a network manager, or a script that handles all
     /// interfaces of the host.
     ///
     /// ## When it is wrong
@@ -27,43 +32,94 @@ check! {
 /// The bridge in the namespace of each overlay.
 const BRIDGE: &str = "br0";
 
+/// What is wrong in the namespace of one overlay.
+struct Damage<'a> {
+    namespace: &'a str,
+    /// An interface, or the firewall.
+    part: &'a str,
+    state: String,
+    effect: &'static str,
+    shown: String,
+    /// Undoes it, inside the namespace.
+    command: String,
+}
+
 fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let networks = host.networks.get()?;
     let namespaces = host.engine_namespaces.get()?;
     for network in
         networks.iter().filter(|network| network.driver == "overlay" && !network.endpoints.is_empty())
     {
-        let idle: Vec<_> =
-            namespaces.idle.iter().filter(|one| network.has_namespace(&one.namespace)).collect();
-        // The other interfaces follow from the bridge.
-        let Some(worst) = idle.iter().find(|one| one.name == BRIDGE).or(idle.first()) else { continue };
-        let (name, interface) = (&network.name, &worst.name);
-        let state = if worst.up { format!("is not connected to {BRIDGE}") } else { "is down".to_owned() };
-        let effect = match interface.as_str() {
-            "vxlan0" => "its tasks there reach no other node",
-            BRIDGE => "its tasks there reach no other task",
-            _ => "a task there is cut off from it",
-        };
-        let summary = format!("{interface} of the overlay network {name} {state} on {}: {effect}", host.name);
-        let shown = |one: &&facts::overlay::IdleInterface| {
-            format!("{}: {} {}", one.namespace, one.name, if one.up { "has no bridge" } else { "is down" })
-        };
-        let shown = idle.iter().map(shown).collect::<Vec<_>>().join("; ");
-        let change = if worst.up { format!("master {BRIDGE}") } else { "up".to_owned() };
-        let command =
-            format!("nsenter --net=/run/docker/netns/{} ip link set {interface} {change}", worst.namespace);
+        let found = [idle, filtered, narrow].iter().find_map(|damage| damage(network, namespaces));
+        let Some(Damage { namespace, part, state, effect, shown, command }) = found else { continue };
+        let name = &network.name;
+        let summary = format!("{part} of the overlay network {name} {state} on {}: {effect}", host.name);
         out.report(Subject::Node(host.name.clone()), summary, Evidence::value(namespaces, shown))
             .also_affects(Subject::Network(name.clone()))
             .remedy(Remedy {
-                title: format!("Repair {interface} of {name} on {}", host.name).into(),
+                title: format!("Repair {part} of {name} on {}", host.name).into(),
                 risk: Risk::Manual,
                 impact: "Running tasks are not affected.".into(),
                 steps: vec![Step::Manual {
                     node: host.name.clone().into(),
-                    text: "change the interface in the namespace of the network, and find what changed it before".into(),
-                    commands: vec![command],
+                    text: "undo the change in the namespace of the network, and find what made it".into(),
+                    commands: vec![format!("nsenter --net=/run/docker/netns/{namespace} {command}")],
                 }],
             });
     }
     Ok(())
+}
+
+fn idle<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damage<'a>> {
+    let idle: Vec<_> = namespaces.idle.iter().filter(|one| network.has_namespace(&one.namespace)).collect();
+    // The other interfaces follow from the bridge.
+    let worst = *idle.iter().find(|one| one.name == BRIDGE).or(idle.first())?;
+    let shown = |one: &&IdleInterface| {
+        format!("{}: {} {}", one.namespace, one.name, if one.up { "has no bridge" } else { "is down" })
+    };
+    let change = if worst.up { format!("master {BRIDGE}") } else { "up".to_owned() };
+    Some(Damage {
+        namespace: &worst.namespace,
+        part: &worst.name,
+        state: if worst.up { format!("is not connected to {BRIDGE}") } else { "is down".to_owned() },
+        effect: match worst.name.as_str() {
+            "vxlan0" => "its tasks there reach no other node",
+            BRIDGE => "its tasks there reach no other task",
+            _ => "a task there is cut off from it",
+        },
+        shown: idle.iter().map(shown).collect::<Vec<_>>().join("; "),
+        command: format!("ip link set {} {change}", worst.name),
+    })
+}
+
+fn filtered<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damage<'a>> {
+    let overlay = namespaces.filtered.iter().find(|one| network.has_namespace(&one.namespace))?;
+    let addr = network.subnets.first()?.split('/').next()?.parse().ok()?;
+    let bridge = Link { name: BRIDGE.to_owned(), index: 0 };
+    let packet = Packet {
+        link: Some(bridge.clone()),
+        onward: Some(bridge),
+        ..Packet::first(Direction::Forward, Protocol::Tcp, addr, addr, None)
+    };
+    let Outcome::Blocked { location, .. } = evaluate(&overlay.firewall, &packet) else { return None };
+    Some(Damage {
+        namespace: &overlay.namespace,
+        part: "the firewall",
+        state: "drops all packets".to_owned(),
+        effect: "its tasks there reach no other task",
+        shown: format!("{}: {}", overlay.namespace, render(&location)),
+        command: removal(&location, &overlay.firewall),
+    })
+}
+
+fn narrow<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damage<'a>> {
+    let one = namespaces.narrow.iter().find(|one| network.has_namespace(&one.namespace))?;
+    Some(Damage {
+        namespace: &one.namespace,
+        part: &one.name,
+        state: format!("has the MTU {} instead of {}", one.mtu, one.others),
+        effect: "large packets are dropped",
+        shown: format!("{}: {} mtu {}", one.namespace, one.name, one.mtu),
+        command: format!("ip link set {} mtu {}", one.name, one.others),
+    })
 }

@@ -72,7 +72,7 @@ pub(crate) fn report<'f>(
         Fault::Outside(None) => finding.rests_on(Condition::Upstream).confidence(Confidence::Medium),
         Fault::Outside(Some(Outcome::Refused { .. })) => finding.confidence(Confidence::Medium),
         Fault::Outside(_) => finding.rests_on(Condition::Egress).confidence(Confidence::Medium),
-        Fault::Itself(_) | Fault::NoSuchName(_) | Fault::Gone(_) => finding,
+        Fault::Itself(_) | Fault::NoSuchName(_) | Fault::Overridden(_) | Fault::Gone(_) => finding,
     };
     finding.remedy(remedy(trace, fault, view))
 }
@@ -121,6 +121,11 @@ fn summary(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> String 
         Fault::NoTask => format!("{client} cannot reach {to}: no task of {server} runs"),
         Fault::NoRecord => {
             format!("{client} cannot resolve {host}, although {server} runs on a shared network")
+        }
+        Fault::Overridden(addr) => {
+            format!(
+                "{client} cannot reach {to}: its /etc/hosts has {addr} for {host}, which is not an address of {server}"
+            )
         }
         Fault::Gone(service) => format!(
             "{client} still connects to {to}, the address of a task of {} that has ended",
@@ -234,6 +239,7 @@ fn remedy(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
                 [format!("docker service update --force {quoted}")],
             )],
         ),
+        Fault::Overridden(addr) => crate::remedies::host_entry::remove_entry(client, &to.host, *addr, view),
         Fault::Gone(meant) => {
             let again = match trace
                 .caller

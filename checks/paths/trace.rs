@@ -32,6 +32,8 @@ pub(crate) enum Fault<'a> {
     NoTask,
     /// The server runs, and its name does not resolve.
     NoRecord,
+    /// The name leads to this address, which is not the server's and does not accept the connection.
+    Overridden(IpAddr),
     /// The address is that of a task that ended.
     Gone(&'a Service),
     /// A task does not answer.
@@ -53,7 +55,7 @@ impl Fault<'_> {
                 error == Error::Refused
             }
             Self::Unanswered(_) | Self::Outside(_) => error == Error::Unanswered,
-            Self::Gone(_) | Self::Vip => error != Error::Unresolved,
+            Self::Overridden(_) | Self::Gone(_) | Self::Vip => error != Error::Unresolved,
             Self::NoSharedNetwork | Self::NoTask => true,
         }
     }
@@ -154,6 +156,13 @@ impl<'a, 't> Trace<'a, 't> {
             return server.service.map(|_| Fault::NoRecord);
         }
         let port = self.dependency.port?;
+        if self.probe().is_some_and(|probe| probe.from_hosts_file)
+            && let Some(addr) = self.resolved().and_then(|all| all.first().copied())
+            && server.instances.iter().all(|it| !it.addrs.contains(&addr))
+            && self.connects().any(|it| it.addr == addr && it.outcome != Outcome::Open)
+        {
+            return Some(Fault::Overridden(addr));
+        }
         let outcome = |instance: &Instance<'_>| {
             self.connects().find(|it| instance.addrs.contains(&it.addr)).map(|it| &it.outcome)
         };

@@ -2,6 +2,7 @@
 
 pub(crate) mod app_address;
 pub(crate) mod forget_flows;
+pub(crate) mod host_entry;
 pub(crate) mod host_mode;
 pub(crate) mod init_flags;
 pub(crate) mod join_token;

@@ -109,7 +109,7 @@ fn severity(trace: &Trace<'_, '_>, fault: &Fault<'_>) -> Option<Severity> {
         }
         Fault::NoSharedNetwork => tried || matches!(trace.dependency.origin, Origin::File { .. }),
         Fault::NoSuchName(_) | Fault::Outside(_) => tried && !caller.is_plain(),
-        Fault::NoTask | Fault::NoRecord | Fault::Gone(_) | Fault::Vip => tried,
+        Fault::NoTask | Fault::NoRecord | Fault::Overridden(_) | Fault::Gone(_) | Fault::Vip => tried,
     };
     let is_certain = match fault {
         Fault::Outside(_) | Fault::Itself(None) => false,

@@ -649,7 +649,7 @@ const START_ERRORS: &[StartError] = &[
         ],
     },
     StartError {
-        pattern: "sethostname: invalid argument",
+        pattern: r"sethostname: invalid argument|hostname .* is too long \(maximum 64 bytes\)",
         state: "its hostname is longer than the 64 bytes that Linux allows",
         place: Place::Manager,
         text: "choose a shorter hostname; a template counts with its values, and the ID of a task or a node has 25 characters",

@@ -65,6 +65,11 @@ pub fn evaluate<'a>(ruleset: &'a Ruleset, packet: &Packet) -> Outcome<'a> {
     go(ruleset, &mut packet_state, Layer::Ip)
 }
 
+/// Evaluates the chains that a received packet passes until it is routed, or until a rule changes its destination.
+pub fn evaluate_before_routing<'a>(ruleset: &'a Ruleset, packet: &Packet) -> Outcome<'a> {
+    go(ruleset, &mut PacketState::new(packet, &ruleset.ipsets), Layer::BeforeRouting)
+}
+
 /// Evaluates the chains of the family bridge for a packet that the host receives from an unknown port of a bridge
 /// ([`Direction::In`]), or sends to one ([`Direction::Out`]).
 pub fn evaluate_on_bridge<'a>(ruleset: &'a Ruleset, packet: &Packet, direction: Direction) -> Outcome<'a> {
@@ -77,13 +82,17 @@ pub fn evaluate_on_bridge<'a>(ruleset: &'a Ruleset, packet: &Packet, direction: 
 enum Layer {
     Bridge,
     Ip,
+    /// The IP tables, up to the routing decision.
+    BeforeRouting,
 }
 
 fn go<'a>(ruleset: &'a Ruleset, packet_state: &mut PacketState<'_>, layer: Layer) -> Outcome<'a> {
     let packet = packet_state.packet;
     let mut open = None;
     let mut left = RULE_LIMIT;
-    for hook in hooks(packet) {
+    for hook in
+        hooks(packet).iter().filter(|hook| layer != Layer::BeforeRouting || **hook <= Hook::Prerouting)
+    {
         for Stop { table, chain, base, unordered } in at(ruleset, packet, *hook, layer) {
             packet_state.enter(base);
             if unordered && ruleset.tables.iter().any(marks) {
@@ -107,6 +116,10 @@ fn go<'a>(ruleset: &'a Ruleset, packet_state: &mut PacketState<'_>, layer: Layer
             if ends(&end) && may.iter().all(|(other, _)| ends(other)) {
                 let before = open.is_some() || unordered || !may.is_empty();
                 return end.outcome(before);
+            }
+            // Later chains see another packet.
+            if layer == Layer::BeforeRouting && matches!(end.kind, Kind::Redirect(_)) && may.is_empty() {
+                return open.unwrap_or_else(|| end.outcome(false));
             }
             // A packet that certainly passes is not undetermined, whichever rule accepts it.
             let passes = |end: &End<'_>| end.kind == Kind::Accept;

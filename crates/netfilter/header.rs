@@ -103,7 +103,33 @@ const UNICAST: u32 = 1;
 const LOCAL: u32 = 2;
 
 impl Packet {
-    pub(super) fn number(&self) -> u8 {
+    /// The first packet of a connection from an ephemeral port, on an unknown interface.
+    pub fn first(
+        direction: Direction,
+        protocol: Protocol,
+        source: IpAddr,
+        destination: IpAddr,
+        port: Option<u16>,
+    ) -> Self {
+        Self {
+            direction,
+            flow: Flow::New,
+            protocol,
+            source,
+            destination,
+            source_port: None,
+            destination_port: port,
+            link: None,
+            onward: None,
+            source_mac: None,
+            vni: None,
+            owner: None,
+            redirected: false,
+        }
+    }
+
+    /// The number of its IP protocol.
+    pub fn number(&self) -> u8 {
         match self.protocol {
             Protocol::Tcp => 6,
             Protocol::Udp => 17,

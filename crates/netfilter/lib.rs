@@ -20,7 +20,7 @@ use std::fmt;
 
 pub use bpf::{Instruction, Number, Step};
 pub use bytes::Bytes;
-pub use evaluate::{Location, Outcome, evaluate, evaluate_on_bridge};
+pub use evaluate::{Location, Outcome, evaluate, evaluate_before_routing, evaluate_on_bridge};
 pub use expr::{Expr, Fib, Load, Net, Op, Ports, Range16, Side, Xt};
 pub use header::{Direction, Flow, Link, Packet, Protocol};
 pub use ipset::{IpSet, Member, Part, Reach};
@@ -35,6 +35,18 @@ pub struct Ruleset {
     /// The ipsets, if iptables rules refer to any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ipsets: Vec<IpSet>,
+}
+
+impl Ruleset {
+    /// The tables that may drop a packet: those with a base chain that is not for NAT and has a rule or the policy drop.
+    #[must_use]
+    pub fn filters(mut self) -> Option<Self> {
+        let filters = |chain: &Chain| {
+            chain.base.as_ref().is_some_and(|base| !base.nat && (base.drops || !chain.rules.is_empty()))
+        };
+        self.tables.retain(|table| table.chains.iter().any(filters));
+        (!self.tables.is_empty()).then_some(self)
+    }
 }
 
 /// A table.

@@ -151,6 +151,9 @@ pub enum Error {
 pub struct Probe {
     /// The addresses of the host, or the reason why it has none.
     pub resolved: Result<Vec<IpAddr>, String>,
+    /// Whether they are from `/etc/hosts` of the container, and not from DNS.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub from_hosts_file: bool,
     /// The connections to them, and to the tasks behind a VIP.
     pub connects: Vec<Connect>,
 }

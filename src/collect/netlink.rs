@@ -48,7 +48,7 @@ pub(super) async fn routes(session: &Session) -> Vec<Artifact> {
 }
 
 pub(super) async fn policy_rules(session: &Session) -> Vec<Artifact> {
-    let read = || rules_by_address().map_err(|error| gap(&error));
+    let read = || plain_rules().map_err(|error| gap(&error));
     session.read_here::<artifact::PolicyRules>("netlink: RTM_GETRULE", read).await
 }
 
@@ -216,12 +216,12 @@ fn table_of(message: &RouteMessage) -> u32 {
     long.unwrap_or(message.header.table.into())
 }
 
-/// The policy rules that reject packets, or look up another table for them, by their addresses alone, in their order.
-fn rules_by_address() -> io::Result<Vec<PolicyRule>> {
+/// The policy rules that reject packets, or look up another table for them, by their addresses and ports alone, in their order.
+fn plain_rules() -> io::Result<Vec<PolicyRule>> {
     let mut rules = Vec::new();
     for message in dump(NETLINK_ROUTE, RouteNetlinkMessage::GetRule(RuleMessage::default()))? {
         if let RouteNetlinkMessage::NewRule(message) = message {
-            rules.extend(rule_by_address(&message));
+            rules.extend(plain_rule(&message));
         }
     }
     // One list of the routes serves all rules, and most hosts have none that needs it.
@@ -236,7 +236,7 @@ fn rules_by_address() -> io::Result<Vec<PolicyRule>> {
 }
 
 /// One with another selector, such as a firewall mark, may not apply to packets of the engine, and is none.
-fn rule_by_address(message: &RuleMessage) -> Option<PolicyRule> {
+fn plain_rule(message: &RuleMessage) -> Option<PolicyRule> {
     let RuleHeader { dst_len, src_len, action, flags, tos, .. } = message.header;
     let kind = match action {
         RuleAction::Blackhole => RouteKind::Blackhole,
@@ -246,28 +246,29 @@ fn rule_by_address(message: &RuleMessage) -> Option<PolicyRule> {
         _ => return None,
     };
     let mut looked_up = u32::from(message.header.table);
-    let mut rule = PolicyRule { priority: 0, kind, from: None, to: None, table: None };
+    let mut rule =
+        PolicyRule { priority: 0, kind, from: None, to: None, protocol: None, ports: None, table: None };
     for attribute in &message.attributes {
         match attribute {
             RuleAttribute::Priority(priority) => rule.priority = *priority,
             RuleAttribute::Table(number) => looked_up = *number,
             RuleAttribute::Destination(addr) => rule.to = Some(Address { addr: *addr, prefix: dst_len }),
             RuleAttribute::Source(addr) => rule.from = Some(Address { addr: *addr, prefix: src_len }),
+            RuleAttribute::IpProtocol(protocol) => rule.protocol = u8::try_from(i32::from(*protocol)).ok(),
+            RuleAttribute::DestinationPortRange(range) => rule.ports = Some((range.start, range.end)),
             RuleAttribute::FwMark(_)
             | RuleAttribute::Iifname(_)
             | RuleAttribute::Oifname(_)
             | RuleAttribute::TunId(_)
             | RuleAttribute::L3MDev(true)
             | RuleAttribute::UidRange(_)
-            | RuleAttribute::IpProtocol(_)
-            | RuleAttribute::SourcePortRange(_)
-            | RuleAttribute::DestinationPortRange(_) => return None,
+            | RuleAttribute::SourcePortRange(_) => return None,
             _ => {}
         }
     }
-    let by_addresses = tos == 0 && !flags.contains(RuleFlags::Invert);
+    let is_plain = tos == 0 && !flags.contains(RuleFlags::Invert);
     rule.table = (kind == RouteKind::Unicast).then(|| RouteTable { number: looked_up, routes: Vec::new() });
-    (by_addresses && (rule.from.is_some() || rule.to.is_some())).then_some(rule)
+    (is_plain && (rule.from.is_some() || rule.to.is_some() || rule.is_by_flow())).then_some(rule)
 }
 
 /// The kind of a route; none for broadcast and similar routes.

@@ -6,6 +6,7 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
@@ -53,7 +54,9 @@ impl Node {
             run(Command::new("tar").arg("--directory").arg(&root).args(create).arg(new).arg(".")).map(drop)
         });
         let bytes = fs::read(tar.with_context(|| format!("failed to make an image of {packages}"))?)?;
-        let output = self.command(&["docker", "import", "-", image])?.stdin(bytes).run()?;
+        // With the image store of containerd, the engine compresses the layer.
+        let import = self.command(&["docker", "import", "-", image])?.timeout(Duration::from_secs(600));
+        let output = import.stdin(bytes).run()?;
         ensure!(output.success(), "{}: failed to import {image}: {}", self.name(), output.stderr.trim());
         Ok(())
     }

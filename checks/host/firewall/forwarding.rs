@@ -2,7 +2,7 @@
 
 use crate::model::gateway_bridge::GATEWAY;
 use facts::firewall::{Direction, Expr, Flow, Link, Packet, Ruleset, Xt};
-use facts::host::{Address, Protocol};
+use facts::host::{Address, Interface, Protocol};
 use facts::network::MeshPort;
 use facts::{Gap, Host};
 use std::collections::BTreeSet;
@@ -121,6 +121,12 @@ impl Forwarding {
 pub(in crate::host) fn published(host: &Host) -> Result<BTreeSet<&MeshPort>, Gap> {
     let networks = &host.networks.get()?.value;
     Ok(networks.iter().filter(|network| network.ingress).flat_map(|network| &network.ports).collect())
+}
+
+/// The address that a container has in the subnet of the bridge.
+pub(in crate::host) fn on_bridge(interfaces: &[Interface], subnet: Address) -> Option<IpAddr> {
+    let mut addresses = interfaces.iter().flat_map(|one| &one.addresses).map(|own| own.addr);
+    addresses.find(|addr| *addr != subnet.addr && subnet.covers(*addr))
 }
 
 fn after(addr: Ipv4Addr) -> Ipv4Addr {

@@ -1,5 +1,6 @@
 //! Which tool owns a rule, and so with which command it is changed.
 
+use crate::remedy::shell_quote;
 use facts::firewall::{Family, Location, Ruleset};
 
 /// The tool that a rule belongs to.
@@ -119,7 +120,7 @@ impl RuleOwner {
 }
 
 /// The rule or policy at a location, in the syntax of its tool.
-pub(in crate::host) fn render(location: &Location<'_>) -> String {
+pub(crate) fn render(location: &Location<'_>) -> String {
     let (table, chain) = (location.table, location.chain);
     let iptables = match RuleOwner::of(location) {
         RuleOwner::Nft | RuleOwner::Firewalld { .. } => false,
@@ -136,6 +137,20 @@ pub(in crate::host) fn render(location: &Location<'_>) -> String {
                 format!("{} {} {}: {written} # handle {}", table.family, table.name, chain.name, rule.handle)
             }
         },
+    }
+}
+
+/// The command that deletes the rule at a location, or makes its policy accept.
+pub(crate) fn removal(location: &Location<'_>, ruleset: &Ruleset) -> String {
+    let (table, chain) = (shell_quote(&location.table.name), shell_quote(&location.chain.name));
+    let (owner, family) = (RuleOwner::of(location), location.table.family);
+    match (matches!(owner, RuleOwner::Iptables { .. }), location.rule) {
+        (true, Some((number, _))) => format!("{} -t {table} -D {chain} {number}", owner.program(ruleset)),
+        (true, None) => format!("{} -t {table} -P {chain} ACCEPT", owner.program(ruleset)),
+        (false, Some((_, rule))) => {
+            format!("nft delete rule {family} {table} {chain} handle {}", rule.handle)
+        }
+        (false, None) => format!("nft chain {family} {table} {chain} '{{ policy accept; }}'"),
     }
 }
 

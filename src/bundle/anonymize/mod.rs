@@ -121,6 +121,10 @@ impl Pseudonyms {
             Value::String(text) if text.contains("-----BEGIN ") => {}
             Value::String(text) => *text = self.text(text),
             Value::Array(list) => list.iter_mut().for_each(|value| self.json(value, below)),
+            Value::Object(map) if below == "firewall" && map.contains_key("tables") => {
+                let rules = filter::replaced(value.to_string().as_bytes(), &self.addresses);
+                *value = rules.and_then(|rules| serde_json::from_slice(&rules).ok()).unwrap_or_default();
+            }
             Value::Object(map) => {
                 let named = KEYED_BY_NAME.contains(&below);
                 // The name of a setting is a program's word.

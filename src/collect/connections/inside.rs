@@ -7,7 +7,7 @@ use crate::collect::probe::tcp;
 use crate::collect::{sockets, why};
 use facts::Why;
 use facts::connection::{Client, Dependency, Error, Failure, Origin, PROXY_FILES, Probe, includes};
-use facts::container::Connect;
+use facts::container::{Attachment, Connect, HostsFile};
 use futures_util::future::join_all;
 use std::collections::BTreeSet;
 use std::io;
@@ -79,15 +79,36 @@ fn unanswered(table: &str) -> BTreeSet<SocketAddr> {
     table.lines().filter_map(waits).collect()
 }
 
+/// A file of the container; empty where it cannot be read.
+pub(super) fn text(process: &Process, path: &str) -> String {
+    String::from_utf8_lossy(&process.file(path).ok().flatten().unwrap_or_default()).into_owned()
+}
+
+/// The addresses at which a program of the container may have tried a host.
+pub(super) fn addresses(
+    host: &str,
+    hosts: &HostsFile,
+    directory: &Directory,
+    own: &[Attachment],
+) -> Vec<IpAddr> {
+    let fixed = hosts.lines_for(host).map(|line| line.addr).filter(|addr| !addr.is_loopback());
+    fixed.chain(directory.addresses(host, own)).collect()
+}
+
 /// Resolves the dependencies of the client and connects to them, as its program would.
-pub(super) fn probe(process: &Process, client: &mut Client, directory: &Directory) -> Result<(), Why> {
+pub(super) fn probe(
+    process: &Process,
+    client: &mut Client,
+    hosts: &HostsFile,
+    directory: &Directory,
+) -> Result<(), Why> {
     let Client { dependencies, attachments, .. } = client;
+    let addresses = |host: &str| addresses(host, hosts, directory, attachments);
     for addr in unanswered(&process.tcp_table()).into_iter().take(MAX_ADDRESSES) {
         let failure = Failure { error: Error::Unanswered, line: format!("a socket in SYN_SENT to {addr}") };
         let is_it = |it: &&mut Dependency| {
             it.port == Some(addr.port())
-                && (it.host == addr.ip().to_string()
-                    || directory.addresses(&it.host, attachments).contains(&addr.ip()))
+                && (it.host == addr.ip().to_string() || addresses(&it.host).contains(&addr.ip()))
         };
         match dependencies.iter_mut().find(is_it) {
             Some(known) => drop(known.failure.get_or_insert(failure)),
@@ -107,11 +128,7 @@ pub(super) fn probe(process: &Process, client: &mut Client, directory: &Director
     if probed.is_empty() {
         return Ok(());
     }
-    let text = |path: &str| {
-        String::from_utf8_lossy(&process.file(path).ok().flatten().unwrap_or_default()).into_owned()
-    };
-    let hosts = facts::parse::hosts_file(&text("etc/hosts"));
-    let has_embedded_dns = text("etc/resolv.conf").contains("127.0.0.11");
+    let has_embedded_dns = text(process, "etc/resolv.conf").contains("127.0.0.11");
     process.enter()?;
     let failed = |error: io::Error| why(&error, "probe from the network namespace");
     let fixed = |host: &str| match host.parse() {
@@ -133,7 +150,9 @@ pub(super) fn probe(process: &Process, client: &mut Client, directory: &Director
         let tasks = directory.tasks(&dependency.host, attachments).into_iter().take(MAX_ADDRESSES);
         let addrs: BTreeSet<IpAddr> = own.chain(tasks).collect();
         let targets = addrs.into_iter().filter_map(|addr| Some(SocketAddr::new(addr, dependency.port?)));
-        dependency.probe = Some(Probe { connects: join_all(targets.map(connect)).await, resolved });
+        let from_hosts_file = hosts.lines_for(&dependency.host).next().is_some();
+        dependency.probe =
+            Some(Probe { connects: join_all(targets.map(connect)).await, resolved, from_hosts_file });
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
     runtime.block_on(join_all(probed.iter_mut().map(one)));

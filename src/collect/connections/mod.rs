@@ -194,10 +194,11 @@ async fn examine(session: &Session, mut client: Client, directory: Arc<Directory
             .dependencies
             .extend(inside::upstreams(&process, inspected.mounts.as_deref().unwrap_or_default()));
         let attachments = client.attachments.clone();
+        let hosts = facts::parse::hosts_file(&inside::text(&process, "etc/hosts"));
         add_failures(&mut client.dependencies, lines().rev().map(|(_, line)| line), |host| {
-            directory.addresses(host, &attachments)
+            inside::addresses(host, &hosts, &directory, &attachments)
         });
-        inside::probe(&process, &mut client, &directory)
+        inside::probe(&process, &mut client, &hosts, &directory)
             .map_err(|why| if process.has_ended() { ended() } else { why })?;
         Ok(client)
     })

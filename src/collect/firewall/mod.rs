@@ -27,10 +27,27 @@ const LOOKS: u32 = 3;
 
 pub(super) async fn firewall(session: &Session) -> Vec<Artifact> {
     let origin = "netlink: nf_tables; getsockopt(2) of ip_tables and ip6_tables";
-    // Without the module there are no rules.
-    let asleep = modules::is_unloaded(session, "nf_tables").await;
-    let read = move || settled(!asleep).map_err(|error| gap(&error));
+    let reader = Reader::of(session).await;
+    let read = move || settled(reader.nf_tables).map_err(|error| gap(&error));
     session.read_here::<artifact::Firewall>(origin, read).await
+}
+
+/// Reads the rules of whichever network namespace the thread is in.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Reader {
+    /// Without the module there are no rules, and a question would load it.
+    nf_tables: bool,
+}
+
+impl Reader {
+    pub(super) async fn of(session: &Session) -> Self {
+        Self { nf_tables: !modules::is_unloaded(session, "nf_tables").await }
+    }
+
+    /// The tables that may drop packets, where there are any and they can be read.
+    pub(super) fn filters(self) -> Option<Ruleset> {
+        ruleset(self.nf_tables).ok()?.filters()
+    }
 }
 
 /// The rules, after the engine has finished changing them.

@@ -1,10 +1,9 @@
 //! Examines one container from inside. The thread that does this must end afterwards: it stays in the namespace.
 
 use super::{dns, vip_probe};
-use crate::collect::{netlink, sockets, why};
+use crate::collect::{firewall, netlink, sockets, why};
 use facts::Why;
 use facts::container::{Container, Netns};
-use facts::host::Route;
 use nix::fcntl::{OFlag, OpenHow, ResolveFlag, open, openat, openat2};
 use nix::sched::{CloneFlags, setns};
 use nix::sys::stat::Mode;
@@ -24,7 +23,12 @@ pub(super) struct Inside {
 }
 
 /// Examines a container. This thread stays in the network namespace of the container.
-pub(super) fn examine(container: &Container, probe_vips: bool, upstream: &[IpAddr]) -> Inside {
+pub(super) fn examine(
+    container: &Container,
+    probe_vips: bool,
+    upstream: &[IpAddr],
+    rules: firewall::Reader,
+) -> Inside {
     let process = match Process::open(container) {
         Ok(process) => process,
         Err(why) => {
@@ -42,6 +46,7 @@ pub(super) fn examine(container: &Container, probe_vips: bool, upstream: &[IpAdd
     if let (true, Ok(Some(text))) = (has_embedded_dns, &hosts) {
         names.extend(names_in_hosts(&String::from_utf8_lossy(text), &names));
     }
+    let is_separate = container.attachments.iter().all(|it| it.name != "host");
     let netns = process.enter().and_then(|()| {
         let collect = || -> io::Result<Netns> {
             let interfaces = netlink::links()?;
@@ -55,8 +60,8 @@ pub(super) fn examine(container: &Container, probe_vips: bool, upstream: &[IpAdd
             let forwards = has_embedded_dns && container.dns.is_empty();
             let upstream = if forwards { dns::probe_servers(upstream)? } else { Vec::new() };
             let resolver = if has_embedded_dns { Some(dns::connect_embedded()?) } else { None };
-            let is_default = |route: &Route| route.prefix == 0 && route.network.is_ipv4();
-            let default_route = Some(netlink::main_table()?.iter().any(is_default));
+            let mut routes = netlink::main_table()?;
+            routes.retain(|route| route.network.is_ipv4());
             let mut netns = Netns {
                 interfaces,
                 listeners,
@@ -65,7 +70,9 @@ pub(super) fn examine(container: &Container, probe_vips: bool, upstream: &[IpAdd
                 connects: Vec::new(),
                 servers,
                 upstream,
-                default_route,
+                default_route: Some(routes.iter().any(|route| route.prefix == 0)),
+                routes: Some(routes),
+                firewall: is_separate.then(|| rules.filters()).flatten(),
                 stopped: process.is_stopped(),
             };
             if probe_vips {
@@ -322,10 +329,11 @@ mod tests {
 
     #[test]
     fn a_process_of_another_container_is_not_examined() {
-        let other = examine(&container(&"0".repeat(64), std::process::id()), true, &[]);
+        let other =
+            examine(&container(&"0".repeat(64), std::process::id()), true, &[], firewall::Reader::default());
         assert!(matches!(other.netns, Err(Why::Unreachable { .. })), "{:?}", other.netns);
         assert!(other.hosts.is_err());
-        let gone = examine(&container(&"0".repeat(64), 4_194_305), true, &[]);
+        let gone = examine(&container(&"0".repeat(64), 4_194_305), true, &[], firewall::Reader::default());
         assert!(gone.netns.is_err());
     }
 

@@ -127,7 +127,8 @@ async fn examine_container(
 ) -> Vec<Artifact> {
     let places = Places::new(&container);
     let id = container.id.clone();
-    let inside = match apart(move || Ok(inside::examine(&container, probe_vips, &upstream))).await {
+    let rules = super::firewall::Reader::of(session).await;
+    let inside = match apart(move || Ok(inside::examine(&container, probe_vips, &upstream, rules))).await {
         Ok(inside) => inside,
         Err(why) => return places.missed(&why),
     };

@@ -88,8 +88,9 @@ pub(super) async fn engine_namespaces(session: &Session) -> Vec<Artifact> {
     if let Fact::Unseen(gap) = session.fact::<artifact::Networks>().await {
         return vec![place.missed(gap.why)];
     }
+    let rules = super::firewall::Reader::of(session).await;
     let read = match namespaces(session).await {
-        Ok(names) => apart(move || vxlan::read_all(&names)).await,
+        Ok(names) => apart(move || vxlan::read_all(&names, rules)).await,
         Err(why) => Err(why),
     };
     vec![match read {

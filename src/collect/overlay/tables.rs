@@ -1,7 +1,7 @@
 //! The tables of an overlay in the kernel: the VXLAN device, its forwarding entries and its neighbour entries.
 
 use crate::collect::netlink::{dump, link_messages};
-use netlink_packet_route::link::{InfoData, InfoKind, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo};
+use netlink_packet_route::link::{InfoData, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo};
 use netlink_packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourMessage};
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
 use netlink_sys::protocols::NETLINK_ROUTE;
@@ -81,35 +81,6 @@ pub(super) fn devices() -> io::Result<BTreeMap<u32, Device>> {
         devices.insert(link.header.index, device);
     }
     Ok(devices)
-}
-
-/// The interfaces in the network namespace of this thread that are down or on no bridge, each with whether it is up.
-pub(super) fn idle() -> io::Result<Vec<(String, bool)>> {
-    let mut idle = Vec::new();
-    for link in link_messages()? {
-        let flags = link.header.flags;
-        let kind = link.attributes.iter().find_map(|attribute| match attribute {
-            LinkAttribute::LinkInfo(infos) => infos.iter().find_map(|info| match info {
-                LinkInfo::Kind(kind) => Some(kind),
-                _ => None,
-            }),
-            _ => None,
-        });
-        let is_port = link.attributes.iter().any(|it| matches!(it, LinkAttribute::Controller(1..)));
-        let name = link.attributes.iter().find_map(|attribute| match attribute {
-            LinkAttribute::IfName(name) => Some(name.clone()),
-            _ => None,
-        });
-        let (up, needs_bridge) = match kind {
-            Some(InfoKind::Bridge) => (flags.contains(LinkFlags::Up), false),
-            Some(InfoKind::Veth | InfoKind::Vxlan) => (flags.contains(LinkFlags::Up), true),
-            _ => continue,
-        };
-        if !up || (needs_bridge && !is_port) {
-            idle.extend(name.map(|name| (name, up)));
-        }
-    }
-    Ok(idle)
 }
 
 fn entries(family: AddressFamily) -> io::Result<Vec<NeighbourMessage>> {

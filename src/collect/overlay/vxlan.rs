@@ -2,9 +2,10 @@
 //! stale device prevents the engine from creating the overlay.
 
 use super::{enter, open, tables};
-use crate::collect::why;
+use crate::collect::{firewall, netlink, why};
 use facts::Why;
-use facts::overlay::{EngineNamespaces, IdleInterface, VxlanDevice};
+use facts::host::Interface;
+use facts::overlay::{EngineNamespaces, FilteredOverlay, IdleInterface, NarrowInterface, VxlanDevice};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::thread;
@@ -16,44 +17,74 @@ const MAX_NAMESPACES: usize = 512;
 const SET_UP: Duration = Duration::from_millis(400);
 
 /// All namespaces and devices. This thread ends in another network namespace.
-pub(super) fn read_all(namespaces: &BTreeMap<String, PathBuf>) -> Result<EngineNamespaces, Why> {
-    let mut found = Vec::new();
-    read(None, &mut found)?;
-    let mut idle = Vec::new();
+pub(super) fn read_all(
+    namespaces: &BTreeMap<String, PathBuf>,
+    rules: firewall::Reader,
+) -> Result<EngineNamespaces, Why> {
+    let mut found = EngineNamespaces { names: namespaces.keys().cloned().collect(), ..Default::default() };
+    read(None, &mut found.vxlans)?;
     for (name, path) in namespaces.iter().take(MAX_NAMESPACES) {
         // A namespace may be removed meanwhile.
-        let entered = open(path).and_then(|namespace| enter(&namespace));
-        match entered {
-            Ok(()) => {
-                read(Some(name), &mut found)?;
-                idle.extend(lasting_idle(name)?);
-            }
+        match open(path).and_then(|namespace| enter(&namespace)) {
+            Ok(()) => read(Some(name), &mut found.vxlans)?,
             Err(why @ Why::Denied { .. }) => return Err(why),
-            Err(_) => {}
+            Err(_) => continue,
+        }
+        // `1-` and the start of the id of the overlay; others belong to containers and load balancers.
+        if name.split_once('-').is_some_and(|(number, _)| number.parse::<u32>().is_ok()) {
+            read_overlay(name, rules, &mut found)?;
         }
     }
-    Ok(EngineNamespaces { names: namespaces.keys().cloned().collect(), vxlans: found, idle })
+    Ok(found)
 }
 
-/// The interfaces of the overlay with this namespace that pass no packets now and [`SET_UP`] later.
-fn lasting_idle(namespace: &str) -> Result<Vec<IdleInterface>, Why> {
-    // `1-` and the start of the id of the overlay; others belong to containers and load balancers.
-    let number = namespace.split_once('-').map_or("", |(number, _)| number);
-    if number.is_empty() || !number.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Ok(Vec::new());
-    }
-    let read =
-        || tables::idle().map_err(|error| why(&error, "read the interfaces of an overlay over netlink"));
-    let mut idle = read()?;
-    if !idle.is_empty() {
+/// Adds what keeps packets from the bridge of the overlay with this namespace, now and [`SET_UP`] later.
+fn read_overlay(namespace: &str, rules: firewall::Reader, found: &mut EngineNamespaces) -> Result<(), Why> {
+    let read = || match netlink::links() {
+        Ok(links) => Ok((idle(namespace, &links), narrow(namespace, &links))),
+        Err(error) => Err(why(&error, "read the interfaces of an overlay over netlink")),
+    };
+    let (mut idle, mut narrow) = read()?;
+    if !idle.is_empty() || !narrow.is_empty() {
         thread::sleep(SET_UP);
         let later = read()?;
-        idle.retain(|one| later.contains(one));
+        idle.retain(|one| later.0.contains(one));
+        narrow.retain(|one| later.1.contains(one));
     }
-    Ok(idle
-        .into_iter()
-        .map(|(name, up)| IdleInterface { namespace: namespace.to_owned(), name, up })
-        .collect())
+    found.idle.extend(idle);
+    found.narrow.extend(narrow);
+    let sees_bridge =
+        std::fs::read("/proc/sys/net/bridge/bridge-nf-call-iptables").is_ok_and(|it| it == b"1\n");
+    let firewall = sees_bridge.then(|| rules.filters()).flatten();
+    found
+        .filtered
+        .extend(firewall.map(|firewall| FilteredOverlay { namespace: namespace.to_owned(), firewall }));
+    Ok(())
+}
+
+fn is_port(link: &Interface) -> bool {
+    ["veth", "vxlan"].contains(&link.kind.as_str())
+}
+
+fn idle(namespace: &str, links: &[Interface]) -> Vec<IdleInterface> {
+    let is_idle = |it: &&Interface| {
+        if is_port(it) { !it.up || it.master.is_none() } else { it.kind == "bridge" && !it.up }
+    };
+    let idle =
+        |it: &Interface| IdleInterface { namespace: namespace.to_owned(), name: it.name.clone(), up: it.up };
+    links.iter().filter(is_idle).map(idle).collect()
+}
+
+fn narrow(namespace: &str, links: &[Interface]) -> Vec<NarrowInterface> {
+    let ports = || links.iter().filter(|it| is_port(it));
+    let others = ports().map(|it| it.mtu).max().unwrap_or_default();
+    let narrow = |it: &Interface| NarrowInterface {
+        namespace: namespace.to_owned(),
+        name: it.name.clone(),
+        mtu: it.mtu,
+        others,
+    };
+    ports().filter(|it| it.mtu < others).map(narrow).collect()
 }
 
 fn read(namespace: Option<&String>, found: &mut Vec<VxlanDevice>) -> Result<(), Why> {

@@ -92,7 +92,10 @@ pub(super) fn choose(lab: &Lab, random: &mut Random, count: usize) -> Result<Vec
         let peers: Vec<&Node> = lab.nodes().iter().filter(|other| other.name() != node.name()).collect();
         let peer = random.pick(&peers);
         let on = if *layer == Layer::Service { "node1" } else { node.name() };
-        if chosen.iter().any(|other| other.on == on) {
+        // A setting replaces the tasks, and a fault inside one of them goes with it.
+        let of_same_service =
+            |other: &Break| services.iter().any(|it| other.names.iter().any(|name| name == it));
+        if chosen.iter().any(|other| other.on == on || of_same_service(other)) {
             continue;
         }
         let (make, undo) = random.pick(&part(node, peer)?).clone();
@@ -100,7 +103,7 @@ pub(super) fn choose(lab: &Lab, random: &mut Random, count: usize) -> Result<Vec
         let names = of_node.chain(services.iter().copied()).map(str::to_owned).collect();
         chosen.push(Break { layer: *layer, on: on.to_owned(), names, make, undo });
     }
-    // A setting replaces the tasks, whose namespaces another fault may name.
+    // A setting replaces the tasks, whose interfaces another fault may name.
     chosen.sort_by_key(|it| it.layer == Layer::Service);
     Ok(chosen)
 }
@@ -158,8 +161,9 @@ fn routes(node: &Node, peer: &Node) -> Result<Ways> {
 
 /// A rule in a table of its own, in the namespace that `prefix` enters.
 fn rule(prefix: &str, hook: &str, rule: &str) -> (String, String) {
+    // Before DNAT, so that the rule sees the published port.
     let table =
-        format!("table inet site {{ chain guard {{ type filter hook {hook} priority -10; {rule}; }}; }}");
+        format!("table inet site {{ chain guard {{ type filter hook {hook} priority -150; {rule}; }}; }}");
     way(format!("{prefix}nft '{table}'"), format!("{prefix}nft delete table inet site"))
 }
 

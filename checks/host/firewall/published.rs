@@ -1,0 +1,192 @@
+//! The path of a connection to a published port through the firewall of a node.
+
+use super::engine_rules::has_chain;
+use super::forwarding::{Forwarding, on_bridge, published};
+use super::rule_owner::render;
+use crate::View;
+use crate::model::gateway_bridge::working;
+use facts::firewall::{
+    Direction, Expr, Link, Load, Location, Outcome, Packet, Ruleset, Xt, evaluate, evaluate_before_routing,
+};
+use facts::host::{Interface, Protocol};
+use facts::{Gap, Host};
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+/// A published port, with its service.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::host) struct Published<'a> {
+    pub(in crate::host) service: &'a str,
+    port: u16,
+    pub(in crate::host) protocol: Protocol,
+    /// The address and port of the task, where the port bypasses the routing mesh.
+    task: Option<SocketAddr>,
+}
+
+impl Published<'_> {
+    /// The port that forwarding rules see.
+    pub(in crate::host) fn forwarded(&self) -> u16 {
+        self.task.map_or(self.port, |task| task.port())
+    }
+
+    /// The port with its service, as a summary names it.
+    pub(in crate::host) fn describe(&self) -> String {
+        match self.protocol {
+            Protocol::Udp => format!("{}/udp of {}", self.port, self.service),
+            _ => format!("{} of {}", self.port, self.service),
+        }
+    }
+
+    /// Where connections from outside end. The error says what that depends on.
+    pub(in crate::host) fn blocked<'a>(
+        &self,
+        host: &Host,
+        forwarding: &Forwarding,
+        rules: &'a Ruleset,
+    ) -> Result<Option<Block<'a>>, String> {
+        let interfaces = host.interfaces.get().map(|all| all.as_slice()).unwrap_or_default();
+        let mut outside = forwarding.inward(self.protocol, self.forwarded());
+        outside.destination = self.task.map_or(outside.destination, |task| task.ip());
+        let Some(mut block) = self.follow(&outside, interfaces, rules)? else { return Ok(None) };
+        // A neighbour on each network of the node, such as a VPN.
+        let networks = interfaces.iter().filter(|one| one.up && one.name != "lo" && one.kind != "bridge");
+        let mut neighbours = networks
+            .flat_map(|one| one.addresses.iter().map(move |own| (one, own)))
+            .filter_map(|(one, own)| {
+                let IpAddr::V4(addr) = own.addr else { return None };
+                let link = Some(Link { name: one.name.clone(), index: one.index });
+                Some(Packet { source: Ipv4Addr::from(addr.to_bits() ^ 1).into(), link, ..outside.clone() })
+            });
+        block.for_all = block.lacks_engine_rule
+            || self.task.is_some()
+                && !admits_some(&block.location)
+                && neighbours.all(|packet| matches!(self.follow(&packet, interfaces, rules), Ok(Some(_))));
+        Ok(Some(block))
+    }
+
+    /// Follows a connection from the wire through DNAT to the bridge; `forwarded` is its first packet after DNAT.
+    fn follow<'a>(
+        &self,
+        forwarded: &Packet,
+        interfaces: &[Interface],
+        rules: &'a Ruleset,
+    ) -> Result<Option<Block<'a>>, String> {
+        let block = |location, rejected: Option<&str>, lacks_engine_rule| {
+            Ok(Some(Block { location, rejects: rejected.is_some(), lacks_engine_rule, for_all: false }))
+        };
+        let arrives_on =
+            interfaces.iter().find(|one| forwarded.link.as_ref().is_some_and(|it| it.index == one.index));
+        let own = arrives_on.and_then(|one| one.addresses.iter().find(|own| own.addr.is_ipv4()));
+        let arrival = own.map(|own| Packet {
+            link: forwarded.link.clone(),
+            ..Packet::first(Direction::In, self.protocol, forwarded.source, own.addr, Some(self.port))
+        });
+        let mut is_redirected = false;
+        match arrival.as_ref().map(|packet| (packet, evaluate_before_routing(rules, packet))) {
+            Some((_, Outcome::Blocked { location, rejected, .. })) => {
+                return block(location, rejected, false);
+            }
+            Some((_, Outcome::Redirected { .. })) => is_redirected = true,
+            // Without its DNAT rule, docker-proxy serves the port like any program of the host.
+            Some((packet, Outcome::Passes)) if self.task.is_some() && has_chain(rules, "nat", "DOCKER") => {
+                return match evaluate(rules, packet) {
+                    Outcome::Blocked { location, rejected, .. } => block(location, rejected, true),
+                    _ => Ok(None),
+                };
+            }
+            _ => {}
+        }
+        match evaluate(rules, forwarded) {
+            Outcome::Blocked { location, rejected, .. } => {
+                let passed = |is_it: fn(&str) -> bool| {
+                    location.rule.is_none() || location.path.iter().any(|it| is_it(it))
+                };
+                match self.task {
+                    // The chain DOCKER accepts each port in host mode.
+                    Some(_) if passed(|chain| chain == "DOCKER") => {
+                        if is_redirected {
+                            block(location, rejected, true)
+                        } else {
+                            Ok(None)
+                        }
+                    }
+                    // `host/ingress-rules-missing` judges the engine's rules for the routing mesh.
+                    None if passed(|chain| chain.starts_with("DOCKER") && chain != "DOCKER-USER") => Ok(None),
+                    _ => block(location, rejected, false),
+                }
+            }
+            Outcome::Undetermined { location, depends_on, .. } => Err(format!(
+                "whether port {} is forwarded depends on {depends_on} in {}",
+                self.describe(),
+                render(&location)
+            )),
+            Outcome::Passes | Outcome::Redirected { .. } => Ok(None),
+        }
+    }
+}
+
+/// Where the firewall stops connections to a published port.
+pub(in crate::host) struct Block<'a> {
+    pub(in crate::host) location: Location<'a>,
+    pub(in crate::host) rejects: bool,
+    /// The packet gets there because a rule that the engine writes for the port is missing.
+    pub(in crate::host) lacks_engine_rule: bool,
+    /// No client gets through. A port of the routing mesh may be closed on purpose on some nodes, and open on others.
+    pub(in crate::host) for_all: bool,
+}
+
+impl Block<'_> {
+    /// Whether one finding covers both.
+    pub(in crate::host) fn is_like(&self, other: &Self) -> bool {
+        let (own, its) = (&self.location, &other.location);
+        own.rule == its.rule && own.chain == its.chain && self.lacks_engine_rule == other.lacks_engine_rule
+    }
+}
+
+/// Whether a rule on the way looks at the client, as a list of allowed addresses does.
+fn admits_some(location: &Location<'_>) -> bool {
+    let passed = location.table.chains.iter().filter(|chain| location.path.contains(&chain.name.as_str()));
+    passed.flat_map(|chain| &chain.rules).flat_map(|rule| &rule.exprs).any(|expr| match expr {
+        Expr::Load { what: Load::Network { offset, .. }, .. } => *offset == SOURCE_ADDRESS,
+        Expr::Match { ask, .. } => matches!(ask, Xt::Source(_) | Xt::Set { .. } | Xt::AddressRange { .. }),
+        _ => false,
+    })
+}
+
+/// The offset of the source address in an IPv4 header.
+const SOURCE_ADDRESS: u32 = 12;
+
+/// The published ports. Only a manager knows the protocol; a worker knows ports alone, and they are taken as TCP.
+pub(in crate::host) fn published_ports<'a>(
+    host: &'a Host,
+    view: &'a View<'_>,
+) -> Result<BTreeSet<Published<'a>>, Gap> {
+    let services = view.snapshot.services.get().map(|services| services.value.as_slice()).unwrap_or_default();
+    let protocol = |service: &str, published: u16| {
+        let ports = services.iter().filter(|one| one.name == service).flat_map(|one| &one.ports);
+        ports
+            .filter(|port| port.published == published)
+            .find_map(|port| port.protocol)
+            .unwrap_or(Protocol::Tcp)
+    };
+    let ports = published(host)?.into_iter().map(|port| Published {
+        service: &port.service,
+        port: port.published,
+        protocol: protocol(&port.service, port.published),
+        task: None,
+    });
+    let mut ports: BTreeSet<_> = ports.collect();
+    let Some((_, subnet)) = working(host)? else { return Ok(ports) };
+    let containers = host.containers.get().into_iter().flat_map(|all| all.iter());
+    for container in containers.filter(|container| !container.ports.is_empty()) {
+        let netns = container.netns.get().ok();
+        let Some(addr) = netns.and_then(|netns| on_bridge(&netns.interfaces, subnet)) else { continue };
+        ports.extend(container.ports.iter().map(|port| Published {
+            service: &container.service_name,
+            port: port.published,
+            protocol: Protocol::Tcp,
+            task: Some(SocketAddr::new(addr, port.target)),
+        }));
+    }
+    Ok(ports)
+}

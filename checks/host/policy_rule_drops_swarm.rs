@@ -1,0 +1,65 @@
+use super::firewall::required_flow::{FlowKind, RequiredFlow, required_flows};
+use crate::{Evidence, Findings, Flow, Judged, Remedy, Risk, Step, Subject, View};
+use facts::Host;
+use facts::host::{PolicyRule, Protocol};
+
+check! {
+    /// A policy routing rule (`ip rule`) rejects the packets to a port of the swarm.
+    ///
+    /// ## Why it matters
+    /// Such a rule acts before the firewall, which does not show it. The other ports of the same nodes work, and so does ping.
+    ///
+    /// ## How to fix it
+    /// Delete the rule, now and in the network configuration or the VPN that adds it.
+    ///
+    /// ## When it is wrong
+    /// If an earlier rule sends the packets to another table.
+    ///
+    /// Source: Linux `ip-rule(8)`.
+    "host/policy-rule-drops-swarm": Error, "a policy routing rule rejects packets to a port of the swarm";
+    healthy "no policy routing rule rejects packets to the ports of the swarm";
+    needs Routes, Info, SwarmState, Interfaces, Nodes, Certificates, Neighbours, Overlays, Swarm;
+    explains ManagerPort, GossipPort, DataPort, Encryption;
+    for each Host: run
+}
+
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let rules = host.policy_rules.get()?;
+    for rule in rules.iter().filter(|rule| rule.is_by_flow() && !rule.kind.leads()) {
+        let mut flows = required_flows(view.snapshot, host)?;
+        flows.retain(|flow| flow.kind == FlowKind::OutboundRequest && applies(rule, flow));
+        let Some(first) = flows.first() else { continue };
+        let (priority, kind) = (rule.priority, rule.kind.as_str());
+        let summary = format!(
+            "policy rule {priority} on {} ({kind}) keeps {} from leaving the node",
+            host.name, first.port
+        );
+        let shown = format!("ip rule {priority}: {kind} for {}", first.port);
+        let finding = out.report(Subject::Node(host.name.clone()), summary, Evidence::value(rules, shown));
+        for flow in &flows {
+            finding.explains(Flow { protocol: flow.port.protocol, port: flow.port.number });
+            finding.explains_pair(host.name.clone(), view.name_of_peer(&flow.peer));
+        }
+        finding.remedy(Remedy {
+            title: format!("Delete the policy rule {priority} on {}", host.name).into(),
+            risk: Risk::Manual,
+            impact: "Running tasks are not affected.".into(),
+            steps: vec![Step::Manual {
+                node: host.name.clone().into(),
+                text: "delete the rule, and find what added it".into(),
+                commands: vec![format!("ip rule delete priority {priority} {kind}")],
+            }],
+        });
+    }
+    Ok(())
+}
+
+fn applies(rule: &PolicyRule, flow: &RequiredFlow) -> bool {
+    let packet = &flow.packet;
+    let has_port =
+        |(first, last)| packet.protocol != Protocol::Esp && (first..=last).contains(&flow.port.number);
+    rule.from.is_none_or(|from| from.covers(packet.source))
+        && rule.to.is_none_or(|to| to.covers(packet.destination))
+        && rule.protocol.is_none_or(|number| number == packet.number())
+        && rule.ports.is_none_or(has_port)
+}
