@@ -30,6 +30,7 @@ pub mod service;
 pub mod stack;
 pub mod swarm;
 pub mod why;
+mod workloads;
 
 pub use check::{BuiltIn, Check, Judged, Meta, Run, Str};
 pub use conditions::{Condition, Role};

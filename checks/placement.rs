@@ -1,6 +1,7 @@
 //! Where a task may run: the constraints, platforms and resources of a service against the nodes, as swarm's
 //! scheduler takes them.
 
+use facts::Availability;
 use facts::service::{Platform, Service};
 use facts::swarm::{Node, NodeState};
 use std::net::IpAddr;
@@ -103,17 +104,17 @@ pub(crate) fn satisfies(constraints: &[String], node: &Node) -> bool {
 
 /// Whether the node takes new tasks.
 pub(crate) fn is_open(node: &Node) -> bool {
-    node.availability == "active" && node.state == NodeState::Ready
+    node.availability == Availability::Active && node.state == NodeState::Ready
 }
 
 /// Why the node takes no new tasks, in words.
 pub(crate) fn closed_because(node: &Node) -> Option<String> {
-    match (node.availability.as_str(), &node.state) {
-        ("active", NodeState::Ready) => None,
-        ("active", state) => Some(state.as_str().to_owned()),
-        ("drain", _) => Some("drained".to_owned()),
-        ("pause", _) => Some("paused".to_owned()),
-        (other, _) => Some(other.to_owned()),
+    match (&node.availability, &node.state) {
+        (Availability::Active, NodeState::Ready) => None,
+        (Availability::Active, state) => Some(state.as_str().to_owned()),
+        (Availability::Drain, _) => Some("drained".to_owned()),
+        (Availability::Pause, _) => Some("paused".to_owned()),
+        (other, _) => Some(other.to_string()),
     }
 }
 

@@ -26,6 +26,7 @@ pub mod program;
 pub mod service;
 mod snapshot;
 pub mod stack;
+mod states;
 pub mod swarm;
 mod text;
 
@@ -39,4 +40,5 @@ pub use netfilter as firewall;
 pub use peers::{are_paired, is_probed_whole, peers_of, sample_of};
 pub use snapshot::declared as artifact;
 pub use snapshot::{FactVisitor, Host, Snapshot, schema};
+pub use states::{Availability, TaskState};
 pub use text::Text;

@@ -80,6 +80,14 @@ pub struct Service {
     pub capabilities: Vec<String>,
     /// Extra entries in the hosts files of its tasks, as `ADDRESS NAME`.
     pub hosts: Vec<String>,
+    /// The image before its last update.
+    pub previous_image: Option<String>,
+    /// The user of its containers; empty for that of the image.
+    pub user: String,
+    /// Its secrets: the name of each, and its path in the container, which may be relative to `/run/secrets`.
+    pub secrets: Vec<(String, String)>,
+    /// The names of its files in `/run/secrets`.
+    pub secret_files: Vec<String>,
     /// The restart delay in seconds, where it is set.
     pub restart_delay: Option<u64>,
     /// Its networks, by id or name as they were given.
@@ -258,9 +266,11 @@ pub struct Task {
     /// The slot, for a replicated service.
     pub slot: u64,
     /// `Status.State`, such as `running`.
-    pub state: String,
+    #[schemars(with = "String")]
+    pub state: crate::TaskState,
     /// `DesiredState`.
-    pub desired: String,
+    #[schemars(with = "String")]
+    pub desired: crate::TaskState,
     /// `Status.Message`: the node's last action.
     pub message: String,
     /// `Status.Err`.

@@ -98,7 +98,8 @@ pub struct Node {
     /// Whether it is meant to be a manager (`Spec.Role`).
     pub wants_manager: bool,
     /// `Spec.Availability`: `active`, `pause` or `drain`.
-    pub availability: String,
+    #[schemars(with = "String")]
+    pub availability: crate::Availability,
     /// `Status.State`.
     pub state: NodeState,
     /// `Status.Message`.

@@ -5,7 +5,7 @@ use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
 use facts::app::App;
 use facts::network::Network;
 use facts::service::Task;
-use facts::{Gap, Seen};
+use facts::{Gap, Seen, TaskState};
 use std::net::IpAddr;
 
 check! {
@@ -119,7 +119,7 @@ fn peer<'a>(member: &Member<'_>, app: &'a App, view: &View<'a>) -> Result<Option
 /// requests of clients come.
 fn on_ingress<'a>(addr: IpAddr, tasks: &Seen<Vec<Task>>, view: &View<'a>) -> Option<Peer<'a>> {
     let holds = |task: &&Task| task.attachments.iter().any(|it| it.ingress && it.addresses.contains(&addr));
-    let task = tasks.iter().filter(|task| task.desired == "running").find(holds)?;
+    let task = tasks.iter().filter(|task| task.desired == TaskState::Running).find(holds)?;
     let services = view.snapshot.services.get().ok()?;
     let service = services.value.iter().find(|service| service.id == task.service)?;
     Some(Peer {

@@ -149,7 +149,7 @@ conditions! {
             GossipPort, ManagerPort] seen;
         Healthy "the health check passes" [] seen;
         Running "the program keeps running" [Healthy, Advertise, Name, Reach, Resolver] seen;
-        Containers "the containers on the node keep running" [Healthy, Reach, Resources, DiskSpace, Resolver, Upstream, Sandbox] seen;
+        Containers "the containers on the node keep running" [Healthy, Advertise, Reach, Resources, DiskSpace, Resolver, Upstream, Sandbox] seen;
         Update "the update goes on" [Scheduled, Image, Started, Running, Healthy] seen;
         Replicas "the service runs its replicas" [Update, Scheduled, Image, Started, Running, Healthy, FreeAddress, Subnet, Ready,
             Advertise, Name, Ingress] seen;

@@ -2,7 +2,7 @@ use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::container::{Answer, Container, Netns};
 use facts::link::Outcome;
-use facts::{Gap, Host, Why};
+use facts::{Gap, Host, TaskState, Why};
 use std::collections::BTreeSet;
 
 check! {
@@ -129,7 +129,9 @@ fn cause(netns: &Netns, container: &Container, view: &View<'_>) -> Result<Silenc
     let now = view.snapshot.taken.as_second();
     let settled = tasks.iter().find(|task| task.id == container.task).is_some_and(|task| {
         let since = task.since.map_or(now, |at| at.as_second());
-        task.state == "running" && task.desired == "running" && now - since >= SETTLED_SECONDS
+        task.state == TaskState::Running
+            && task.desired == TaskState::Running
+            && now - since >= SETTLED_SECONDS
     });
     Ok(if settled { Silence::KnownName } else { Silence::MaybeUpstream })
 }

@@ -4,9 +4,9 @@ use crate::model::last_words::{exited, unresolved_host};
 use crate::model::task_slots::listed;
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
-use facts::Seen;
 use facts::app::Apps;
 use facts::service::{Service, Task};
+use facts::{Seen, TaskState};
 use std::collections::BTreeSet;
 
 check! {
@@ -101,7 +101,7 @@ struct Mention {
 impl<'a> Waiting<'a> {
     fn of(service: &'a Service, view: &View<'a>) -> Option<Self> {
         let own = || view.tasks_of(service);
-        if service.replicas == Some(0) || service.job || own().any(|task| task.state == "running") {
+        if service.replicas == Some(0) || service.job || own().any(|task| task.state == TaskState::Running) {
             return None;
         }
         let now = view.snapshot.taken.as_second();
@@ -109,7 +109,7 @@ impl<'a> Waiting<'a> {
         let killed = || own().filter(|task| task.error.contains("unhealthy container"));
         let starting = || {
             let checked = !service.health_test.is_empty() && service.health_test != ["NONE"];
-            own().filter(|task| checked && task.state == "starting").find(long)
+            own().filter(|task| checked && task.state == TaskState::Starting).find(long)
         };
         let task = killed().max_by_key(|task| task.since).or_else(starting)?;
         let output = exited(view, |container| killed().any(|task| task.id == container.task))

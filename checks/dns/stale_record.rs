@@ -3,7 +3,7 @@ use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::container::{Container, Netns};
 use facts::service::{Service, Task};
-use facts::{Host, Seen};
+use facts::{Host, Seen, TaskState};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -54,8 +54,9 @@ fn stale_addresses<'a>(
         return None;
     }
     let live = || expected.tasks.iter().filter(|task| task.service == service.id && is_live(task));
-    let is_unknown =
-        |task: &Task| task.state == "running" && task.attachments.iter().any(|it| it.addresses.is_empty());
+    let is_unknown = |task: &Task| {
+        task.state == TaskState::Running && task.attachments.iter().any(|it| it.addresses.is_empty())
+    };
     if live().any(is_unknown) {
         return None;
     }

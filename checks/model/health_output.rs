@@ -1,8 +1,10 @@
 //! Why a health check fails, by its output.
 
-use crate::{Evidence, View};
+use crate::remedy::shell_quote;
+use crate::{Evidence, Remedy, Step, Target, View};
 use facts::Seen;
 use facts::app::{Apps, Exited};
+use facts::connection::host_and_port;
 use facts::log::{Line, Log};
 use facts::service::Task;
 
@@ -77,18 +79,63 @@ impl Cause {
         }
     }
 
-    /// What to do.
-    pub(crate) fn text(&self) -> String {
-        match self {
-            Self::Missing(program) => format!(
-                "let the health check call a program that the image has, such as wget or the client of the server, or add \
-                 {program} to the image"
+    /// Corrects the health check of a service. `test` is `CMD` or `CMD-SHELL`, and the command.
+    pub(crate) fn remedy(&self, service: &str, test: &[String]) -> Remedy {
+        let quoted = shell_quote(service);
+        let update = |option: String| format!("docker service update {option} {quoted}");
+        let line = command_line(test);
+        let (text, command) = match self {
+            Self::Missing(program) => match without(program, &line) {
+                Some(other) => (
+                    format!("use what the image has instead of {program}, in the stack file too"),
+                    update(format!("--health-cmd {}", shell_quote(&other))),
+                ),
+                None => (
+                    format!("add {program} to the image, or call a program that it has; until then run without the check"),
+                    update("--no-healthcheck".to_owned()),
+                ),
+            },
+            Self::Refused => (
+                "let the health check connect to 127.0.0.1 and the port on which the program listens; localhost may stand for \
+                 ::1. On a node with a task, this shows its sockets"
+                    .to_owned(),
+                format!("swarm-doctor why {quoted}"),
             ),
-            Self::Refused => "let the health check connect to 127.0.0.1 and the port on which the program listens; localhost may \
-                              stand for ::1"
-                .to_owned(),
-        }
+        };
+        let step = Step::Manual { node: Target::AnyManager, text, commands: vec![command] };
+        Remedy::restarting_tasks(format!("Correct the health check of {service}"), vec![step])
     }
+}
+
+/// A health check as `--health-cmd` takes it.
+pub(crate) fn command_line(test: &[String]) -> String {
+    match test {
+        [kind, line] if kind == "CMD-SHELL" => line.clone(),
+        words => words.iter().skip(1).map(|word| shell_quote(word)).collect::<Vec<_>>().join(" "),
+    }
+}
+
+/// The request of a health check without curl or wget. Images of Alpine and busybox have wget; the others with a shell have bash.
+fn without(missing: &str, line: &str) -> Option<String> {
+    let other = match missing.rsplit('/').next()? {
+        "curl" => "wget -q -O /dev/null",
+        "wget" => "curl -fsS -o /dev/null",
+        _ => return None,
+    };
+    let words = line.split(|char: char| char.is_whitespace() || "\"'".contains(char));
+    let is_url = |word: &&str| {
+        word.starts_with("http://") || word.starts_with("localhost") || word.starts_with("127.0.0.1")
+    };
+    let url = words.into_iter().find(is_url).filter(|url| !url.contains("***"))?.replacen(
+        "localhost",
+        "127.0.0.1",
+        1,
+    );
+    let url = if url.contains("://") { url } else { format!("http://{url}") };
+    let (host, port) = host_and_port(&url)?;
+    let (program, _) = other.split_once(' ')?;
+    let connect = format!("bash -c \": </dev/tcp/{host}/{}\"", port?);
+    Some(format!("if command -v {program}; then {other} \"{url}\"; else {connect}; fi"))
 }
 
 #[cfg(test)]
@@ -106,6 +153,15 @@ mod tests {
         ] {
             assert!(matches!(Cause::of(text), Some(Cause::Missing(name)) if name == "curl"), "{text}");
         }
+    }
+
+    #[test]
+    fn the_request_of_a_missing_program_is_made_with_another() {
+        assert_eq!(
+            super::without("curl", "curl -f 'http://localhost:8080/up?a&b' || exit 1").unwrap(),
+            r#"if command -v wget; then wget -q -O /dev/null "http://127.0.0.1:8080/up?a&b"; else bash -c ": </dev/tcp/127.0.0.1/8080"; fi"#
+        );
+        assert_eq!(super::without("pg_isready", "pg_isready -h localhost"), None);
     }
 
     #[test]

@@ -1,11 +1,13 @@
 //! Why a program exits: one row per cause, found by the last lines that it wrote.
 
+mod command;
 mod data;
 mod members;
 mod peers;
 mod settings;
 
 use crate::{Evidence, View};
+use command::{Command, SHOW_MOUNTS};
 use facts::Seen;
 use facts::app::{Apps, Exited};
 use facts::service::Task;
@@ -55,8 +57,7 @@ pub(crate) struct LastWords {
     state: &'static str,
     /// What to do; `NAME` is the name.
     text: &'static str,
-    /// A command besides `docker service logs`; `SERVICE` is the service, and `NAME` the name.
-    pub(crate) command: Option<&'static str>,
+    command: Command,
 }
 
 impl LastWords {
@@ -90,14 +91,14 @@ const CAUSES: &[LastWords] = &[
         state: "it requests version NAME of the Docker API, and the engine there accepts only later ones",
         text: "update the image to a version that negotiates the API version; until then lower \"min-api-version\" in daemon.json of the \
                nodes that run it, and restart their engines",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["is too new. Maximum supported API version is"],
         name: &[("client version ", " ")],
         state: "it requests version NAME of the Docker API, and the engine there has only earlier ones",
         text: "upgrade the engines of the nodes that run it, or set DOCKER_API_VERSION to the version that the line names",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["memory is not locked"],
@@ -105,7 +106,7 @@ const CAUSES: &[LastWords] = &[
         state: "it locks its memory (bootstrap.memory_lock), and the limit memlock of its container does not allow it",
         text: "raise the limit (ulimits: memlock: -1 in the stack file, which engines pass on from 20.10 on; before that, \
                default-ulimits in daemon.json of each node), or set bootstrap.memory_lock=false",
-        command: Some("docker service update --ulimit-add memlock=-1:-1 SERVICE"),
+        command: Command::Line("docker service update --ulimit-add memlock=-1:-1 SERVICE"),
     },
     LastWords {
         patterns: &[
@@ -116,14 +117,14 @@ const CAUSES: &[LastWords] = &[
         name: &[],
         state: "Traefik 3 has no option providers.docker.swarmMode",
         text: "replace it by --providers.swarm=true, and each other --providers.docker option by the same one of --providers.swarm",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["has been removed in v3, please", "command traefik error: field not found, node: "],
         name: &[],
         state: "it has an option that its version of Traefik does not know",
         text: "remove the option that the line names, or replace it as the migration guide of Traefik says",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &[
@@ -134,7 +135,7 @@ const CAUSES: &[LastWords] = &[
         state: "Temporal does not choose between the addresses of its container on several networks",
         text: "publish its ports with mode=host and attach it to one network, or set BIND_ON_IP=0.0.0.0 together with \
                TEMPORAL_BROADCAST_ADDRESS, which is 127.0.0.1 for a single server",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &[
@@ -145,14 +146,14 @@ const CAUSES: &[LastWords] = &[
         state: "it finds no private address to advertise to its peers",
         text: "configure the address that it advertises (--cluster.advertise-address of Alertmanager), or switch its cluster off \
                with an empty --cluster.listen-address",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["are too open", "must have file permissions 400"],
         name: &[("permissions on ", " "), ("Permissions for '", "'"), ("File ", " ")],
         state: "NAME may be read or written by others than its owner",
         text: "mount the secret with the user of the image and mode 0400, with the leading zero",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["chown: *Read-only file system", "chmod: *Read-only file system"],
@@ -160,7 +161,7 @@ const CAUSES: &[LastWords] = &[
         state: "it changes the owner or mode of NAME, which is mounted read-only, as each secret and config is",
         text: "mount it with the uid, gid and mode that the program wants, and run the service as that user, so that its \
                entrypoint changes nothing; remove chmod and chown from its command; a volume has to be writable",
-        command: Some("docker service update --user UID:GID SERVICE"),
+        command: Command::Line("docker service update --user UID:GID SERVICE"),
     },
     LastWords {
         patterns: &[
@@ -171,7 +172,7 @@ const CAUSES: &[LastWords] = &[
         name: &[],
         state: "it configures its network, and lacks the capability NET_ADMIN",
         text: "add the capability, and run the program as root; engines before 20.10 ignore cap_add in a stack file",
-        command: Some("docker service update --cap-add NET_ADMIN SERVICE"),
+        command: Command::Line("docker service update --cap-add NET_ADMIN SERVICE"),
     },
     LastWords {
         patterns: &["Captain health check failed"],
@@ -179,7 +180,7 @@ const CAUSES: &[LastWords] = &[
         state: "CapRover cannot reach itself at its public name NAME",
         text: "check the DNS record of the name, and that the node reaches its own public address on port 80 (firewall, hairpin \
                NAT); behind a NAT set skipVerifyingDomains in /captain/data/config-override.json",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["changing ownership of"],
@@ -187,14 +188,14 @@ const CAUSES: &[LastWords] = &[
         state: "it may not change the owner of NAME, as on an NFS share with root_squash",
         text: "export the share with no_root_squash, or give the folder to the user of the image and let the service run as that \
                user",
-        command: Some("docker service update --user UID:GID SERVICE"),
+        command: Command::Line("docker service update --user UID:GID SERVICE"),
     },
     LastWords {
         patterns: &["/dev/mem: ", "/dev/net/tun: ", "/dev/fuse: ", "/dev/kvm: "],
         name: &[("/dev/", ": ")],
         state: "it needs the device /dev/NAME, and swarm gives a service neither devices nor privileges",
         text: "run it on each node with docker run --device or --privileged instead of as a service",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["host not found in upstream"],
@@ -202,7 +203,7 @@ const CAUSES: &[LastWords] = &[
         state: UNRESOLVED_UPSTREAM,
         text: "check that the service NAME runs and shares a network with this one; to start without it, set resolver \
                127.0.0.11 in the nginx configuration and put the upstream into a variable",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["could not resolve address '", "'log': invalid address: '"],
@@ -210,7 +211,7 @@ const CAUSES: &[LastWords] = &[
         state: "HAProxy resolves its servers when it starts, and NAME does not resolve",
         text: "check that the service NAME runs and shares a network with this one; to start without it, set default-server \
                init-addr last,libc,none in the configuration of HAProxy, with a resolvers section for 127.0.0.11:53",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["No administrator account was created", "Administrator account was not created"],
@@ -218,7 +219,7 @@ const CAUSES: &[LastWords] = &[
         state: "Portainer ends five minutes after its start as long as it has no administrator account",
         text: "start it again, open it within five minutes, and create the account; or set its password with \
                --admin-password-file and a secret",
-        command: Some("docker service update --force SERVICE"),
+        command: Command::Line("docker service update --force SERVICE"),
     },
     LastWords {
         // A file that is mapped into memory, as bbolt does it, on a FUSE mount with direct I/O.
@@ -226,16 +227,14 @@ const CAUSES: &[LastWords] = &[
         name: &[],
         state: "its database is mapped into memory, which the file system of its mount does not support",
         text: "move its data to a local disk or to NFS, or mount GlusterFS without direct-io-mode",
-        command: Some(
-            "docker service inspect --format '{{json .Spec.TaskTemplate.ContainerSpec.Mounts}}' SERVICE",
-        ),
+        command: SHOW_MOUNTS,
     },
     LastWords {
         patterns: &["Failed to lock memory: "],
         name: &[],
         state: "Vault may not lock its memory",
         text: "give it the capability IPC_LOCK, or set disable_mlock = true in its configuration",
-        command: Some("docker service update --cap-add IPC_LOCK SERVICE"),
+        command: Command::Line("docker service update --cap-add IPC_LOCK SERVICE"),
     },
     LastWords {
         patterns: &[" not in the peer list"],
@@ -243,7 +242,7 @@ const CAUSES: &[LastWords] = &[
         state: "its number NAME is in no entry of its list of ZooKeeper servers",
         text: "list each server with its own number (server.N in ZOO_SERVERS, N in ZOO_MY_ID), and give each a volume of its own, \
                which keeps the number",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["initdb: error: directory \"", "initdb: directory \""],
@@ -251,9 +250,7 @@ const CAUSES: &[LastWords] = &[
         state: "PostgreSQL has no database in NAME, and the folder is not empty",
         text: "mount the volume that has the database; for a new one, set PGDATA to a folder below the mount, because a new file \
                system has lost+found",
-        command: Some(
-            "docker service inspect --format '{{json .Spec.TaskTemplate.ContainerSpec.Mounts}}' SERVICE",
-        ),
+        command: SHOW_MOUNTS,
     },
     LastWords {
         patterns: &["specified but the data directory has files in it"],
@@ -261,7 +258,7 @@ const CAUSES: &[LastWords] = &[
         state: "MySQL has no database in its data folder, and the folder is not empty, as after a first start that was interrupted",
         text: "mount the volume that has the database; for a new one, empty the folder, and let a health check wait until the first \
                start is complete",
-        command: Some("docker service update --health-start-period 5m SERVICE"),
+        command: Command::Line("docker service update --health-start-period 5m SERVICE"),
     },
     LastWords {
         patterns: &["invalid featureCompatibilityVersion document"],
@@ -269,7 +266,7 @@ const CAUSES: &[LastWords] = &[
         state: "its data was written by another major version of MongoDB",
         text: "return to the image of the version that wrote the data; then upgrade by one major version at a time, each with \
                setFeatureCompatibilityVersion",
-        command: Some("docker service rollback SERVICE"),
+        command: Command::EarlierImage,
     },
     LastWords {
         patterns: &[
@@ -282,7 +279,7 @@ const CAUSES: &[LastWords] = &[
         name: &[],
         state: "its data was written by a newer version than that of its image",
         text: "use the image of the version that wrote the data; a tag such as latest may be an older image on this node",
-        command: Some("docker service rollback SERVICE"),
+        command: Command::EarlierImage,
     },
     LastWords {
         patterns: &[" is set but deprecated"],
@@ -290,7 +287,7 @@ const CAUSES: &[LastWords] = &[
         state: "its image does not take the variable NAME any more",
         text: "remove the variable, and set the value in the configuration of the program (rabbitmq.conf), mounted as a config or \
                secret",
-        command: Some("docker service update --env-rm NAME SERVICE"),
+        command: Command::Line("docker service update --env-rm NAME SERVICE"),
     },
     LastWords {
         patterns: &["Key material not provided to setup HTTPS"],
@@ -298,7 +295,7 @@ const CAUSES: &[LastWords] = &[
         state: "Keycloak has no certificate for HTTPS, and HTTP is not enabled",
         text: "behind a proxy that has the certificate, enable HTTP and set KC_PROXY_HEADERS=xforwarded; otherwise mount a \
                certificate and name it in KC_HTTPS_CERTIFICATE_FILE and KC_HTTPS_CERTIFICATE_KEY_FILE",
-        command: Some("docker service update --env-add KC_HTTP_ENABLED=true SERVICE"),
+        command: Command::Line("docker service update --env-add KC_HTTP_ENABLED=true SERVICE"),
     },
     LastWords {
         patterns: &["the default discovery settings are unsuitable for production use"],
@@ -306,7 +303,7 @@ const CAUSES: &[LastWords] = &[
         state: "it is configured with neither the other members of its cluster nor its first masters",
         text: "set discovery.seed_hosts to tasks. and the name of its service and cluster.initial_master_nodes to the names of the nodes; for a \
                single server, set discovery.type=single-node",
-        command: Some("docker service update --env-add discovery.type=single-node SERVICE"),
+        command: Command::Line("docker service update --env-add discovery.type=single-node SERVICE"),
     },
     LastWords {
         patterns: &["Multiple private IPv4 addresses found", "Multiple private IPs found"],
@@ -315,7 +312,7 @@ const CAUSES: &[LastWords] = &[
         text: "add -bind '{{ GetAllInterfaces | include \"network\" \"SUBNET\" | attr \"address\" }}' to its command, with the subnet of \
                the network that its peers share. CONSUL_BIND_INTERFACE has no effect if the command begins with consul instead of \
                agent, and eth0 may be on the ingress network",
-        command: Some("docker service inspect --pretty SERVICE"),
+        command: Command::Line("docker service inspect --pretty SERVICE"),
     },
     LastWords {
         patterns: &[
@@ -327,7 +324,7 @@ const CAUSES: &[LastWords] = &[
         state: "MinIO finds its own address in none of its endpoints, because the names resolve to VIPs",
         text: "give each service of the cluster the hostname under which the endpoints list it: hostname: NAME in the stack \
                file",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         // `memberlist` of HashiCorp, in Alertmanager, Loki, Mimir, Tempo and Weaviate.
@@ -336,14 +333,14 @@ const CAUSES: &[LastWords] = &[
         state: "it advertises only a private address to its peers, and its container has none",
         text: "configure the address that it advertises, such as --cluster.advertise-address of Alertmanager or \
                memberlist.advertise_addr of Loki; or create its network with a private subnet, such as 10.20.0.0/24",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["no useable address found for interfaces"],
         name: &[("for interfaces [", "]")],
         state: "it takes the address for its peers from the interfaces NAME, and none of them has one",
         text: "set instance_interface_names, or instance_addr, to the interface or address of the network that its peers share",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         // Consul, Nomad: go-sockaddr.
@@ -355,7 +352,7 @@ const CAUSES: &[LastWords] = &[
         name: &[],
         state: "it cannot choose the address that it advertises to its peers",
         text: "configure the address in its file or command: {{ GetInterfaceIP \"eth0\" }} is that of the interface eth0",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["is not a valid address on any local network interface"],
@@ -363,7 +360,7 @@ const CAUSES: &[LastWords] = &[
         state: "JGroups binds one address of its container, and NAME is none",
         text: "set the bind address of JGroups to SITE_LOCAL, or to match-address:10.0.1.* with the subnet that the servers \
                share; it does not take 0.0.0.0",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["Unable to gossip with any peers", "Unable to gossip with any seeds"],
@@ -371,21 +368,21 @@ const CAUSES: &[LastWords] = &[
         state: "Cassandra reaches none of its seeds: they do not run, or one side has its address on the ingress network",
         text: "check that a seed runs; set CASSANDRA_LISTEN_ADDRESS and CASSANDRA_BROADCAST_ADDRESS to a unique hostname of the \
                task, or publish its ports with mode: host",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["epmd error for host "],
         name: &[("epmd error for host \"", "\""), ("epmd error for host ", ":")],
         state: "the host NAME in the name of its RabbitMQ node does not lead to its own container",
         text: "give the service the hostname NAME, which is the part behind the @ of RABBITMQ_NODENAME",
-        command: Some("docker service update --hostname NAME SERVICE"),
+        command: Command::Line("docker service update --hostname NAME SERVICE"),
     },
     LastWords {
         patterns: &["thinks it's clustered with node"],
         name: &[("clustered with node ", ", ")],
         state: "its data says that it is in a cluster with NAME, which no longer knows it",
         text: "let it join again with an empty data directory; its queues that are not mirrored are lost",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         // MariaDB itself, and the image of Bitnami.
@@ -399,7 +396,7 @@ const CAUSES: &[LastWords] = &[
         text: "where another member runs, let this one join it: remove --wsrep-new-cluster, or \
                MARIADB_GALERA_CLUSTER_BOOTSTRAP. Where all have stopped, compare seqno in grastate.dat of all members, set \
                safe_to_bootstrap: 1 on the one with the highest, and start that one first",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["Will never receive state. Need to abort"],
@@ -407,7 +404,7 @@ const CAUSES: &[LastWords] = &[
         state: "it joins its Galera cluster, and the state transfer from the donor fails",
         text: "read the lines with WSREP_SST in the log of the donor. The donor must reach this task at its wsrep_node_address on \
                4444/tcp and 4568/tcp, have the program of its wsrep_sst_method, and have a valid login in wsrep_sst_auth",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &[
@@ -419,7 +416,7 @@ const CAUSES: &[LastWords] = &[
         state: "it reaches no running member of its Galera cluster at the addresses in wsrep_cluster_address",
         text: "check that one member runs, and that the addresses are tasks. and the names of its services. Where all have stopped, \
                start the one with the highest seqno in grastate.dat first, with gcomm:// alone",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &[
@@ -430,7 +427,7 @@ const CAUSES: &[LastWords] = &[
         name: &[],
         state: "etcd does not find its own name and peer URL in --initial-cluster",
         text: "make --name and --initial-advertise-peer-urls the same as in its entry in --initial-cluster",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["has already been bootstrapped"],
@@ -438,52 +435,52 @@ const CAUSES: &[LastWords] = &[
         state: "its data is missing, and its etcd cluster knows it already",
         text: "mount a volume for its data; then remove it with etcdctl member remove, add it again, and start it with \
                --initial-cluster-state existing",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["must be included in the set of voters"],
         name: &[("the node id ", " ")],
         state: "this Kafka controller has the number NAME, which controller.quorum.voters does not list",
         text: "list each controller with its number and a unique hostname in controller.quorum.voters",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["must not contain KRaft controller listeners"],
         name: &[],
         state: "Kafka advertises the listener of its controller, which it does not allow",
         text: "remove the controller's listener from the advertised listeners",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["No security protocol defined for listener "],
         name: &[("defined for listener ", " ")],
         state: "Kafka has a listener NAME without a security protocol",
         text: "add NAME:PLAINTEXT, or its protocol, to listener.security.protocol.map",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["vm.max_map_count"],
         name: &[],
         state: "the kernel setting vm.max_map_count of the node is too low for it",
         text: "raise the setting on each node that may run it, and write it to /etc/sysctl.d",
-        command: Some("sysctl -w vm.max_map_count=262144"),
+        command: Command::Line("sysctl -w vm.max_map_count=262144"),
     },
     LastWords {
         patterns: &["expected IP in URL for binding"],
         name: &[("for binding (", ")")],
         state: "etcd listens only at IP addresses, and is configured with NAME",
         text: "set listen-peer-urls and listen-client-urls to 0.0.0.0 with their ports; the advertised URLs keep the name",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &[
             "database files are incompatible with server",
             "which is not compatible with this version",
         ],
-        name: &[],
+        name: &[("initialized by PostgreSQL version ", ",")],
         state: "its data was written by another major version of PostgreSQL",
         text: "return to the image of the version that wrote the data; then dump and restore, or run pg_upgrade",
-        command: Some("docker service rollback SERVICE"),
+        command: Command::EarlierImage,
     },
     LastWords {
         patterns: &[
@@ -496,7 +493,7 @@ const CAUSES: &[LastWords] = &[
         state: "the image requires a password that is not set",
         text: "set the variable that the image names, or its _FILE variable with the path of a secret; docker stack deploy reads no \
                .env file, so export each variable of the stack file before the deployment",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["failed to obtain node lock"],
@@ -504,9 +501,7 @@ const CAUSES: &[LastWords] = &[
         state: "it cannot lock its data folder: another task uses the folder, or its user may not write there",
         text: "give each task a folder or volume of its own ({{.Task.Slot}}), and let an update stop the old task first; a folder of \
                the node has to belong to the user of the image (1000)",
-        command: Some(
-            "docker service inspect --format '{{json .Spec.TaskTemplate.ContainerSpec.Mounts}}' SERVICE",
-        ),
+        command: SHOW_MOUNTS,
     },
     LastWords {
         patterns: &[
@@ -521,7 +516,7 @@ const CAUSES: &[LastWords] = &[
         name: &[],
         state: DATA_IN_USE,
         text: "give each task its own volume, and let an update stop the old task first",
-        command: Some("docker service update --update-order stop-first SERVICE"),
+        command: Command::Line("docker service update --update-order stop-first SERVICE"),
     },
     LastWords {
         patterns: &["doesn't match stored broker.id", "doesn't match stored node.id"],
@@ -529,9 +524,7 @@ const CAUSES: &[LastWords] = &[
         state: "its volume has the data of another Kafka broker",
         text: "give each broker a volume of its own, and keep it on the node of that volume with a constraint; do not delete the \
                data, which belongs to the other broker",
-        command: Some(
-            "docker service inspect --format '{{json .Spec.TaskTemplate.ContainerSpec.Mounts}}' SERVICE",
-        ),
+        command: SHOW_MOUNTS,
     },
     LastWords {
         patterns: &["doesn't match stored clusterId"],
@@ -539,21 +532,21 @@ const CAUSES: &[LastWords] = &[
         state: "the data of this Kafka broker belongs to another cluster",
         text: "if ZooKeeper has lost its data, for example because it has no volume or runs on another node now, restore that; else \
                connect the broker to the cluster that wrote its data. Give it an empty volume only if its topics may be lost",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["are already registered by broker"],
         name: &[("Configured end points ", " ")],
         state: "another broker of the cluster advertises NAME, too",
         text: "advertise a unique name for each broker, such as a hostname with {{.Task.Slot}}",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["must be accessible by owner only"],
         name: &[],
         state: "the file with the Erlang cookie is readable by others",
         text: "mount the secret or config with mode 0400 and the uid of rabbitmq (999, in alpine images 100)",
-        command: None,
+        command: Command::None,
     },
     // docker-library/rabbitmq#318. The reason behind `cookie:`, mostly eacces, is redacted.
     LastWords {
@@ -562,7 +555,7 @@ const CAUSES: &[LastWords] = &[
         state: "it cannot read the file with the Erlang cookie",
         text: "mount the secret or config with the uid of rabbitmq (999, in alpine images 100) and mode 0400; if the file is in a \
                volume, change its owner",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["CPU does not support x86-64-v"],
@@ -570,7 +563,7 @@ const CAUSES: &[LastWords] = &[
         state: "the CPU of the node is older than its image needs (NAME)",
         text: "set the CPU type of the virtual machine to that of its host (Proxmox and QEMU give an old one by default), constrain the \
                service to nodes that fit, or use an image for older CPUs",
-        command: Some("/lib64/ld-linux-x86-64.so.2 --help | grep supported"),
+        command: Command::Line("/lib64/ld-linux-x86-64.so.2 --help | grep supported"),
     },
     LastWords {
         patterns: &[
@@ -581,14 +574,14 @@ const CAUSES: &[LastWords] = &[
         name: &[],
         state: "the engine of the node is older than its image: its seccomp profile forbids system calls that the image needs",
         text: "upgrade the engine of the node to 20.10.10 or later, and libseccomp to 2.5 or later",
-        command: Some("docker version --format '{{.Server.Version}}'"),
+        command: Command::Line("docker version --format '{{.Server.Version}}'"),
     },
     LastWords {
         patterns: &["FATAL: kernel too old"],
         name: &[],
         state: "the kernel of the node is older than its image needs",
         text: "update the node, constrain the service to nodes with a newer kernel, or use an older image",
-        command: Some("uname -r"),
+        command: Command::Line("uname -r"),
     },
     LastWords {
         patterns: &[
@@ -601,14 +594,16 @@ const CAUSES: &[LastWords] = &[
         name: &[],
         state: "the limit of inotify on the node is reached, which all containers of a user share",
         text: "raise the limits on each node that may run it, and write them to /etc/sysctl.d",
-        command: Some("sysctl -w fs.inotify.max_user_instances=1024 fs.inotify.max_user_watches=524288"),
+        command: Command::Line(
+            "sysctl -w fs.inotify.max_user_instances=1024 fs.inotify.max_user_watches=524288",
+        ),
     },
     LastWords {
         patterns: &["io_setup() failed with EAGAIN", "fs.aio-max-nr"],
         name: &[],
         state: "the kernel setting fs.aio-max-nr of the node is too low for it",
         text: "raise the setting on each node that may run it, and write it to /etc/sysctl.d",
-        command: Some("sysctl -w fs.aio-max-nr=1048576"),
+        command: Command::Line("sysctl -w fs.aio-max-nr=1048576"),
     },
     LastWords {
         patterns: &["requires a CPU with AVX support"],
@@ -616,21 +611,21 @@ const CAUSES: &[LastWords] = &[
         state: "the CPU of the node has no AVX, which MongoDB requires from 5.0 on",
         text: "constrain the service to nodes with AVX, set the CPU type of the virtual machine to that of its host, or use \
                MongoDB 4.4",
-        command: Some("grep -c avx /proc/cpuinfo"),
+        command: Command::Line("grep -c avx /proc/cpuinfo"),
     },
     LastWords {
         patterns: &["exec format error"],
         name: &[],
         state: "its program is built for another processor architecture",
         text: "build the image for the architecture of the node, or constrain the service to nodes that fit",
-        command: Some("docker node inspect --format '{{.Description.Platform.Architecture}}' self"),
+        command: Command::Line("docker node inspect --format '{{.Description.Platform.Architecture}}' self"),
     },
     LastWords {
         patterns: &["exec /*: permission denied", "exec user process caused: permission denied"],
         name: &[("exec ", ":")],
         state: "its start script may not be executed",
         text: "make the script executable in the image; mount one from a config or secret with mode 0555",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &[
@@ -641,7 +636,7 @@ const CAUSES: &[LastWords] = &[
         name: &[],
         state: "its start script cannot be executed: its interpreter is missing, or its lines end with CR LF",
         text: "save the script with LF line endings, and check that the image has the shell in its first line",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         // The server writes it, and passes it on to its clients.
@@ -649,7 +644,7 @@ const CAUSES: &[LastWords] = &[
         name: &[],
         state: "the shared memory of PostgreSQL is full: /dev/shm of a container has 64 MB by default",
         text: "mount a larger tmpfs at /dev/shm of the service that runs PostgreSQL; swarm ignores shm_size",
-        command: Some(
+        command: Command::Line(
             "docker service update --mount-add type=tmpfs,target=/dev/shm,tmpfs-size=256m POSTGRESQL",
         ),
     },
@@ -661,14 +656,14 @@ const CAUSES: &[LastWords] = &[
         name: &[],
         state: "the nodes of a NiFi cluster need one common key for sensitive properties, and none is set",
         text: "set the same NIFI_SENSITIVE_PROPS_KEY of at least 12 characters for every node of the cluster",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["java.lang.OutOfMemoryError"],
         name: &[],
         state: "its Java heap is too small",
         text: "raise -Xmx, and keep the memory limit of the service above it",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["Can't resolve instance hostname", "Can't resolve master instance hostname"],
@@ -676,7 +671,7 @@ const CAUSES: &[LastWords] = &[
         state: "Redis Sentinel resolves no hostnames, because its option resolve-hostnames is off",
         text: "write sentinel resolve-hostnames yes into its configuration, above the line sentinel monitor; if it is there, check \
                that the service of the master runs and shares a network with this one",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["in 18+, these Docker images are configured to store database data"],
@@ -684,7 +679,7 @@ const CAUSES: &[LastWords] = &[
         state: "the image of PostgreSQL 18 has its data in another folder than the images before it",
         text: "return to the image of the version that wrote the data, such as postgres:17. To upgrade, use pg_upgrade or a dump, \
                and mount the volume at /var/lib/postgresql instead of /var/lib/postgresql/data",
-        command: Some("docker service rollback SERVICE"),
+        command: Command::EarlierImage,
     },
 ];
 
@@ -694,24 +689,22 @@ const COMMON: &[LastWords] = &[
         patterns: &["/run/secrets/*ermission denied", "ermission denied*/run/secrets/"],
         name: &[("/run/secrets/", ":'\" ,")],
         state: "its user may not read the secret NAME",
-        text: "set uid, gid or mode of the secret in the stack file to those of the user of the image, such as uid: \"1001\"",
-        command: Some(
-            "docker service inspect --format '{{json .Spec.TaskTemplate.ContainerSpec.Secrets}}' SERVICE",
-        ),
+        text: "set uid, gid or mode of the secret in the stack file to those of the user of the image",
+        command: Command::ReadableSecret,
     },
     LastWords {
         patterns: &["'/*': No space left on device", "write /*: no space left on device"],
         name: &[("write /", ":"), ("'/", "'")],
         state: "no space is left for /NAME",
         text: FREE_SPACE,
-        command: Some("df -h"),
+        command: Command::Line("df -h"),
     },
     LastWords {
         patterns: &["No space left on device", "no space left on device"],
         name: &[],
         state: "no space is left where it writes",
         text: FREE_SPACE,
-        command: Some("df -h"),
+        command: Command::Line("df -h"),
     },
     LastWords {
         patterns: &[
@@ -729,21 +722,21 @@ const COMMON: &[LastWords] = &[
         state: "it listens at an address that its container does not have, such as the VIP of its service",
         text: "let it listen at 0.0.0.0; where it also advertises that address, set a hostname in the service that is not the name \
                of the service, and configure that",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["bind() to *ermission denied", "bind: permission denied", "listen EACCES"],
         name: &[("bind() to ", " "), ("listen tcp ", " "), ("denied ", " ")],
         state: "its user may not listen at NAME: ports below 1024 need root on engines before 20.10 and on the network host",
         text: "let it listen on a port above 1023, and publish that port as the old one",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["Address already in use", "address already in use", "EADDRINUSE"],
         name: &[],
         state: "another program holds the port on which it listens",
         text: "find the program that holds the port; tasks on the network host share the ports of their node",
-        command: Some("ss -lnptu"),
+        command: Command::Line("ss -lnptu"),
     },
     LastWords {
         patterns: &["Too many open files", "too many open files", "EMFILE"],
@@ -751,49 +744,49 @@ const COMMON: &[LastWords] = &[
         state: "its limit of open files is reached",
         text: "raise the limit of the service, or \"default-ulimits\" in daemon.json of the nodes; from containerd 2.1.5, \
                which came with engine 29, the default is 1024",
-        command: Some("docker service update --ulimit-add nofile=65536:65536 SERVICE"),
+        command: Command::Line("docker service update --ulimit-add nofile=65536:65536 SERVICE"),
     },
     LastWords {
         patterns: &["Read-only file system", "read-only file system"],
         name: &[],
         state: "it writes to a file system that is mounted read-only",
         text: "mount a writable volume where it writes, or remove read_only",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["getaddrinfo ENOTFOUND ", "getaddrinfo EAI_AGAIN "],
         name: &[("getaddrinfo ENOTFOUND ", " ]\"',"), ("getaddrinfo EAI_AGAIN ", " ]\"',")],
         state: UNRESOLVED,
         text: RESOLVE,
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["Unable to lookup '"],
         name: &[("Unable to lookup '", "'")],
         state: UNRESOLVED,
         text: RESOLVE,
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["could not translate host name \""],
         name: &[("could not translate host name \"", "\"")],
         state: UNRESOLVED,
         text: RESOLVE,
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["java.net.UnknownHostException: "],
         name: &[("java.net.UnknownHostException: ", ": ")],
         state: UNRESOLVED,
         text: RESOLVE,
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &[": no such host"],
         name: &[("lookup ", " :")],
         state: UNRESOLVED,
         text: RESOLVE,
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &[
@@ -814,18 +807,14 @@ const COMMON: &[LastWords] = &[
         ],
         state: "its user has no access to NAME",
         text: "give the user of the image the folder that is mounted there (chown on the node), or set the user that owns it",
-        command: Some(
-            "docker service inspect --format '{{json .Spec.TaskTemplate.ContainerSpec.Mounts}}' SERVICE",
-        ),
+        command: Command::OwnMount,
     },
     LastWords {
         patterns: &["Permission denied", "permission denied", "EACCES"],
         name: &[],
         state: "its user has no access to a file or folder",
         text: "give the user of the image the folder that is mounted there, or set the user that owns it",
-        command: Some(
-            "docker service inspect --format '{{json .Spec.TaskTemplate.ContainerSpec.Mounts}}' SERVICE",
-        ),
+        command: Command::OwnMount,
     },
 ];
 
@@ -970,12 +959,6 @@ impl Explained<'_> {
     /// What to do.
     pub(crate) fn text(&self) -> String {
         with_name(self.words.text, self.name)
-    }
-
-    /// A command for it, with the quoted name of the service.
-    pub(crate) fn command(&self, service: &str) -> Option<String> {
-        let name = crate::remedy::shell_quote(self.name);
-        Some(with_name(self.words.command?, &name).replace("SERVICE", service))
     }
 }
 

@@ -6,7 +6,7 @@ use facts::container::{Container, Netns};
 use facts::network::{EndpointRecord, Network};
 use facts::service::{Service, Task};
 use facts::swarm::{Node, NodeState};
-use facts::{Host, NodeId, Seen, TaskId, Timestamp};
+use facts::{Host, NodeId, Seen, TaskId, TaskState, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -109,8 +109,8 @@ impl<'a> Expected<'a> {
     /// The running tasks that every node has to know when `host` was examined.
     pub(crate) fn settled(&self, host: &Host) -> impl Iterator<Item = &'a Task> {
         let settled = |task: &&Task| {
-            task.state == "running"
-                && task.desired == "running"
+            task.state == TaskState::Running
+                && task.desired == TaskState::Running
                 && lasted(task.since, host) >= SETTLED_SECONDS
         };
         let tasks = self.tasks.value.iter().filter(settled);
@@ -147,7 +147,15 @@ pub(crate) fn addresses(node: &Node) -> impl Iterator<Item = IpAddr> {
 
 /// Whether the container of the task may still exist.
 pub(crate) fn is_live(task: &Task) -> bool {
-    !matches!(task.state.as_str(), "complete" | "shutdown" | "failed" | "rejected" | "remove" | "orphaned")
+    !matches!(
+        task.state,
+        TaskState::Complete
+            | TaskState::Shutdown
+            | TaskState::Failed
+            | TaskState::Rejected
+            | TaskState::Remove
+            | TaskState::Orphaned
+    )
 }
 
 /// How long a state had lasted when `host` was examined, in seconds; 0 where its begin is not known.

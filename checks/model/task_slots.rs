@@ -4,7 +4,7 @@ use super::missing_image::is_missing_image;
 use crate::View;
 use facts::service::{Service, Task};
 use facts::swarm::NodeState;
-use facts::{NodeId, NodeName, Timestamp};
+use facts::{NodeId, NodeName, TaskState, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long a single rejection counts as a retry and not yet as a failure, in seconds.
@@ -25,7 +25,10 @@ pub(crate) fn slots<'a>(service: &Service, view: &View<'a>) -> Vec<Slot<'a>> {
 /// The last task of each of the other slots: it is complete or was shut down, and no task replaces it.
 pub(crate) fn not_replaced<'a>(service: &Service, view: &View<'a>) -> Vec<&'a Task> {
     let empty = all_slots(service, view).into_iter().filter(|slot| !slot.is_wanted());
-    empty.filter_map(|slot| slot.tasks.first().copied()).filter(|task| task.desired == "shutdown").collect()
+    empty
+        .filter_map(|slot| slot.tasks.first().copied())
+        .filter(|task| task.desired == TaskState::Shutdown)
+        .collect()
 }
 
 fn all_slots<'a>(service: &Service, view: &View<'a>) -> Vec<Slot<'a>> {
@@ -57,7 +60,7 @@ impl<'a> Slot<'a> {
 
     /// The task that runs.
     pub(crate) fn running(&self) -> Option<&'a Task> {
-        self.tasks.iter().copied().find(|task| task.state == "running" && should_run(task))
+        self.tasks.iter().copied().find(|task| task.state == TaskState::Running && should_run(task))
     }
 
     /// The tasks of the slot that were created before this one, the newest first.
@@ -74,7 +77,7 @@ impl<'a> Slot<'a> {
 
     /// The tasks that ended by themselves in this episode, the newest first.
     pub(crate) fn ended(&self) -> impl Iterator<Item = &'a Task> {
-        self.episode().filter(|task| has_failed(task) || task.state == "complete")
+        self.episode().filter(|task| has_failed(task) || task.state == TaskState::Complete)
     }
 
     /// The tasks that no container could be started for, where that is what keeps the slot empty now.
@@ -87,43 +90,53 @@ impl<'a> Slot<'a> {
         let fails = in_a_row > 1 || (in_a_row > 0 && lasting) || refused.len() > ran.len();
         let fails = fails && (lasting || refused.len() > 2 || !refused.iter().all(|task| lost_a_race(task)));
         // A container that starts has left behind what the rejections were about, unless they failed in that state, too.
-        let fails_at_start = refused.first().is_some_and(|task| task.state == "failed");
+        let fails_at_start = refused.first().is_some_and(|task| task.state == TaskState::Failed);
         let starts = self
             .current()
-            .filter(|task| task.state == "starting")
+            .filter(|task| task.state == TaskState::Starting)
             .is_some_and(|task| !fails_at_start || seconds_since(task.since, view) > RETRY_SECONDS);
         if self.running().is_none() && !starts && fails { refused } else { Vec::new() }
     }
 }
 
 fn is_current(task: &Task) -> bool {
-    (should_run(task) || task.desired == "ready") && !has_failed(task)
+    (should_run(task) || task.desired == TaskState::Ready) && !has_failed(task)
 }
 
 /// Whether swarm wants the task to run. It wants that of a job to be complete in the end.
 fn should_run(task: &Task) -> bool {
-    task.desired == "running" || (task.desired == "complete" && task.state != "complete")
+    task.desired == TaskState::Running
+        || (task.desired == TaskState::Complete && task.state != TaskState::Complete)
 }
 
 fn has_failed(task: &Task) -> bool {
-    matches!(task.state.as_str(), "failed" | "rejected")
+    matches!(task.state, TaskState::Failed | TaskState::Rejected)
 }
 
 /// Whether a node works on the task, so that its outcome is still open.
 fn makes_progress(task: &Task) -> bool {
-    matches!(task.state.as_str(), "assigned" | "accepted" | "preparing" | "ready" | "starting")
+    matches!(
+        task.state,
+        TaskState::Assigned
+            | TaskState::Accepted
+            | TaskState::Preparing
+            | TaskState::Ready
+            | TaskState::Starting
+    )
 }
 
 /// Whether the task ran and swarm stopped it, or is stopping it: by an update, a drain or a scale-down.
 fn was_stopped(task: &Task) -> bool {
-    let stopping = matches!(task.desired.as_str(), "shutdown" | "remove");
-    stopping && (task.state == "running" || (task.state == "shutdown" && task.exit_code.is_some()))
+    let stopping = matches!(task.desired, TaskState::Shutdown | TaskState::Remove);
+    stopping
+        && (task.state == TaskState::Running
+            || (task.state == TaskState::Shutdown && task.exit_code.is_some()))
 }
 
 /// Whether no container could be created or started for the task. A container that was lost with its engine did run.
 pub(crate) fn never_started(task: &Task) -> bool {
     let exited = task.error.starts_with("task: ") || task.error.starts_with("No such container");
-    task.state == "rejected" || (task.state == "failed" && !exited)
+    task.state == TaskState::Rejected || (task.state == TaskState::Failed && !exited)
 }
 
 /// Whether another task removed a network from the node at the same moment. The next attempt does not meet that again.

@@ -1,8 +1,8 @@
 use crate::model::address_demand::{Demand, NO_ADDRESS, uses};
 use crate::remedies::larger_subnet::larger_subnet;
 use crate::{Evidence, Findings, Judged, Subject, View};
-use facts::Host;
 use facts::service::{Service, Task};
+use facts::{Host, TaskState};
 
 check! {
     /// An overlay has fewer addresses than its tasks, services and nodes need.
@@ -43,9 +43,12 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let failed = |task: &&Task| {
         age(task) <= FRESH_SECONDS && NO_ADDRESS.iter().any(|words| task.error.contains(words))
     };
-    let waits = |task: &&Task| task.state == "new" && task.desired == "running" && age(task) >= NEW_SECONDS;
-    let running =
-        |service: &Service| view.tasks_of(service).filter(|task| task.state == "running").count() as u64;
+    let waits = |task: &&Task| {
+        task.state == TaskState::New && task.desired == TaskState::Running && age(task) >= NEW_SECONDS
+    };
+    let running = |service: &Service| {
+        view.tasks_of(service).filter(|task| task.state == TaskState::Running).count() as u64
+    };
     let overlays = networks.iter().filter(|network| network.driver == "overlay");
     let demands: Vec<_> = overlays.filter_map(|network| Demand::of(network, services, nodes)).collect();
     for demand in demands.iter().filter(|demand| demand.is_full()) {

@@ -1,7 +1,7 @@
 use crate::model::refused_requests::{refused_requests, within_minutes};
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
-use facts::Host;
+use facts::{Availability, Host};
 
 check! {
     /// A container outside of a service got no address on an overlay network in time.
@@ -39,7 +39,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let node = host.info.get().ok().map(|info| &info.swarm.node_id);
     // A worker has no node list; then the availability is one cause of several.
     let closed = view.snapshot.nodes.get().ok().and_then(|nodes| {
-        let own = nodes.iter().find(|it| Some(&it.id) == node && it.availability != "active")?;
+        let own = nodes.iter().find(|it| Some(&it.id) == node && it.availability != Availability::Active)?;
         Some((nodes, own))
     });
     let why = closed.map(|(_, own)| format!(": the node has the availability {}", own.availability));

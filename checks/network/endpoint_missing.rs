@@ -5,7 +5,7 @@ use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::network::Network;
 use facts::service::Task;
-use facts::{Host, NodeName, Seen};
+use facts::{Host, NodeName, Seen, TaskState};
 use std::collections::{BTreeMap, BTreeSet};
 
 check! {
@@ -86,7 +86,7 @@ fn report(
     let hosts: Vec<&str> = hosts.into_iter().map(NodeName::as_str).collect();
     let tasks: BTreeSet<_> = missing.iter().map(|it| &it.task.id).collect();
     let of_service = |task: &&Task| {
-        task.state == "running" && expected.service_of(task).is_some_and(|it| it.name == service)
+        task.state == TaskState::Running && expected.service_of(task).is_some_and(|it| it.name == service)
     };
     let running = expected.tasks.iter().filter(of_service).count();
     let nodes: BTreeSet<NodeName> =

@@ -2,7 +2,7 @@ use crate::model::service_discovery::{Expected, SETTLED_SECONDS, is_live, lasted
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::network::{EndpointRecord, Network};
-use facts::{Gap, Host, NodeName, Seen, Why};
+use facts::{Gap, Host, NodeName, Seen, TaskState, Why};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -103,7 +103,7 @@ fn verdict(
     if let Some(task) = expected.task(&id) {
         // The engine of a node that is not Ready may still run what the managers gave up; a rejected task had no
         // endpoint.
-        let is_over = !is_live(task) && task.state != "rejected";
+        let is_over = !is_live(task) && task.state != TaskState::Rejected;
         if !is_over || expected.ready_node(task.node.as_ref()).is_none() {
             return Verdict::Live;
         }

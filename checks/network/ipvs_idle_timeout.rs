@@ -1,6 +1,7 @@
 use crate::model::workload::holds_idle_connections;
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Step, Subject, Target, View};
+use facts::TaskState;
 use facts::service::Service;
 
 check! {
@@ -33,7 +34,7 @@ const TIMEOUT: u32 = 900;
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
     view.snapshot.tasks.get()?;
-    let runs = |service: &Service| view.tasks_of(service).any(|task| task.state == "running");
+    let runs = |service: &Service| view.tasks_of(service).any(|task| task.state == TaskState::Running);
     for service in services.iter().filter(|service| loses_idle_connections(service) && runs(service)) {
         let clients: Vec<&str> = services
             .iter()

@@ -1,8 +1,8 @@
 use crate::remedies::remove_network::save_and_remove;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
-use facts::Host;
 use facts::network::Network;
 use facts::service::{Service, Task};
+use facts::{Host, TaskState};
 use std::collections::BTreeSet;
 
 check! {
@@ -53,7 +53,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             };
             let users: Vec<&Service> = services.iter().filter(uses).collect();
             let runs = |task: &&Task| {
-                task.state == "running" && users.iter().any(|service| service.id == task.service)
+                task.state == TaskState::Running && users.iter().any(|service| service.id == task.service)
             };
             let on: BTreeSet<_> = tasks.iter().filter(runs).filter_map(|task| task.node.clone()).collect();
             let ranges = ranges(view, network);

@@ -1,5 +1,5 @@
 use crate::model::refused_requests::{refused_requests, within_minutes};
-use crate::remedies::remove_network::create_again;
+use crate::remedies::remove_network::{about_services, create_again_in_use};
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
 use facts::network::Network;
 use facts::{Host, Timestamp};
@@ -21,7 +21,7 @@ check! {
     /// Source: swarmkit `manager/resourceapi/allocator.go` (`AttachNetwork`); Docker docs "Overlay network driver".
     "network/not-attachable": Warning, "a container was refused on an overlay that is not attachable";
     healthy "no container was refused on an overlay";
-    needs EngineLog, Networks;
+    needs EngineLog, Networks, Services;
     for each Host: run
 }
 
@@ -55,10 +55,11 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 impact: "re-creating the network interrupts its services".into(),
                 steps: vec![Step::Manual {
                     node: host.name.clone().into(),
-                    text: "on a manager: remove the services on the network, re-create it with --attachable, and deploy again \
-                           (in a stack file: `attachable: true`)"
-                        .into(),
-                    commands: create_again(&wanted),
+                    text: format!(
+                        "on a manager: re-create it with --attachable (in a stack file: `attachable: true`); {}",
+                        about_services(view)
+                    ),
+                    commands: create_again_in_use(&[wanted], view),
                 }],
             });
     }

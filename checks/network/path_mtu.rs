@@ -1,5 +1,5 @@
 use crate::model::overlay_echo::{NodeEchoes, OverlayEcho, by_node, gaps, underlay};
-use crate::remedies::remove_network::create_again;
+use crate::remedies::remove_network::{about_services, create_again_in_use};
 use crate::remedy::shell_quote;
 use crate::{Evidence, Finding, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View};
 use facts::Host;
@@ -28,7 +28,7 @@ check! {
     /// Source: moby#41775; Docker docs "Overlay network driver".
     "network/path-mtu": Error, "overlay packets are larger than the MTU of the path between the nodes";
     healthy "packets of the overlay MTU pass between the nodes";
-    needs Overlays, Interfaces, Info, SwarmState, Nodes, Networks;
+    needs Overlays, Interfaces, Info, SwarmState, Nodes, Networks, Services;
     shows Payload;
     explains Session, GossipHealth;
     for each Host: run
@@ -90,7 +90,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if limit.reported {
             finding.severity(Severity::Warning);
         }
-        finding.remedy(remedy(host, &echo, limit, underlay, &too_large(&nodes)));
+        finding.remedy(remedy(host, &echo, limit, underlay, &too_large(&nodes), view));
         reported = Some(finding);
     }
     Ok(())
@@ -109,11 +109,11 @@ fn too_large<'a>(nodes: &[NodeEchoes<'a>]) -> Vec<&'a Overlay> {
     overlays
 }
 
-/// The commands that create an overlay again with another MTU.
-fn with_mtu(host: &Host, overlay: &Overlay, mtu: u32) -> Vec<String> {
+/// An overlay with another MTU.
+fn with_mtu(host: &Host, overlay: &Overlay, mtu: u32) -> Network {
     let listed = host.networks.get().ok().and_then(|all| all.iter().find(|it| it.id == overlay.id).cloned());
     let (name, ingress, encrypted) = (overlay.name.clone(), overlay.ingress, overlay.encrypted);
-    create_again(&Network { name, ingress, encrypted, mtu: Some(mtu), ..listed.unwrap_or_default() })
+    Network { id: overlay.id.clone(), name, ingress, encrypted, mtu: Some(mtu), ..listed.unwrap_or_default() }
 }
 
 fn remedy(
@@ -122,6 +122,7 @@ fn remedy(
     limit: Limit,
     underlay: Option<&Interface>,
     overlays: &[&Overlay],
+    view: &View<'_>,
 ) -> Remedy {
     let wanted = echo.plane.mtu + OVERHEAD;
     let names: Vec<&str> = overlays.iter().map(|overlay| overlay.name.as_str()).collect();
@@ -144,13 +145,17 @@ fn remedy(
     };
     let raise = Step::Manual { node: host.name.clone().into(), text, commands };
     if let Some(passes) = limit.passes {
-        let text = if overlays.iter().any(|overlay| overlay.ingress) {
-            "re-create the networks with a smaller MTU: first remove all published ports, and the networks from all services"
-        } else {
-            "re-create the networks with a smaller MTU: first remove them from all services"
-        };
-        let create = overlays.iter().flat_map(|overlay| with_mtu(host, overlay, passes + OVERHEAD)).collect();
-        steps.push(Step::Manual { node: Target::AnyManager, text: text.into(), commands: create });
+        let text = format!(
+            "re-create the networks with a smaller MTU, in the stack files too; {}",
+            about_services(view)
+        );
+        let wanted: Vec<_> =
+            overlays.iter().map(|overlay| with_mtu(host, overlay, passes + OVERHEAD)).collect();
+        steps.push(Step::Manual {
+            node: Target::AnyManager,
+            text,
+            commands: create_again_in_use(&wanted, view),
+        });
     }
     match narrow {
         // A tunnel has its MTU because of the packets around its own.
@@ -158,6 +163,9 @@ fn remedy(
         // The interface of a virtual machine has the MTU that its provider gives.
         Some(_) => steps.push(raise),
         None => steps.insert(0, raise),
+    }
+    if let Some(Step::Manual { text, .. }) = steps.get_mut(1) {
+        text.insert_str(0, "or: ");
     }
     Remedy {
         title: format!("Align the MTU of {} and of the path", names.join(", ")).into(),

@@ -1,5 +1,5 @@
 use crate::model::free_subnet::free_subnet;
-use crate::remedies::remove_network::{create_with_subnet, save_and_remove};
+use crate::remedies::remove_network::{about_services, create_again_in_use, save_and_remove};
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};
 use facts::host::{Address, Interface};
@@ -157,7 +157,8 @@ fn report(
         finding.also_affects(Subject::Node(host.name.clone()));
     }
     finding.remedy(
-        re_create_ingress(host, view, networks, network).unwrap_or_else(|| remedy(host, networks, network)),
+        re_create_ingress(host, view, networks, network)
+            .unwrap_or_else(|| remedy(host, view, networks, network)),
     );
 }
 
@@ -205,17 +206,18 @@ fn re_create_ingress(
     })
 }
 
-fn remedy(host: &Host, networks: &Seen<Vec<Network>>, network: &Network) -> Remedy {
+fn remedy(host: &Host, view: &View<'_>, networks: &Seen<Vec<Network>>, network: &Network) -> Remedy {
     let name = shell_quote(&network.name);
     let free = free(host, networks);
-    let (text, commands) = if network.ingress {
-        let text = "on a manager: remove all published ports first, because they keep the network in use; publish them again \
-                    afterwards";
-        (text, create_with_subnet(network, &free))
-    } else if network.driver == "overlay" {
-        let text = "on a manager: remove the services that use the network, re-create it with this subnet, and deploy again \
-                    (in a stack file: `ipam: config: - subnet:`)";
-        (text, create_with_subnet(network, &free))
+    let on_manager = format!(
+        "on a manager: re-create it with this subnet (in a stack file: `ipam: config: - subnet:`); {}",
+        about_services(view)
+    );
+    let (text, commands) = if network.driver == "overlay" {
+        (
+            on_manager.as_str(),
+            create_again_in_use(&[Network { subnets: vec![free], ..network.clone() }], view),
+        )
     } else if network.name == "docker_gwbridge" {
         let text = "disconnect all that is on the bridge, re-create it, and restart the engine; the node stays in its swarm";
         let create = format!(

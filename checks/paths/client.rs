@@ -4,7 +4,7 @@ use crate::model::network_names::network_name;
 use crate::{Evidence, View};
 use facts::connection::{Client, Dependency, add_failures, of_settings};
 use facts::service::Service;
-use facts::{Gap, NodeName, Source};
+use facts::{Gap, NodeName, Source, TaskState};
 use std::collections::BTreeSet;
 
 /// A service, seen through one of its containers or only by its specification; or a plain container.
@@ -88,7 +88,7 @@ pub(crate) fn callers<'a>(view: &View<'a>, mut unseen: impl FnMut(&NodeName, Gap
                 .service
                 .into_iter()
                 .flat_map(|it| view.tasks_of(it))
-                .filter(|it| it.state == "running");
+                .filter(|it| it.state == TaskState::Running);
             if running.any(|task| crate::model::task_slots::seconds_since(task.since, view) > RECOVERED) {
                 continue;
             }

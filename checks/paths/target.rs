@@ -6,7 +6,7 @@ use crate::model::task_slots::{is_on_down_node, seconds_since};
 use facts::container::{Container, Netns};
 use facts::network::{EndpointRecord, Network};
 use facts::service::Service;
-use facts::{NodeName, Seen, TaskId};
+use facts::{NodeName, Seen, TaskId, TaskState};
 use std::net::IpAddr;
 
 /// The service that a client connects to.
@@ -43,7 +43,7 @@ impl<'a> Server<'a> {
         };
         let found = match addr {
             Some(addr) => services.iter().find(|service| {
-                let mut running = view.tasks_of(service).filter(|task| task.state == "running");
+                let mut running = view.tasks_of(service).filter(|task| task.state == TaskState::Running);
                 service.vips.iter().any(|(_, vip)| *vip == addr)
                     || running.any(|task| task.addresses.contains(&addr))
             }),
@@ -70,7 +70,9 @@ impl<'a> Server<'a> {
     /// A service with the addresses of its tasks on these networks.
     pub(crate) fn of(service: &'a Service, networks: &[&str], view: &View<'a>) -> Self {
         let nodes = view.snapshot.nodes.get().map(|nodes| nodes.as_slice()).unwrap_or_default();
-        let running = view.tasks_of(service).filter(|it| it.state == "running" && it.desired == "running");
+        let running = view
+            .tasks_of(service)
+            .filter(|it| it.state == TaskState::Running && it.desired == TaskState::Running);
         let instances = running.filter(|task| !is_on_down_node(task, nodes)).map(|task| {
             let shared =
                 task.attachments.iter().filter(|it| !it.ingress && networks.contains(&it.network.as_str()));

@@ -1,6 +1,7 @@
 use super::advice;
 use crate::shell_quote;
 use crate::{Evidence, Findings, Judged, Subject, Target, View};
+use facts::TaskState;
 
 check! {
     /// Managers run tasks of replicated services although there are workers.
@@ -29,7 +30,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let workers = nodes.iter().filter(|node| node.manager.is_none()).count();
     for node in nodes.iter().filter(|node| node.manager.is_some() && workers > 0) {
         let here = |service| {
-            let mut own = view.tasks_of(service).filter(|task| task.state == "running");
+            let mut own = view.tasks_of(service).filter(|task| task.state == TaskState::Running);
             own.any(|task| task.node.as_ref() == Some(&node.id))
         };
         let run: Vec<_> =

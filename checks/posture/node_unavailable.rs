@@ -1,6 +1,7 @@
 use super::advice;
 use crate::shell_quote;
 use crate::{Evidence, Findings, Judged, Subject, Target, View};
+use facts::Availability;
 use facts::swarm::NodeState;
 
 check! {
@@ -25,7 +26,7 @@ check! {
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let nodes = view.snapshot.nodes.get()?;
     let left = |node: &&facts::swarm::Node| {
-        node.state == NodeState::Ready && node.availability != "active" && node.manager.is_none()
+        node.state == NodeState::Ready && node.availability != Availability::Active && node.manager.is_none()
     };
     for node in nodes.iter().filter(left) {
         let summary = format!("{} is Ready and has the availability {}", node.name, node.availability);

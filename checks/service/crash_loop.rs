@@ -6,9 +6,9 @@ use crate::model::last_words::{
 use crate::model::task_slots::{Slot, listed, never_started, nodes_of, seconds_since, slots};
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
-use facts::Seen;
 use facts::app::{Apps, Exited};
 use facts::service::{RestartCondition, Service, Task};
+use facts::{Seen, TaskState};
 
 check! {
     /// The program of a service exits again and again.
@@ -59,7 +59,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let crashed = crashed(service, &all, view);
         // A program that exits with 0 on SIGTERM leaves a task without an error.
         let stopped =
-            last.state == "complete" && crashed.is_some_and(|(_, exited)| !exited.health.is_empty());
+            last.state == TaskState::Complete && crashed.is_some_and(|(_, exited)| !exited.health.is_empty());
         let health = (unhealthy(last) || stopped).then(|| health_output(worst, crashed, view)).flatten();
         let failing = health.as_ref().and_then(|health| Cause::of(&health.text));
         // A program that waits for a name does not listen yet.
@@ -120,7 +120,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         finding.remedy(match (start, cause, failing) {
             (Some(start), _, _) => start,
             (None, Some(cause), _) => remedy_of(service, &cause, node),
-            (None, None, Some(failing)) => remedy_of_health_check(service, &failing),
+            (None, None, Some(failing)) => failing.remedy(&service.name, &service.health_test),
             (None, None, None) => remedy(service, last),
         });
     }
@@ -164,7 +164,7 @@ fn deaths<'a>(service: &Service, slot: &Slot<'a>, view: &View<'_>) -> Option<Vec
 /// Whether the program itself exited, and is meant to run.
 fn exited(service: &Service, task: &Task) -> bool {
     let always = !service.job && service.restart == RestartCondition::Any;
-    task.error.starts_with("task: ") || (task.state == "complete" && always)
+    task.error.starts_with("task: ") || (task.state == TaskState::Complete && always)
 }
 
 fn how(service: &Service, task: &Task) -> String {
@@ -188,28 +188,27 @@ fn how(service: &Service, task: &Task) -> String {
 
 /// The remedy for a cause that the program itself wrote.
 fn remedy_of(service: &Service, cause: &Explained<'_>, node: Target) -> Remedy {
-    let name = shell_quote(&service.name);
-    let commands = cause.command(&name).into_iter().chain([format!("docker service logs --tail 50 {name}")]);
     Remedy {
         title: format!("Fix the exit of {}", service.name).into(),
         risk: Risk::Manual,
         impact: "An update restarts the tasks of the service.".into(),
-        steps: vec![Step::Manual { node, text: cause.text(), commands: commands.collect() }],
+        steps: vec![cause.step(&service.name, Some(service), node)],
     }
 }
 
-/// The remedy for a health check whose output names the cause.
-fn remedy_of_health_check(service: &Service, cause: &Cause) -> Remedy {
-    let name = shell_quote(&service.name);
-    Remedy {
-        title: format!("Correct the health check of {}", service.name).into(),
-        risk: Risk::Manual,
-        impact: "An update restarts the tasks of the service.".into(),
-        steps: vec![Step::Manual {
-            node: Target::AnyManager,
-            text: cause.text(),
-            commands: vec![format!("docker service update --health-cmd 'COMMAND' {name}")],
-        }],
+/// A memory limit in MiB that is worth a try: twice the old one, and enough for most runtimes.
+fn raised_mib(bytes: i64) -> i64 {
+    (bytes >> 20).saturating_mul(2).max(256)
+}
+
+/// Whether the command, or the default one of a base image, only reads commands from its input.
+fn is_interactive(service: &Service) -> bool {
+    const PROGRAMS: &[&str] = &["sh", "bash", "ash", "python", "python3", "node"];
+    const IMAGES: &[&str] = &["alpine", "busybox", "centos", "debian", "fedora", "ubuntu", "python", "node"];
+    match service.command.iter().chain(&service.args).collect::<Vec<_>>()[..] {
+        [] => IMAGES.contains(&facts::service::base_name(&service.image)),
+        [program] => program.rsplit('/').next().is_some_and(|name| PROGRAMS.contains(&name)),
+        _ => false,
     }
 }
 
@@ -222,20 +221,25 @@ fn remedy(service: &Service, task: &Task) -> Remedy {
             vec![logs, format!("docker service update --health-start-period 2m {name}")],
         ),
         Some(137) if service.limits.memory_bytes > 0 => (
-            "look for the OOM killer in the kernel log of that node, then raise the limit or lower the program's memory use",
-            vec![
-                "dmesg | grep -i 'out of memory'".into(),
-                format!("docker service update --limit-memory SIZE {name}"),
-            ],
+            "raise the limit, further if the kills go on, or lower the program's memory use; in the stack file too",
+            vec![format!(
+                "docker service update --limit-memory {}M {name}",
+                raised_mib(service.limits.memory_bytes)
+            )],
         ),
         Some(132) => (
             "set the CPU type of the virtual machine to that of its host (Proxmox and QEMU give an old one by default), constrain the \
              service to nodes that fit, or use an image for older CPUs",
             vec![logs, format!("docker service ps --no-trunc {name}")],
         ),
+        Some(0) if is_interactive(service) => (
+            "its command is a shell or an interpreter, which exits without a terminal: give it one (tty: true), or a command that keeps running",
+            vec![format!("docker service update --tty {name}")],
+        ),
         Some(0) => (
-            "if the program is meant to exit, change the restart condition; if it is not, keep it in the foreground",
-            vec![logs, format!("docker service update --restart-condition on-failure {name}")],
+            "keep the program in the foreground: remove & and options such as --daemon from its command or configuration. If it is meant \
+             to run once, deploy it as a job (mode: replicated-job)",
+            vec![logs],
         ),
         _ => (
             "read the last lines that the program wrote",

@@ -61,7 +61,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let how = last.error().trim_start_matches("task: ");
         let summary = format!("{service} exited {count} times in 10 minutes on {}: {how}{why}", host.name);
         let finding = out.report(Subject::Node(host.name.clone()), summary, Evidence::log(log, last));
-        finding.confidence(Confidence::Medium);
+        finding.confidence(Confidence::Medium).also_affects(Subject::Service(service.clone()));
         for line in last_lines(container, cause.as_ref()) {
             finding.with(line);
         }

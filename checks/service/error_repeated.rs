@@ -1,7 +1,6 @@
 use crate::model::last_words::explained;
 use crate::model::workload::is_stateful;
-use crate::remedy::shell_quote;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Subject, View};
 use facts::Host;
 
 check! {
@@ -20,11 +19,11 @@ check! {
     /// Source: the messages of each program.
     "service/error-repeated": Warning, "a running task writes the same known error again and again";
     healthy "no examined task keeps writing a known error";
-    needs Connections, Containers;
+    needs Connections, Containers, Services;
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let clients = host.clients.get()?;
     for client in clients.iter().filter(|client| !client.service.is_empty()) {
         let Some(cause) = explained(&client.repeated) else { continue };
@@ -32,26 +31,22 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if host.containers.get()?.iter().any(|it| it.id == client.container && is_stateful(&it.image)) {
             continue;
         }
-        let (name, quoted) = (&client.service, shell_quote(&client.service));
+        let name = &client.service;
+        let service =
+            view.snapshot.services.get().ok().and_then(|all| all.iter().find(|it| it.name == *name));
         let summary = format!("{name} runs, and keeps failing: {}", cause.state());
         let shown = format!(
             "{}, three times or more in the last minute: {}",
             client.name,
             client.repeated.join(" | ")
         );
-        let commands =
-            cause.command(&quoted).into_iter().chain([format!("docker service logs --tail 50 {quoted}")]);
         out.report(Subject::Service(name.clone()), summary, Evidence::value(clients, shown))
             .confidence(Confidence::Medium)
             .remedy(Remedy {
                 title: format!("Stop the error of {name}").into(),
                 risk: Risk::Manual,
                 impact: "An update restarts the tasks of the service.".into(),
-                steps: vec![Step::Manual {
-                    node: Target::AnyManager,
-                    text: cause.text(),
-                    commands: commands.collect(),
-                }],
+                steps: vec![cause.step(name, service, (&host.name).into())],
             });
     }
     Ok(())

@@ -1,14 +1,14 @@
-use crate::model::health_output::Cause;
+use crate::model::health_output::{Cause, command_line};
 use crate::model::last_words::unhealthy;
 use crate::paths::listening::{self, Deaf, binds_hostname, deaf};
 use crate::remedy::shell_quote;
 use crate::{
     Confidence, Evidence, Finding, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View,
 };
-use facts::Host;
 use facts::connection::{Error, has_failure, host_and_port};
 use facts::host::Listener;
 use facts::service::Service;
+use facts::{Host, TaskState};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -101,8 +101,8 @@ fn failing_on<'a>(host: &'a Host, view: &View<'a>, all: &mut Vec<Failing<'a>>) -
         // Swarm itself says why a task that exits with an error was stopped, and `service/crash-loop` reports that.
         let is_hidden = view
             .task(&exited.task)
-            .is_some_and(|task| task.state == "complete" && task.template == service.template);
-        if is_hidden && !service.job && !view.tasks_of(service).any(|task| task.state == "running") {
+            .is_some_and(|task| task.state == TaskState::Complete && task.template == service.template);
+        if is_hidden && !service.job && !view.tasks_of(service).any(|task| task.state == TaskState::Running) {
             let shown = format!("{}: its last health check: {}", exited.name, gist(&exited.health));
             let (name, test, output) = (&service.name, &service.health_test, &exited.health);
             let evidence = vec![Evidence::value(apps, shown)];
@@ -184,14 +184,7 @@ fn judge(failing: &Failing<'_>, view: &View<'_>, out: &mut Findings<'_>) -> bool
             let state = format!("nothing accepts its connection to {host}:{port}");
             (state, listening::listen_everywhere(name, *service, program, port))
         }
-        (_, _, Some(cause @ Cause::Missing(_))) => (
-            cause.state(),
-            advice(
-                name,
-                cause.text(),
-                format!("docker service update --health-cmd 'COMMAND' {}", shell_quote(name)),
-            ),
-        ),
+        (_, _, Some(cause @ Cause::Missing(_))) => (cause.state(), cause.remedy(name, failing.test)),
         _ if lasts => {
             sure = streak.is_none();
             let text =
@@ -215,10 +208,7 @@ fn judge(failing: &Failing<'_>, view: &View<'_>, out: &mut Findings<'_>) -> bool
 
 /// The health check with one part replaced.
 fn edited(failing: &Failing<'_>, old: &str, new: &str) -> Remedy {
-    let command = match failing.test {
-        [kind, line] if kind == "CMD-SHELL" => line.clone(),
-        words => words.iter().skip(1).map(|word| shell_quote(word)).collect::<Vec<_>>().join(" "),
-    };
+    let command = command_line(failing.test);
     let update = (command.contains(old) && !command.contains("***")).then(|| {
         format!(
             "docker service update --health-cmd {} {}",

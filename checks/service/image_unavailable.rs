@@ -3,6 +3,8 @@ use crate::model::task_slots::{lacks_image, listed, nodes_of, slots};
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::service::{Service, Task};
+use facts::swarm::Node;
+use facts::{NodeName, TaskState};
 
 check! {
     /// Nodes do not have the image of a service and cannot pull it.
@@ -72,8 +74,17 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         for (evidence, _) in log {
             finding.with(evidence);
         }
-        if let Some(shown) = running_elsewhere(service, tasks, view) {
+        let holders = running_elsewhere(service, view);
+        if !holders.is_empty() {
+            let shown = format!("tasks of {} run from this image on {}", service.name, listed(&holders));
             finding.with(Evidence::value(tasks, shown));
+        }
+        // A name without a registry or an owner that cannot be pulled is that of a local build.
+        if let Some(holder) =
+            holders.first().filter(|_| !short.contains('/') && *image == service.image && !stalled)
+        {
+            finding.remedy(copy(short, holder, &nodes, view));
+            continue;
         }
         let node = nodes.into_iter().next().map_or(Target::AnyManager, Target::Node);
         finding.remedy(Remedy {
@@ -109,7 +120,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 /// Whether the task waits for an image that is not pulled again: swarmkit retries after a temporary error, and the engine
 /// answers each retry with the error of the first pull.
 fn is_stalled(task: &Task) -> bool {
-    task.state == "preparing" && lacks_image(task)
+    task.state == TaskState::Preparing && lacks_image(task)
 }
 
 /// Whether the image names a registry on localhost, which each node looks for on itself.
@@ -140,14 +151,29 @@ fn pull_errors(refused: &[&Task], view: &View<'_>) -> Vec<(Evidence, String)> {
 }
 
 /// The nodes on which tasks of the service run from the same image.
-fn running_elsewhere(service: &Service, tasks: &[Task], view: &View<'_>) -> Option<String> {
-    let run = tasks.iter().filter(|task| {
-        task.service == service.id
-            && task.state == "running"
-            && task.desired == "running"
-            && task.image == service.image
-    });
-    let nodes = nodes_of(run, view);
-    (!nodes.is_empty())
-        .then(|| format!("tasks of {} run from this image on {}", service.name, listed(&nodes)))
+fn running_elsewhere(service: &Service, view: &View<'_>) -> Vec<NodeName> {
+    let runs = |task: &&Task| {
+        task.state == TaskState::Running && task.desired == TaskState::Running && task.image == service.image
+    };
+    nodes_of(view.tasks_of(service).filter(runs), view)
+}
+
+/// Copies an image from the node that has it.
+fn copy(image: &str, from: &NodeName, to: &[NodeName], view: &View<'_>) -> Remedy {
+    let nodes = view.snapshot.nodes.get().into_iter().flat_map(|nodes| &nodes.value);
+    let targets = nodes.filter(|node| to.contains(&node.name));
+    let load = |node: &Node| {
+        let host = node.addr.map_or_else(|| shell_quote(node.name.as_str()), |addr| addr.to_string());
+        format!("docker save {} | ssh {host} docker load", shell_quote(image))
+    };
+    Remedy {
+        title: format!("Copy {image} from {from} to {}", listed(to)).into(),
+        risk: Risk::Safe,
+        impact: "Running tasks are not affected. The next attempt starts the missing tasks.".into(),
+        steps: vec![Step::Manual {
+            node: from.into(),
+            text: "swarm does not distribute images; for later versions push them to a registry that all nodes reach".into(),
+            commands: targets.map(load).collect(),
+        }],
+    }
 }

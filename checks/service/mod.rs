@@ -15,9 +15,11 @@ mod image_unavailable;
 mod log_driver_failing;
 mod needed_service;
 mod not_restarted;
+mod port_holder;
 mod port_shadows_program;
 mod pull_error;
 mod replicas_missing;
+mod setting_wrong;
 mod start_error;
 mod target_port_closed;
 mod task_orphaned;
@@ -55,6 +57,7 @@ pub const CHECKS: &[&BuiltIn] = &[
     &task_orphaned::CHECK,
     &log_driver_failing::CHECK,
     &replicas_missing::CHECK,
+    &setting_wrong::CHECK,
     &target_port_closed::CHECK,
     &traefik_route::CHECK,
     &dependency_unreachable::CHECK,

@@ -4,8 +4,8 @@ use crate::model::configured_hosts::configured_hosts;
 use crate::model::last_words::Explained;
 use crate::remedy::shell_quote;
 use crate::{Evidence, Remedy, Risk, Step, Target, View};
-use facts::Seen;
 use facts::service::{Service, Task};
+use facts::{Seen, TaskState};
 use std::net::IpAddr;
 
 /// A service that another one needs.
@@ -47,7 +47,8 @@ fn behind<'a>(host: &str, by: &Service, view: &View<'a>) -> Option<Needed<'a>> {
     };
     let called = services.iter().filter(|service| service.id != by.id).find(stands_for);
     let service = called.or_else(|| services.iter().find(is_meant))?;
-    let running = tasks.iter().filter(|task| task.service == service.id && task.state == "running").count();
+    let running =
+        tasks.iter().filter(|task| task.service == service.id && task.state == TaskState::Running).count();
     Some(Needed { service, services, running, is_called: called.is_some() })
 }
 

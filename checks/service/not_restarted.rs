@@ -3,6 +3,7 @@ use crate::placement::has_to_run;
 use crate::{
     Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View, shell_quote,
 };
+use facts::TaskState;
 use facts::service::{RestartCondition, Service, Task};
 
 check! {
@@ -54,7 +55,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .find_map(|task| Some((task, Reason::of(service, task)?)));
         let Some((task, reason)) = found else { continue };
         let name = &service.name;
-        let how = if task.state == "complete" { "exited with code 0" } else { "was shut down" };
+        let how = if task.state == TaskState::Complete { "exited with code 0" } else { "was shut down" };
         let policy = reason.describe(service);
         let summary = format!("a task of {name} {how}, and swarm starts no other: {policy}");
         let ago = seconds_since(task.since, view);
@@ -64,7 +65,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             format!("{name}: restart condition {condition}, max attempts {}", service.restart_attempts);
         let finding = out.report(Subject::Service(name.clone()), summary, Evidence::value(tasks, last));
         finding.with(Evidence::value(services, configured)).on_nodes(nodes_of([task], view));
-        if service.ports.is_empty() && task.state == "complete" {
+        if service.ports.is_empty() && task.state == TaskState::Complete {
             finding.severity(Severity::Warning).confidence(Confidence::Medium);
         }
         finding.remedy(remedy(service));
@@ -77,7 +78,7 @@ fn serves(service: &Service, task: &Task, view: &View<'_>) -> bool {
     let life = seconds_since(task.created, view) - seconds_since(task.since, view);
     let by_policy = match service.restart {
         RestartCondition::None => false,
-        RestartCondition::OnFailure => task.state != "complete" || life >= LONG_SECONDS,
+        RestartCondition::OnFailure => task.state != TaskState::Complete || life >= LONG_SECONDS,
         RestartCondition::Any => true,
     };
     by_policy || !service.ports.is_empty()
@@ -94,7 +95,7 @@ impl Reason {
     fn of(service: &Service, last: &Task) -> Option<Self> {
         match service.restart {
             RestartCondition::None => Some(Self::Condition),
-            RestartCondition::OnFailure if last.state == "complete" => Some(Self::Condition),
+            RestartCondition::OnFailure if last.state == TaskState::Complete => Some(Self::Condition),
             _ => (service.restart_attempts > 0).then_some(Self::Attempts),
         }
     }

@@ -3,6 +3,7 @@ use crate::model::task_slots::{Slot, is_on_down_node, listed, nodes_of, seconds_
 use crate::placement::has_to_run;
 use crate::remedy::shell_quote;
 use crate::{Condition, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
+use facts::TaskState;
 use facts::service::{RestartCondition, Service, Task};
 
 check! {
@@ -53,13 +54,16 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let at = nodes_of(stuck.iter().copied(), view);
         let place = if at.is_empty() { String::new() } else { format!(" on {}", listed(&at)) };
-        let unallocated =
-            if first.state == "new" { Unallocated::of(service, first, services, view) } else { None };
+        let unallocated = if first.state == TaskState::New {
+            Unallocated::of(service, first, services, view)
+        } else {
+            None
+        };
         let summary = format!(
             "{} runs {running} of {wanted} tasks; {}",
             service.name,
-            match (first.state.as_str(), failed(), service.restart_delay) {
-                ("ready", Some(last), Some(delay)) => format!(
+            match (&first.state, failed(), service.restart_delay) {
+                (TaskState::Ready, Some(last), Some(delay)) => format!(
                     "its last task exited, and the next starts after a restart delay of {delay} s{place}: {}",
                     last.error
                 ),
@@ -80,7 +84,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         finding.on_nodes(at.iter().cloned());
         // A node without a session confirms no task.
-        if matches!(first.state.as_str(), "assigned" | "accepted") {
+        if matches!(first.state, TaskState::Assigned | TaskState::Accepted) {
             finding.rests_on(Condition::Session);
         }
         finding.remedy(match &unallocated {
@@ -100,15 +104,15 @@ fn stuck<'a>(service: &Service, slot: &Slot<'a>, view: &View<'_>) -> Option<&'a 
         // Swarm creates the next task at once, or never.
         return slot.ended().next().filter(|task| seconds_since(task.since, view) > 30);
     };
-    let limit = match (task.desired.as_str(), task.state.as_str()) {
+    let limit = match (&task.desired, &task.state) {
         // It waits for the restart delay, which is only long where it was set.
-        ("ready", _) | (_, "ready") => {
-            let failed = slot.ended().next().is_some_and(|last| last.state != "complete");
+        (TaskState::Ready, _) | (_, TaskState::Ready) => {
+            let failed = slot.ended().next().is_some_and(|last| last.state != TaskState::Complete);
             return (failed && service.restart_delay > Some(60) && seconds_since(task.since, view) > 15)
                 .then_some(task);
         }
-        (_, "new" | "pending" | "assigned" | "accepted") => 30,
-        (_, "preparing") => 180,
+        (_, TaskState::New | TaskState::Pending | TaskState::Assigned | TaskState::Accepted) => 30,
+        (_, TaskState::Preparing) => 180,
         _ => 300,
     };
     (seconds_since(task.since, view) > limit).then_some(task)
@@ -124,16 +128,18 @@ fn standing(
 ) -> String {
     let error = &task.error;
     let (is, has) = if missing == 1 { ("is", "has") } else { ("are", "have") };
-    match task.state.as_str() {
-        "new" => {
+    match &task.state {
+        TaskState::New => {
             let why = "the managers have not allocated a network address".to_owned();
             format!("{missing} {is} new: {}", unallocated.map_or(why, Unallocated::describe))
         }
-        "pending" => format!("{missing} {is} pending{place}: {error}"),
-        "assigned" | "accepted" => format!("{missing} {is} assigned{place} and not accepted there"),
-        "preparing" => format!("{missing} {is} preparing{place} without progress"),
-        "starting" => format!("{missing} {has} started{place}, and the health check does not pass"),
-        "failed" | "rejected" => {
+        TaskState::Pending => format!("{missing} {is} pending{place}: {error}"),
+        TaskState::Assigned | TaskState::Accepted => {
+            format!("{missing} {is} assigned{place} and not accepted there")
+        }
+        TaskState::Preparing => format!("{missing} {is} preparing{place} without progress"),
+        TaskState::Starting => format!("{missing} {has} started{place}, and the health check does not pass"),
+        TaskState::Failed | TaskState::Rejected => {
             let who =
                 if service.has_restart_limit() { "the restart policy starts" } else { "swarm has started" };
             format!("{missing} {has} exited{place}, and {who} no other: {error}")
@@ -144,27 +150,27 @@ fn standing(
 
 fn remedy(service: &Service, task: &Task, node: Option<facts::NodeName>) -> Remedy {
     let name = shell_quote(&service.name);
-    let (text, command) = match task.state.as_str() {
-        "new" => (
+    let (text, command) = match &task.state {
+        TaskState::New => (
             "check that the networks of the service have free addresses",
             format!("docker service inspect {name}"),
         ),
-        "assigned" => (
+        TaskState::Assigned => (
             "check the session of that node with the managers: it has not confirmed the task",
             "swarm-doctor run".into(),
         ),
-        "accepted" | "preparing" => (
+        TaskState::Accepted | TaskState::Preparing => (
             "check the engine of that node: its log, its disk, its connection to the registry",
             "swarm-doctor run".into(),
         ),
-        "ready" => (
+        TaskState::Ready => (
             "read the last lines that the program wrote, and shorten the restart delay",
             format!("docker service update --restart-delay 5s {name}"),
         ),
-        "starting" => {
+        TaskState::Starting => {
             ("read the output of the health check", format!("docker service logs --tail 50 {name}"))
         }
-        "failed" | "rejected"
+        TaskState::Failed | TaskState::Rejected
             if service.restart_attempts > 0 && service.restart != RestartCondition::None =>
         {
             (
@@ -172,14 +178,14 @@ fn remedy(service: &Service, task: &Task, node: Option<facts::NodeName>) -> Reme
                 format!("docker service update --restart-max-attempts 0 --force {name}"),
             )
         }
-        "failed" | "rejected" => (
+        TaskState::Failed | TaskState::Rejected => (
             "fix the reason why it exited, and start it again",
             format!("docker service update --force {name}"),
         ),
         _ => ("list the tasks with their errors", format!("docker service ps --no-trunc {name}")),
     };
-    let node = match task.state.as_str() {
-        "assigned" | "accepted" | "preparing" => node,
+    let node = match &task.state {
+        TaskState::Assigned | TaskState::Accepted | TaskState::Preparing => node,
         _ => None,
     };
     Remedy {

@@ -167,7 +167,7 @@ const START_ERRORS: &[StartError] = &[
         commands: &["mkdir -p {path}"],
     },
     StartError {
-        pattern: r":(?<port>\d+)(?:: bind: address already in use| failed: port is already allocated)",
+        pattern: r":(?<port>\d+)(?:(?:: bind|/tcp|/udp): address already in use| failed: port is already allocated)",
         state: "another program holds host port {port} there",
         place: Place::Node,
         text: "find the program that holds the port; stop it, or publish another port",
@@ -433,6 +433,13 @@ const START_ERRORS: &[StartError] = &[
         place: Place::Node,
         text: "find out what systemd waits for; execute it again, which does not affect running services",
         commands: &["systemctl list-jobs", "journalctl _PID=1 -n 50 --no-pager", "systemctl daemon-reexec"],
+    },
+    StartError {
+        pattern: r#"binary not installed \\*"(?<shim>containerd-shim-[^"\\]+)"#,
+        state: "the program {shim}, with which containerd starts containers, is not installed there",
+        place: Place::Node,
+        text: "install the package of containerd again (containerd.io from Docker, containerd from the distribution)",
+        commands: &["command -v {shim}"],
     },
     StartError {
         pattern: "unsupported shim version",
@@ -1059,6 +1066,11 @@ impl StartFailure<'_> {
         fill(self.row.state, |name| self.part(name).map(str::to_owned))
     }
 
+    /// The port of the node that the error is about.
+    pub(super) fn port(&self) -> Option<u16> {
+        self.part("port")?.parse().ok()
+    }
+
     /// The commands of the remedy for this service.
     pub(super) fn commands(&self, service: &Service) -> Vec<String> {
         self.row.commands.iter().flat_map(|command| self.command(command, service)).collect()
@@ -1165,6 +1177,11 @@ mod tests {
             "driver failed programming external connectivity on endpoint w.x (9c87): Error starting userland proxy: listen tcp4 \
              0.0.0.0:7946: bind: address already in use",
             "another program holds host port 7946 there",
+        ),
+        (
+            "driver failed programming external connectivity on endpoint web.1.x (9c87): failed to bind host port 0.0.0.0:80/tcp: \
+             address already in use",
+            "another program holds host port 80 there",
         ),
         (
             "driver failed programming external connectivity on endpoint web.1.x (9c87): Bind for 0.0.0.0:8080 failed: port is \
@@ -1347,6 +1364,11 @@ mod tests {
         (
             "failed to create task for container: failed to start shim: start failed: unsupported shim version (3): not implemented",
             "its containerd still runs in the version before the last update, and does not know the new shim",
+        ),
+        (
+            "failed to create task for container: failed to start shim: failed to resolve runtime path: runtime \
+             \"io.containerd.runc.v2\" binary not installed \"containerd-shim-runc-v2\": file does not exist",
+            "the program containerd-shim-runc-v2, with which containerd starts containers, is not installed there",
         ),
         (
             "failed to start shim: start failed: fork/exec /usr/bin/containerd-shim-runc-v2: resource temporarily unavailable",

@@ -5,7 +5,7 @@ use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};
 use facts::container::Container;
 use facts::service::{Service, Task};
-use facts::{Host, Seen};
+use facts::{Host, Seen, TaskState};
 
 check! {
     /// A container still runs for a task that the managers stopped, replaced or do not know.
@@ -73,7 +73,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// Whether a task runs that the managers want to stop.
 fn is_unwanted(task: &Task) -> bool {
-    task.state == "running" && task.desired == "shutdown" && task.slot != 0
+    task.state == TaskState::Running && task.desired == TaskState::Shutdown && task.slot != 0
 }
 
 /// Whether `new` has replaced `old` for so long that `old` must have stopped.
@@ -81,8 +81,8 @@ fn replaces(new: &Task, old: &Task, service: &Service, view: &View<'_>) -> bool 
     let grace = i64::try_from(service.stop_grace.unwrap_or(10)).unwrap_or(REPLACED);
     (&new.service, new.slot) == (&old.service, old.slot)
         && new.id != old.id
-        && new.state == "running"
-        && new.desired == "running"
+        && new.state == TaskState::Running
+        && new.desired == TaskState::Running
         && seconds_since(new.since, view) > REPLACED.saturating_add(grace)
 }
 

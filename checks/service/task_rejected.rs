@@ -1,8 +1,9 @@
+use super::port_holder::Holder;
 use super::start_error::{Place, StartFailure, start_failure};
 use crate::model::task_slots::{lacks_image, listed, nodes_of, slots};
 use crate::{Condition, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
-use facts::Seen;
 use facts::service::{Service, Task};
+use facts::{Seen, TaskState};
 use std::collections::BTreeMap;
 
 check! {
@@ -22,7 +23,7 @@ check! {
     /// Source: moby `daemon/cluster/executor/container/controller.go`, `adapter.go`.
     "service/task-rejected": Error, "nodes cannot start a container for the service";
     healthy "nodes can start a container for every task";
-    needs Services, Tasks, Nodes, Info;
+    needs Services, Tasks, Nodes, Info, Sockets;
     shows Started;
     may rest on DiskSpace, Vxlan, Network, Chains;
     for each Cluster: run
@@ -74,7 +75,10 @@ fn is_on_snap(task: &Task, view: &View<'_>) -> bool {
 fn runs_elsewhere(task: &Task, tasks: &[Task]) -> bool {
     let is_same = |other: &&Task| other.service == task.service && other.template == task.template;
     task.template.is_some()
-        && tasks.iter().filter(is_same).any(|other| other.state == "running" && other.node != task.node)
+        && tasks
+            .iter()
+            .filter(is_same)
+            .any(|other| other.state == TaskState::Running && other.node != task.node)
 }
 
 fn report<'a>(
@@ -88,7 +92,9 @@ fn report<'a>(
 ) {
     let nodes = nodes_of(refused.iter().copied(), view);
     let place = if nodes.is_empty() { "the nodes".to_owned() } else { listed(&nodes) };
-    let summary = format!("{place} cannot start {}: {}", service.name, failure.state());
+    let holder = failure.port().and_then(|port| Holder::of(port, &nodes, view));
+    let state = holder.as_ref().map_or_else(|| failure.state(), Holder::state);
+    let summary = format!("{place} cannot start {}: {state}", service.name);
     let shown = |task: &Task| {
         Evidence::value(
             tasks,
@@ -105,7 +111,10 @@ fn report<'a>(
         finding.rests_on(*condition);
     }
     let node = nodes.into_iter().next().map_or(Target::AnyManager, Target::Node);
-    finding.remedy(remedy(failure, service, node));
+    match holder {
+        Some(holder) => finding.with(holder.evidence()).remedy(holder.remedy(service)),
+        None => finding.remedy(remedy(failure, service, node)),
+    };
 }
 
 fn remedy(failure: &StartFailure<'_>, service: &Service, node: Target) -> Remedy {

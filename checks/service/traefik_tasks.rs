@@ -3,6 +3,7 @@
 use crate::model::task_slots::{listed, seconds_since};
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
+use facts::TaskState;
 use facts::host::Protocol;
 use facts::service::Service;
 use std::collections::BTreeSet;
@@ -16,9 +17,9 @@ pub(super) fn on_worker(proxy: &Service, view: &View<'_>, out: &mut Findings<'_>
         return Ok(());
     }
     let (tasks, nodes) = (view.snapshot.tasks.get()?, view.snapshot.nodes.get()?);
-    let mut running = tasks
-        .iter()
-        .filter(|task| task.service == proxy.id && task.state == "running" && task.desired == "running");
+    let mut running = tasks.iter().filter(|task| {
+        task.service == proxy.id && task.state == TaskState::Running && task.desired == TaskState::Running
+    });
     let worker = running.find_map(|task| {
         nodes.iter().find(|node| !node.wants_manager && task.node.as_ref() == Some(&node.id))
     });
@@ -71,7 +72,9 @@ pub(super) fn closed_port(service: &Service, view: &View<'_>, out: &mut Findings
     }
     let Some((container, netns, open)) = found else { return Ok(()) };
     let task = view.snapshot.tasks.get()?.iter().find(|task| task.id == container.task);
-    if task.is_none_or(|task| task.state != "running" || seconds_since(task.since, view) < START_SECONDS) {
+    if task.is_none_or(|task| {
+        task.state != TaskState::Running || seconds_since(task.since, view) < START_SECONDS
+    }) {
         return Ok(());
     }
     let (name, list) = (&service.name, listed(&open));

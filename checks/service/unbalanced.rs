@@ -2,6 +2,7 @@ use crate::model::task_slots::seconds_since;
 use crate::placement::{is_open, satisfies};
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
+use facts::TaskState;
 use facts::service::{Service, Task};
 use facts::swarm::Node;
 
@@ -35,8 +36,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let nodes = view.snapshot.nodes.get()?;
     for service in services.iter().filter(|service| may_spread(service)) {
         let own = || view.tasks_of(service);
-        let running: Vec<&Task> =
-            own().filter(|task| task.state == "running" && task.desired == "running").collect();
+        let running: Vec<&Task> = own()
+            .filter(|task| task.state == TaskState::Running && task.desired == TaskState::Running)
+            .collect();
         let Some(first) = running.first().filter(|_| running.len() > 1) else { continue };
         let together = running.iter().all(|task| task.node == first.node);
         let settled = running.iter().all(|task| seconds_since(task.since, view) > SETTLED)

@@ -6,7 +6,7 @@ use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View};
 use facts::service::{Service, Task};
 use facts::swarm::Node;
-use facts::{NodeId, NodeName, Seen};
+use facts::{Availability, NodeId, NodeName, Seen, TaskState};
 
 check! {
     /// No node can run a task of the service.
@@ -116,7 +116,7 @@ fn report_global(
 }
 
 fn waits(task: &Task, view: &View<'_>) -> bool {
-    task.state == "pending"
+    task.state == TaskState::Pending
         && !task.error.is_empty()
         && seconds_since(task.created, view) >= SCHEDULING_SECONDS
 }
@@ -302,7 +302,7 @@ impl Scheduling<'_> {
             true => format!("the nodes that satisfy its constraints accept no tasks: {}", listed(&standing)),
             false => listed(&standing),
         };
-        let closed = fit.iter().filter(|node| node.availability != "active");
+        let closed = fit.iter().filter(|node| node.availability != Availability::Active);
         let closed = closed.map(|node| (node.name.clone(), node.id.clone())).collect();
         let instruction = "bring a node back, or remove the constraint".into();
         Diagnosis { reason, nodes: standing, instruction, commands: Vec::new(), closed, risk: Risk::Safe }
@@ -311,7 +311,6 @@ impl Scheduling<'_> {
     fn resources(&self, open: &[&Node]) -> Diagnosis {
         let asked = self.service.reserved;
         let mut reason = Vec::new();
-        let mut flags = Vec::new();
         let lacks = |(kind, count): &(&String, &u64)| {
             !open.iter().any(|node| node.kinds.get(*kind).is_some_and(|has| has >= count))
         };
@@ -328,7 +327,6 @@ impl Scheduling<'_> {
                 bytes(asked.memory_bytes),
                 bytes(memory)
             ));
-            flags.push("--reserve-memory SIZE");
         }
         if asked.nano_cpus > cpus {
             reason.push(format!(
@@ -336,12 +334,10 @@ impl Scheduling<'_> {
                 cores(asked.nano_cpus),
                 cores(cpus)
             ));
-            flags.push("--reserve-cpu NUMBER");
         }
         let reason = match reason.is_empty() {
             false => format!("each task reserves {}", reason.join("; ")),
             true => {
-                flags = vec!["--reserve-memory SIZE", "--reserve-cpu NUMBER"];
                 let asked = format!("{} and {} CPUs", bytes(asked.memory_bytes), cores(asked.nano_cpus));
                 format!(
                     "each task reserves {asked}, and the reservations of other tasks leave no node that much"
@@ -366,12 +362,33 @@ impl Scheduling<'_> {
             instruction: "reserve less, or add a node".into(),
             commands: vec![format!(
                 "docker service update {} {}",
-                flags.join(" "),
+                self.what_fits(open),
                 shell_quote(&self.service.name)
             )],
             closed: Vec::new(),
             risk: Risk::Disruptive,
         }
+    }
+
+    /// The options with reservations that leave room for all tasks on the node with the most free memory.
+    fn what_fits(&self, open: &[&Node]) -> String {
+        let free = |node: &&Node| {
+            let (memory, cpus) = self.reserved_on(node);
+            (
+                node.resources.memory_bytes.saturating_sub(memory),
+                node.resources.nano_cpus.saturating_sub(cpus),
+            )
+        };
+        let (memory, cpus) = open.iter().map(free).max().unwrap_or_default();
+        let tasks = i64::try_from(self.service.replicas.unwrap_or(1)).unwrap_or(i64::MAX).max(1);
+        let (asked, memory, cpus) = (self.service.reserved, memory.max(0) / tasks, cpus.max(0) / tasks);
+        // The engine takes no reservation below 4 MiB; 0 is none.
+        let mib = Some(memory >> 20).filter(|mib| *mib >= 4).unwrap_or(0);
+        let options = [
+            (asked.memory_bytes > memory).then(|| format!("--reserve-memory {mib}M")),
+            (asked.nano_cpus > cpus).then(|| format!("--reserve-cpu {}", cores(cpus - cpus % 100_000_000))),
+        ];
+        options.into_iter().flatten().collect::<Vec<_>>().join(" ")
     }
 
     /// Generic resources, which a node only has where its configuration names them.
@@ -401,8 +418,15 @@ impl Scheduling<'_> {
     fn reserved_on(&self, node: &Node) -> (i64, i64) {
         let here = self.tasks.iter().filter(|task| {
             task.node.as_ref() == Some(&node.id)
-                && matches!(task.desired.as_str(), "running" | "ready")
-                && !matches!(task.state.as_str(), "failed" | "rejected" | "complete" | "shutdown" | "pending")
+                && matches!(task.desired, TaskState::Running | TaskState::Ready)
+                && !matches!(
+                    task.state,
+                    TaskState::Failed
+                        | TaskState::Rejected
+                        | TaskState::Complete
+                        | TaskState::Shutdown
+                        | TaskState::Pending
+                )
         });
         here.filter_map(|task| self.others.iter().find(|service| service.id == task.service)).fold(
             (0, 0),

@@ -2,6 +2,7 @@ use crate::model::last_words::{Explained, exited, explained, is_killed, last_lin
 use crate::model::task_slots::{seconds_since, slots};
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View};
+use facts::TaskState;
 use facts::service::{Service, Task};
 
 check! {
@@ -83,10 +84,12 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             Some(cause) => format!("{cause}. Then {after}"),
             None => format!("fix the reason why the task failed, and {after}"),
         };
-        let mut steps = vec![Step::Manual { node: Target::AnyManager, text, commands }];
-        if cause.as_ref().is_none_or(Explained::is_data_in_use) {
-            steps.extend(failed.and_then(|task| stop_first(service, task, tasks)));
-        }
+        let general = Step::Manual { node: Target::AnyManager, text, commands };
+        let steps = match (&cause, failed.and_then(|task| stop_first(service, task, tasks))) {
+            (Some(cause), Some(order)) if cause.is_data_in_use() => vec![order],
+            (None, Some(order)) => vec![general, order],
+            _ => vec![general],
+        };
         finding.remedy(Remedy {
             title: format!("Finish or roll back the update of {}", service.name).into(),
             risk: Risk::Disruptive,
@@ -107,7 +110,7 @@ fn stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Option<Step> 
     let is_old = |task: &Task| {
         task.service == service.id
             && task.node == failed.node
-            && task.state == "running"
+            && task.state == TaskState::Running
             && task.created < failed.created
     };
     let overlaps =
@@ -116,7 +119,7 @@ fn stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Option<Step> 
         node: Target::AnyManager,
         text: format!(
             "with the order start-first, the old and the new task both use the volume {}. \
-             If the program locks its data, stop the old task first",
+             If the program locks its data, stop the old task first, and repeat the update",
             volume.source
         ),
         commands: vec![format!(
@@ -141,7 +144,7 @@ fn failed_since<'a>(
 ) -> Option<&'a Task> {
     let failed = tasks.iter().filter(|task| {
         task.service == service.id
-            && matches!(task.state.as_str(), "failed" | "rejected")
+            && matches!(task.state, TaskState::Failed | TaskState::Rejected)
             && task.since >= began
     });
     failed.max_by_key(|task| (task.since, &task.id))
@@ -155,7 +158,7 @@ mod tests {
     #[test]
     fn the_order_matters_only_where_two_tasks_share_a_volume() {
         let task = |state: &str, error: &str, second: i64| Task {
-            state: state.into(),
+            state: state.to_owned().into(),
             error: error.into(),
             created: facts::Timestamp::from_second(second).ok(),
             ..Task::default()

@@ -1,6 +1,7 @@
 use crate::model::task_slots::{is_on_down_node, listed, nodes_of, seconds_since, slots};
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View};
+use facts::TaskState;
 use facts::service::{Service, Task};
 
 check! {
@@ -51,7 +52,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .iter()
             .copied()
             .filter(|task| {
-                task.desired == "shutdown" && task.state == "running" && is_on_down_node(task, nodes)
+                task.desired == TaskState::Shutdown
+                    && task.state == TaskState::Running
+                    && is_on_down_node(task, nodes)
             })
             .collect();
         let down = nodes_of(stuck.iter().copied(), view);

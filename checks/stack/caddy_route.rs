@@ -1,7 +1,5 @@
-use super::{compose, edit, line, subject};
-use crate::model::workload::base_name;
+use crate::workloads::caddy;
 use crate::{Findings, Judged, View};
-use facts::stack::StackService;
 
 check! {
     /// A service asks Caddy for a route, and shares no network with it.
@@ -24,45 +22,5 @@ check! {
 }
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
-    let compose = compose(stack)?;
-    let is_caddy = |service: &&StackService| {
-        service.image.as_ref().is_some_and(|image| base_name(&image.value) == "caddy-docker-proxy")
-    };
-    let proxies: Vec<&StackService> = compose.services.iter().filter(is_caddy).collect();
-    for service in compose.services.iter().filter(|service| !is_caddy(service)) {
-        let route = service.labels.iter().find(|(name, value)| {
-            let of_caddy =
-                name.split('.').next().is_some_and(|first| first == "caddy" || first.starts_with("caddy_"));
-            of_caddy && name.ends_with("reverse_proxy") && value.value.contains("upstreams")
-        });
-        let Some((label, value)) = route else { continue };
-        let own = networks(service);
-        let Some(caddy) = proxies.first() else { continue };
-        if proxies.iter().any(|caddy| networks(caddy).iter().any(|network| own.contains(network))) {
-            continue;
-        }
-        let name = &service.name.value;
-        let theirs = networks(caddy).join(", ");
-        let summary = format!(
-            "{name} asks Caddy for a route ({label}), and shares no network with it: {} is on {theirs}",
-            caddy.name.value
-        );
-        out.report(subject(service), summary, line(stack, value.line))
-            .with(line(stack, caddy.name.line))
-            .remedy(edit(
-                stack,
-                format!("Attach {name} to the network of Caddy"),
-                format!(
-                    "add {} under networks of {name}",
-                    networks(caddy).first().copied().unwrap_or_default()
-                ),
-            ));
-    }
-    Ok(())
-}
-
-fn networks(service: &StackService) -> Vec<&str> {
-    let named: Vec<&str> = service.networks().collect();
-    if named.is_empty() { vec!["default"] } else { named }
+    super::report_flaws(caddy::flaws, view, out)
 }

@@ -1,9 +1,10 @@
 use super::{compose, edit, line, subject};
-use crate::model::traefik::provider;
 use crate::placement::{is_open, satisfies};
+use crate::workloads::Workload;
+use crate::workloads::engine_access::{access, flaws};
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, View};
 use facts::Seen;
-use facts::stack::{At, Stack, StackService};
+use facts::stack::Stack;
 use facts::swarm::Node;
 
 check! {
@@ -27,57 +28,14 @@ check! {
     for each Cluster: run
 }
 
-/// What a service needs of the engine.
-struct Access<'a> {
-    title: &'static str,
-    /// Whether it has to run on a manager.
-    manager: bool,
-    /// The setting that names the cluster, and the service name in it.
-    cluster: Option<(&'a str, &'a At<String>)>,
-}
-
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    super::report_flaws(flaws, view, out)?;
     let stack = view.snapshot.stack.get()?;
     let compose = compose(stack)?;
     let nodes = view.snapshot.nodes.get();
     for service in &compose.services {
         let name = &service.name.value;
-        let Some(access) = access(service) else { continue };
-        if !service.mounts.iter().any(|mount| mount.value.bind && mount.value.source.ends_with("docker.sock"))
-        {
-            let summary = format!("{name} runs {}, and /var/run/docker.sock is not mounted", access.title);
-            let finding = out.report(subject(service), summary, line(stack, service.name.line));
-            let elsewhere = service
-                .env
-                .iter()
-                .find(|(key, value)| key.contains("docker.sock") || value.value.contains("docker.sock"));
-            if let Some((_, value)) = elsewhere {
-                finding.with(line(stack, value.line));
-            }
-            finding.remedy(edit(
-                stack,
-                format!("Mount the Docker socket in {name}"),
-                "add under volumes: - /var/run/docker.sock:/var/run/docker.sock",
-            ));
-        }
-        if let Some((variable, value)) = access.cluster {
-            let wanted = format!("tasks.{name}");
-            let own = value.value.trim_start_matches("tasks.");
-            if service.has_several_tasks()
-                && value.value != wanted
-                && (own == name || compose.services.iter().any(|it| it.name.value == own))
-            {
-                let summary = format!(
-                    "{name} looks for the other agents at {} ({variable}), and its tasks answer at {wanted}",
-                    value.value
-                );
-                out.report(subject(service), summary, line(stack, value.line)).remedy(edit(
-                    stack,
-                    format!("Correct {variable} of {name}"),
-                    format!("line {}: {variable}={wanted}", value.line),
-                ));
-            }
-        }
+        let Some(access) = access(&Workload::planned(service)) else { continue };
         let constraints: Vec<String> = service.constraints.iter().map(|text| text.value.clone()).collect();
         // The name or the label of a node may be that of a manager.
         let may_keep = |text: &String| {
@@ -116,25 +74,4 @@ fn constrain(stack: &Seen<Stack>, name: &str) -> Remedy {
         format!("Constrain {name} to managers"),
         "add under deploy.placement.constraints: - node.role == manager",
     )
-}
-
-fn access(service: &StackService) -> Option<Access<'_>> {
-    let image = service.image.as_ref().map_or("", |image| image.value.as_str());
-    let bare = image.split('@').next().unwrap_or_default();
-    let name = bare.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(bare, |(name, _)| name);
-    if name == "portainer/agent" || name.ends_with("/portainer/agent") {
-        let cluster = service.env.get("AGENT_CLUSTER_ADDR").map(|value| ("AGENT_CLUSTER_ADDR", value));
-        return Some(Access { title: "Portainer's agent", manager: false, cluster });
-    }
-    let env = service.env.iter().map(|(name, value)| (name.as_str(), value.value.as_str()));
-    let provider = provider(image, service.command.iter(), env).filter(|provider| !provider.remote)?;
-    Some(Access {
-        title: if provider.swarm {
-            "Traefik with the swarm provider"
-        } else {
-            "Traefik with the Docker provider"
-        },
-        manager: provider.swarm,
-        cluster: None,
-    })
 }

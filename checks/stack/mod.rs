@@ -45,7 +45,8 @@ mod volume_unmountable;
 
 use crate::model::stack_app::line;
 use crate::model::workload::base_name;
-use crate::{BuiltIn, Remedy, Risk, Step, Subject, Target};
+use crate::workloads::{Rule, Workload};
+use crate::{BuiltIn, Finding, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::service::Service;
 use facts::stack::{Compose, Kind, Stack, StackService, Surroundings, Variable};
 use facts::{Gap, Seen, Why};
@@ -105,6 +106,22 @@ fn compose(stack: &Seen<Stack>) -> Result<&Compose, Gap> {
         let reason = format!("the file cannot be parsed: {}", fault.what);
         Gap { source: stack.source.clone(), why: Why::NotApplicable { reason } }
     })
+}
+
+/// Reports what a rule finds in the services of the file.
+fn report_flaws(rule: Rule, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let stack = view.snapshot.stack.get()?;
+    let all: Vec<_> = compose(stack)?.services.iter().map(Workload::planned).collect();
+    for (service, flaw) in all.iter().flat_map(|it| rule(it, &all).into_iter().map(move |flaw| (it, flaw))) {
+        let mut lines = flaw.settings.iter().map(|setting| line(stack, setting.line));
+        let Some(first) = lines.next() else { continue };
+        let finding = out.report(Subject::Service(service.name.value.to_owned()), flaw.summary, first);
+        lines
+            .fold(finding, Finding::with)
+            .confidence(flaw.confidence)
+            .remedy(edit(stack, flaw.title, flaw.edit));
+    }
+    Ok(())
 }
 
 /// What was collected for the stack.

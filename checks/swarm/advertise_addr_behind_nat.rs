@@ -1,16 +1,19 @@
-use crate::model::local_addresses::private_side_of;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
+use crate::model::local_addresses::{is_private, private_side_of};
+use crate::remedies::rejoin::rejoin_worker;
+use crate::remedy::shell_quote;
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View};
 use facts::Host;
+use facts::overlay::Overlay;
 use facts::swarm::{LocalState, NodeState};
 use std::net::{IpAddr, SocketAddr};
 
 check! {
-    /// The node advertises an address of a 1:1 NAT instead of an address of its own.
+    /// The node is behind NAT, and the other nodes cannot use the address that it advertises.
     ///
     /// ## Why it matters
     /// The other nodes send raft, gossip and VXLAN traffic to the NAT address, and the packets of this node arrive with a
     /// translated source. Encrypted overlay networks do not work, because IPsec uses the advertised addresses. A NAT that does
-    /// not forward 7946 and 4789 cuts the node off.
+    /// not forward 7946 and 4789 cuts the node off. A worker that advertises its private address is Ready, and no overlay reaches it.
     ///
     /// ## How to fix it
     /// Put the nodes into one network or a VPN such as WireGuard, and join with `--advertise-addr` and an address of it.
@@ -34,12 +37,15 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let state = host.swarm_state.get()?;
     let interfaces = host.interfaces.get()?;
     let holds = |addr: IpAddr| interfaces.iter().any(|interface| interface.holds(addr));
+    if holds(advertised) {
+        return private_side(host, advertised, view, out);
+    }
     let saved = state.value.as_ref().and_then(|state| address(&state.local_addr));
     let saved = saved.filter(|local| *local != advertised && holds(*local));
     let Some(local) = saved.or_else(|| private_side_of(advertised, interfaces)) else { return Ok(()) };
     // NAT does not translate to an address of the host's own network.
     let in_own_network = interfaces.iter().flat_map(|i| &i.addresses).any(|own| own.covers(advertised));
-    if holds(advertised) || in_own_network {
+    if in_own_network {
         return Ok(());
     }
     // A manager that sees the node's connection come from the address proves that the NAT works, and so does an answer over an
@@ -55,10 +61,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 })
         })
     };
-    let answered = host.overlays.get().is_ok_and(|overlays| {
-        let planes = overlays.iter().filter_map(|overlay| overlay.data_plane.as_ref().ok());
-        planes.flat_map(|plane| &plane.peers).any(|peer| peer.answers())
-    });
+    let answered = host.overlays.get().is_ok_and(|overlays| answers(overlays));
     let seen = node.is_some_and(|node| node.addr == Some(advertised));
     let works = answered || if leads { serves() } else { seen };
     let encrypted =
@@ -97,6 +100,58 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         impact: format!("All tasks on {} restart when it joins again.", host.name).into(),
         steps: if works { vec![connect] } else { vec![ports, connect] },
     });
+    Ok(())
+}
+
+/// Whether another node answers over an overlay.
+fn answers(overlays: &[Overlay]) -> bool {
+    let planes = overlays.iter().filter_map(|overlay| overlay.data_plane.as_ref().ok());
+    planes.flat_map(|plane| &plane.peers).any(|peer| peer.answers())
+}
+
+/// A worker that advertises the private side of a NAT. Its session with the managers works, and no other node can connect to it.
+fn private_side(host: &Host, advertised: IpAddr, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let (info, interfaces) = (host.info.get()?, host.interfaces.get()?);
+    let is_near = |addr: IpAddr| interfaces.iter().flat_map(|one| &one.addresses).any(|own| own.covers(addr));
+    let is_far =
+        |addr: IpAddr| addr.is_ipv4() && !addr.is_unspecified() && !is_private(addr) && !is_near(addr);
+    let managers = &info.swarm.managers;
+    let Some(manager) = managers.first().map(|it| it.addr.ip()) else { return Ok(()) };
+    // A manager's list has the address from which the session comes, and `swarm/stale-advertise-addr` compares it.
+    if !is_private(advertised)
+        || view.snapshot.nodes.get().is_ok()
+        || !managers.iter().all(|it| is_far(it.addr.ip()))
+    {
+        return Ok(());
+    }
+    let overlays = host.overlays.get()?;
+    if answers(overlays) || overlays.iter().all(|overlay| overlay.data_plane.is_err()) {
+        return Ok(());
+    }
+    let node = &host.name;
+    let summary = format!(
+        "{node} advertises the private address {advertised} to a manager at the public address {manager}: other nodes cannot connect to it"
+    );
+    let mut remedy = rejoin_worker(node, "PUBLIC_ADDRESS", view);
+    remedy.title = format!("Rejoin {node} with its public address").into();
+    remedy.steps.insert(0, Step::Manual {
+        node: Target::AnyManager,
+        text: "read PUBLIC_ADDRESS; the NAT has to forward 7946/tcp, 7946/udp and 4789/udp from there, or the nodes need a VPN".into(),
+        commands: vec![format!("docker node inspect --format '{{{{.Status.Addr}}}}' {}", shell_quote(info.swarm.node_id.as_str()))],
+    });
+    // The address is a placeholder, so `--fix` must not leave the swarm.
+    for step in &mut remedy.steps[1..] {
+        *step = Step::Manual { node: step.target().clone(), text: step.text(), commands: step.commands() };
+    }
+    out.report(
+        Subject::Node(node.clone()),
+        summary,
+        Evidence::value(info, format!("Swarm.NodeAddr: {advertised}")),
+    )
+    .with(Evidence::value(overlays, "no other node answers over an overlay"))
+    .severity(Severity::Error)
+    .confidence(Confidence::Medium)
+    .remedy(remedy);
     Ok(())
 }
 

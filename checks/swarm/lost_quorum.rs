@@ -157,7 +157,7 @@ fn restore(managers: &Managers, own: Option<&Host>) -> Remedy {
             steps.push(Step::Manual {
                 node: Target::RemainingManager,
                 text: "only if `docker info` shows \"Swarm: inactive\" on all of them: they left the swarm, and this manager has to \
-                       force a new cluster; read how".into(),
+                       run `docker swarm init --force-new-cluster`, which keeps the services; read the steps first".into(),
                 commands: vec!["swarm-doctor explain swarm/lost-quorum".into()],
             });
         }

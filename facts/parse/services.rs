@@ -22,12 +22,32 @@ pub(crate) struct ServiceAnswer {
     id: ServiceId,
     #[serde(default, deserialize_with = "or_default")]
     spec: Spec,
+    #[serde(default)]
+    previous_spec: Option<PreviousSpec>,
     #[serde(default, deserialize_with = "or_default")]
     endpoint: Endpoint,
     #[serde(default)]
     update_status: Option<Update>,
     #[serde(default, deserialize_with = "or_default")]
     updated_at: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct PreviousSpec {
+    task_template: PreviousTemplate,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct PreviousTemplate {
+    container_spec: PreviousContainer,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct PreviousContainer {
+    image: String,
 }
 
 #[derive(Deserialize)]
@@ -225,6 +245,12 @@ struct ContainerSpec {
     mounts: Vec<MountSpec>,
     #[serde(default, deserialize_with = "or_default")]
     hosts: Vec<String>,
+    #[serde(default, deserialize_with = "or_default")]
+    user: String,
+    #[serde(default, deserialize_with = "or_default")]
+    secrets: Vec<Reference>,
+    #[serde(default, deserialize_with = "or_default")]
+    configs: Vec<Reference>,
     #[serde(default)]
     stop_grace_period: Option<i64>,
     #[serde(default, deserialize_with = "or_default")]
@@ -233,6 +259,29 @@ struct ContainerSpec {
     capabilities: Vec<String>,
     #[serde(default, deserialize_with = "or_default")]
     healthcheck: HealthCheck,
+}
+
+/// A secret or a config of a service.
+#[derive(Deserialize)]
+struct Reference {
+    #[serde(rename = "SecretName", default, deserialize_with = "or_default")]
+    secret: String,
+    #[serde(rename = "File", default, deserialize_with = "or_default")]
+    file: FileTarget,
+}
+
+#[derive(Default, Deserialize)]
+struct FileTarget {
+    #[serde(rename = "Name", default, deserialize_with = "or_default")]
+    name: String,
+}
+
+/// The path of a secret is relative to `/run/secrets`, and that of a config to the root.
+fn secret_files(secrets: Vec<Reference>, configs: Vec<Reference>) -> Vec<String> {
+    let in_folder = |path: &str| path.strip_prefix("/run/secrets/").map(str::to_owned);
+    let of_secret = |path: String| if path.starts_with('/') { in_folder(&path) } else { Some(path) };
+    let of_configs = configs.into_iter().filter_map(|it| in_folder(&it.file.name));
+    secrets.into_iter().filter_map(|it| of_secret(it.file.name)).chain(of_configs).collect()
 }
 
 #[derive(Default, Deserialize)]
@@ -384,6 +433,10 @@ fn service(answer: ServiceAnswer) -> Service {
         sysctls: container.sysctls,
         capabilities: container.capabilities,
         hosts: container.hosts,
+        previous_image: answer.previous_spec.map(|spec| spec.task_template.container_spec.image),
+        user: container.user,
+        secrets: container.secrets.iter().map(|it| (it.secret.clone(), it.file.name.clone())).collect(),
+        secret_files: secret_files(container.secrets, container.configs),
         restart_delay: template.restart_policy.delay.map(seconds),
         reserved_kinds: template.resources.reservations.kinds(),
         reserved: template.resources.reservations.into(),

@@ -104,7 +104,7 @@ pub(crate) fn nodes(answers: Vec<NodeAnswer>) -> Vec<Node> {
         name: name(&answer),
         id: answer.id,
         wants_manager: answer.spec.role == "manager",
-        availability: answer.spec.availability,
+        availability: answer.spec.availability.into(),
         state: NodeState::from(answer.status.state.as_str()),
         message: answer.status.message,
         addr: answer.status.addr.parse().ok(),

@@ -3,7 +3,7 @@
 use super::or_default;
 use super::services::{bare, digest, stamp};
 use crate::service::{Task, TaskAttachment};
-use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId};
+use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId, TaskState};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -25,7 +25,7 @@ pub(crate) struct TaskAnswer {
     #[serde(default, deserialize_with = "or_default")]
     status: TaskStatus,
     #[serde(default, deserialize_with = "or_default")]
-    desired_state: String,
+    desired_state: TaskState,
     #[serde(default, deserialize_with = "or_default")]
     networks_attachments: Vec<Attachment>,
 }
@@ -49,7 +49,7 @@ impl From<Value> for Template {
 #[serde(rename_all = "PascalCase")]
 struct TaskStatus {
     #[serde(default, deserialize_with = "or_default")]
-    state: String,
+    state: TaskState,
     #[serde(default, deserialize_with = "or_default")]
     message: String,
     #[serde(default, deserialize_with = "or_default")]

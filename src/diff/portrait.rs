@@ -272,7 +272,7 @@ impl Portrait {
                 let mut put =
                     |what: &str, value: String| self.put(Area::Nodes, format!("{name} {what}"), value);
                 put("state", node.state.as_str().to_owned());
-                put("availability", node.availability.clone());
+                put("availability", node.availability.to_string());
                 put("address", node.addr.map(|addr| addr.to_string()).unwrap_or_default());
                 put("engine", node.engine.clone());
                 let manager = node.manager.as_ref().map(|it| match (it.leader, it.reachable) {

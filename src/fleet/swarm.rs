@@ -16,7 +16,7 @@ use bollard::models::{
 };
 use facts::bundle::Bundle;
 use facts::swarm::{Node, NodeState};
-use facts::{NodeId, Why};
+use facts::{Availability, NodeId, Why};
 use serde::Deserialize;
 use std::collections::{BTreeMap, HashMap};
 use std::thread;
@@ -265,7 +265,7 @@ fn refusal(node: &Node) -> Option<Why> {
         let what = format!("the managers list the node as {}", node.state.as_str());
         return Some(Why::Unreachable { what });
     }
-    (node.availability != "active").then(|| Why::Undecidable {
+    (node.availability != Availability::Active).then(|| Why::Undecidable {
         what: format!(
             "availability {}: Swarm starts no task there; --via ssh examines it",
             node.availability

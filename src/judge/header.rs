@@ -3,7 +3,7 @@
 use crate::matrix::{Path, State, rows};
 use facts::bundle::Manifest;
 use facts::link::{Attempt, Outcome, Peer, Probe};
-use facts::{Host, NodeName, Snapshot, Timestamp, Why};
+use facts::{Host, NodeName, Snapshot, TaskState, Timestamp, Why};
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -98,7 +98,7 @@ fn other_task_nodes(snapshot: &Snapshot) -> usize {
         .get()
         .into_iter()
         .flat_map(|tasks| &tasks.value)
-        .filter(|task| task.state == "running");
+        .filter(|task| task.state == TaskState::Running);
     running
         .filter_map(|task| task.node.as_ref())
         .filter(|node| !examined.contains(node))

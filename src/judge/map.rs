@@ -144,7 +144,7 @@ impl Gathering {
                 addr: addr.map(|addr| addr.to_string()),
                 role,
                 state: Some(node.state.as_str().to_owned()),
-                availability: Some(node.availability.clone()).filter(|word| word != "active"),
+                availability: Some(node.availability.to_string()).filter(|word| word != "active"),
                 looked_at: false,
             },
             node.id.as_str(),

@@ -1,5 +1,6 @@
 //! What a program reports about another one that it needs. It may survive these errors.
 
+use super::command::Command;
 use super::{LastWords, RESOLVE, UNRESOLVED};
 use crate::model::local_addresses::is_public;
 
@@ -34,21 +35,21 @@ pub(super) const COMMON: &[LastWords] = &[
         name: &[],
         state: "it connects to localhost, which is its own container, and nothing answers there",
         text: "set the address in its settings to the name of the service that it needs",
-        command: Some("docker service inspect --pretty SERVICE"),
+        command: Command::Line("docker service inspect --pretty SERVICE"),
     },
     LastWords {
         patterns: &["Unknown MySQL server host '"],
         name: &[("server host '", "'")],
         state: UNRESOLVED,
         text: RESOLVE,
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["getaddrinfo for *failed"],
         name: &[("getaddrinfo for ", " ")],
         state: UNRESOLVED,
         text: RESOLVE,
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &[
@@ -58,7 +59,7 @@ pub(super) const COMMON: &[LastWords] = &[
         name: &[("connecting to ", ": ")],
         state: UNRESOLVED,
         text: RESOLVE,
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &[
@@ -75,7 +76,7 @@ pub(super) const COMMON: &[LastWords] = &[
         state: "nothing answers at NAME, which it needs at its start",
         text: "check that the service behind NAME runs and listens on that port; a program that repeats its first connection instead \
                of exiting needs no order of starts",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["could not be established. Broker may not be available"],
@@ -83,7 +84,7 @@ pub(super) const COMMON: &[LastWords] = &[
         state: "a Kafka broker sends it to NAME, where none answers",
         text: "let the broker advertise an address that its clients reach, such as the name of its service (advertised.listeners); in a \
                container localhost is the container itself",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &[
@@ -98,7 +99,7 @@ pub(super) const COMMON: &[LastWords] = &[
         state: NO_ANSWER,
         text: "check that the service behind it runs, and with swarm-doctor matrix that 4789/udp and 7946 pass between the nodes; a program \
                that keeps an old address has to be restarted",
-        command: Some("swarm-doctor matrix"),
+        command: Command::Line("swarm-doctor matrix"),
     },
     LastWords {
         patterns: &["is blocked because of many connection errors"],
@@ -107,7 +108,7 @@ pub(super) const COMMON: &[LastWords] = &[
                 share the address of their node",
         text: "unblock it with FLUSH HOSTS in MySQL and raise max_connect_errors; connect over a common network of the services instead \
                of a published port",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["is not allowed to connect to this"],
@@ -115,14 +116,14 @@ pub(super) const COMMON: &[LastWords] = &[
         state: "the MySQL server allows its user no connection from NAME",
         text: "create the user in MySQL for all addresses of the network ('user'@'10.0.1.%'), not for one: each new task has another \
                address",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["no pg_hba.conf entry for host"],
         name: &[("entry for host \"", "\"")],
         state: "PostgreSQL allows no such connection from NAME",
         text: "add a line for the subnet of the common network to pg_hba.conf: each new task has another address",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &[
@@ -136,14 +137,14 @@ pub(super) const COMMON: &[LastWords] = &[
         state: "a server that it needs refuses its password",
         text: "compare both passwords. The image of a database uses its variable or secret only while its data folder is empty; later \
                change the password in the database itself",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &["certificate is valid for *, not "],
         name: &[(", not ", " ")],
         state: "the certificate of the server is not valid for the name NAME, with which it connects",
         text: "connect with a name that the certificate has, or issue one with that name",
-        command: None,
+        command: Command::None,
     },
     LastWords {
         patterns: &[
@@ -155,14 +156,14 @@ pub(super) const COMMON: &[LastWords] = &[
         state: "the agents of Portainer do not reach one another, or none runs on a manager",
         text: "check that its agent runs on each node (mode: global), that AGENT_CLUSTER_ADDR is tasks. and the name of the agent's \
                service, and with swarm-doctor matrix that 7946 and 4789 pass between the nodes; then restart the agents",
-        command: Some("docker service update --force portainer_agent"),
+        command: Command::Line("docker service update --force portainer_agent"),
     },
     LastWords {
         patterns: &["his node is not a swarm manager"],
         name: &[],
         state: "it asks its engine about the swarm, and runs on a worker",
         text: "let it run on managers only",
-        command: Some("docker service update --constraint-add node.role==manager SERVICE"),
+        command: Command::Line("docker service update --constraint-add node.role==manager SERVICE"),
     },
     LastWords {
         patterns: &[
@@ -172,7 +173,9 @@ pub(super) const COMMON: &[LastWords] = &[
         name: &[],
         state: "its user may not use the socket of the engine",
         text: "add the group that owns /var/run/docker.sock on the nodes",
-        command: Some("docker service update --group-add GID SERVICE"),
+        command: Command::Line(
+            "docker service update --group-add \"$(stat -c %g /var/run/docker.sock)\" SERVICE",
+        ),
     },
 ];
 
@@ -184,14 +187,14 @@ pub(super) const UNNAMED: &[LastWords] = &[
         state: WITHOUT_HOST[0],
         text: "compare the names in its settings with the services on its networks: the engine's DNS server knows a service only \
                while a task of it runs",
-        command: Some("docker service inspect --pretty SERVICE"),
+        command: Command::Line("docker service inspect --pretty SERVICE"),
     },
     LastWords {
         patterns: &["onnection refused", "Communications link failure"],
         name: &[],
         state: WITHOUT_HOST[1],
         text: "check that the services in its settings run and listen on the configured ports",
-        command: Some("docker service inspect --pretty SERVICE"),
+        command: Command::Line("docker service inspect --pretty SERVICE"),
     },
 ];
 
@@ -203,7 +206,7 @@ const NO_ANSWER_FROM_OUTSIDE: LastWords = LastWords {
     state: "its packets to NAME, a public address, get no answer",
     text: "try the address from the node itself, and check the firewalls and the proxy on the way; the node's own public \
                address needs hairpin NAT, and a service with only internal networks reaches nothing outside",
-    command: None,
+    command: Command::None,
 };
 
 /// The row for the address that a line names: packets to a public address pass no overlay.

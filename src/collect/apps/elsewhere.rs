@@ -2,6 +2,7 @@
 
 use super::log;
 use crate::collect::Session;
+use facts::TaskState;
 use facts::app::Exited;
 use facts::artifact;
 use facts::service::Task;
@@ -25,8 +26,10 @@ pub(super) async fn exited(session: &Session, here: &[Exited]) -> Vec<Exited> {
     let now = facts::Timestamp::now().as_second();
     let is_recent = |task: &&Task| task.since.is_some_and(|since| now - since.as_second() < RECENT_SECONDS);
     let mut crashed: BTreeMap<_, Vec<&Task>> = BTreeMap::new();
-    for task in
-        tasks.iter().filter(|task| task.state == "failed" && task.container.is_some()).filter(is_recent)
+    for task in tasks
+        .iter()
+        .filter(|task| task.state == TaskState::Failed && task.container.is_some())
+        .filter(is_recent)
     {
         if here.iter().all(|exited| exited.service != task.service) {
             crashed.entry(&task.service).or_default().push(task);

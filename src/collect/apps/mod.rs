@@ -27,7 +27,7 @@ const MOST_FILES: usize = 32;
 const AT_ONCE: usize = 8;
 
 pub(super) async fn apps(session: &Session) -> Vec<Artifact> {
-    let place = Place::of::<artifact::Apps>("the containers of clustered applications");
+    let place = Place::of::<artifact::Apps>("the containers of tasks");
     if let Some(why) = session.elsewhere() {
         return vec![place.missed(why)];
     }

@@ -1,0 +1,127 @@
+//! The command that removes a known cause, with the values of the service.
+
+use super::{Explained, with_name};
+use crate::remedy::shell_quote;
+use crate::{Step, Target};
+use facts::service::{Mount, Service};
+use std::path::Path;
+
+/// What a row offers besides its text.
+#[derive(Clone, Copy)]
+pub(super) enum Command {
+    None,
+    /// `SERVICE` is the service, and `NAME` the name in the line.
+    Line(&'static str),
+    /// Returns to the image before the last update, else to the version that the line names.
+    EarlierImage,
+    /// Gives a mounted folder to the user of the container.
+    OwnMount,
+    /// Mounts the secret that the line names so that the user may read it.
+    ReadableSecret,
+}
+
+const INSPECT_MOUNTS: &str =
+    "docker service inspect --format '{{json .Spec.TaskTemplate.ContainerSpec.Mounts}}' SERVICE";
+pub(super) const SHOW_MOUNTS: Command = Command::Line(INSPECT_MOUNTS);
+
+/// Folders of the node whose owner must stay.
+const OF_SYSTEM: &[&str] = &[
+    "/bin",
+    "/boot",
+    "/dev",
+    "/etc",
+    "/lib",
+    "/proc",
+    "/run",
+    "/sys",
+    "/usr",
+    "/var/lib/docker",
+    "/var/log",
+    "/var/run",
+];
+
+impl Explained<'_> {
+    /// What to do for the service with this name; `node` ran the task. A worker does not have the specification.
+    pub(crate) fn step(&self, name: &str, service: Option<&Service>, node: Target) -> Step {
+        let quoted = shell_quote(name);
+        let update =
+            |options: String| (Target::AnyManager, format!("docker service update {options} {quoted}"));
+        let line = |template| with_name(template, &shell_quote(self.name)).replace("SERVICE", &quoted);
+        let cure = service.and_then(|service| match self.words.command {
+            Command::EarlierImage => {
+                self.earlier_image(service).map(|it| update(format!("--image {}", shell_quote(&it))))
+            }
+            Command::ReadableSecret => self.readable_secret(service).map(update),
+            Command::OwnMount => {
+                self.denied_mount(service).map(|mount| (node.clone(), chown(mount, service)))
+            }
+            Command::None | Command::Line(_) => None,
+        });
+        let (node, commands) = cure.map(|(node, command)| (node, vec![command])).unwrap_or_else(|| {
+            let first = match self.words.command {
+                Command::Line(template) => Some(line(template)),
+                Command::OwnMount => Some(line(INSPECT_MOUNTS)),
+                _ => None,
+            };
+            (node, first.into_iter().chain([format!("docker service logs --tail 50 {quoted}")]).collect())
+        });
+        Step::Manual { node, text: self.text(), commands }
+    }
+
+    fn earlier_image(&self, service: &Service) -> Option<String> {
+        let of_line = || {
+            let reference = service.image.split('@').next()?;
+            let (repository, tag) =
+                reference.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).unwrap_or((reference, ""));
+            // Alpine and Debian sort text differently, so the variant stays.
+            let variant = if tag.contains("alpine") { "-alpine" } else { "" };
+            self.name
+                .starts_with(|char: char| char.is_ascii_digit())
+                .then(|| format!("{repository}:{}{variant}", self.name))
+        };
+        service.previous_image.clone().filter(|image| *image != service.image).or_else(of_line)
+    }
+
+    fn readable_secret(&self, service: &Service) -> Option<String> {
+        let (source, file) =
+            service.secrets.iter().find(|(_, file)| file.rsplit('/').next() == Some(self.name))?;
+        let uid = service.user.split(':').next().and_then(|uid| uid.parse::<u32>().ok());
+        let rights = uid.map_or_else(|| "mode=0444".to_owned(), |uid| format!("uid={uid},mode=0400"));
+        let added = shell_quote(&format!("source={source},target={file},{rights}"));
+        Some(format!("--secret-rm {} --secret-add {added}", shell_quote(source)))
+    }
+
+    /// The mount with the path in the line; for a line without an absolute path, the only one.
+    fn denied_mount<'s>(&self, service: &'s Service) -> Option<&'s Mount> {
+        let is_data = |mount: &&Mount| match mount.kind.as_str() {
+            "volume" => !mount.source.is_empty() && !mount.source.contains("{{") && mount.options.is_empty(),
+            // Not `/srv`, and not a whole home folder.
+            "bind" => {
+                let source = Path::new(&mount.source);
+                let depth = if source.starts_with("/home") { 3 } else { 2 };
+                source.iter().count() > depth && !OF_SYSTEM.iter().any(|folder| source.starts_with(folder))
+            }
+            _ => false,
+        };
+        let mount = if self.name.starts_with('/') {
+            let above = service.mounts.iter().filter(|mount| Path::new(self.name).starts_with(&mount.target));
+            above.max_by_key(|mount| mount.target.len())
+        } else {
+            service.mounts.first().filter(|_| service.mounts.len() == 1)
+        };
+        mount.filter(is_data)
+    }
+}
+
+/// Changes the owner from inside the image, which knows the number of its user.
+fn chown(mount: &Mount, service: &Service) -> String {
+    let image = shell_quote(&service.image);
+    let user = match service.user.as_str() {
+        "" => format!("\"$(docker image inspect -f '{{{{.Config.User}}}}' {image})\""),
+        user => shell_quote(user),
+    };
+    let volume = shell_quote(&format!("{}:/mounted", mount.source));
+    format!(
+        "docker run --rm --network none --user root --entrypoint chown -v {volume} {image} -R {user} /mounted"
+    )
+}

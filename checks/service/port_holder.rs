@@ -1,0 +1,91 @@
+//! The program of a node that listens on a port which a task needs.
+
+use crate::{Evidence, Remedy, Risk, Step, View};
+use facts::host::{Listener, Owner};
+use facts::service::Service;
+use facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
+use facts::{NodeName, Seen};
+
+/// Servers whose systemd unit has the name of their process.
+const UNITS: &[&str] = &["apache2", "caddy", "haproxy", "httpd", "lighttpd", "nginx", "dnsmasq"];
+
+/// A process with a socket on the port.
+pub(super) struct Holder<'a> {
+    node: &'a NodeName,
+    listeners: &'a Seen<Vec<Listener>>,
+    listener: &'a Listener,
+    pid: u32,
+    name: &'a str,
+}
+
+impl<'a> Holder<'a> {
+    /// The holder on the first of these nodes that was examined and shows one.
+    pub(super) fn of(port: u16, nodes: &[NodeName], view: &View<'a>) -> Option<Self> {
+        view.snapshot.hosts.iter().filter(|host| nodes.contains(&host.name)).find_map(|host| {
+            let listeners = host.listeners.get().ok()?;
+            listeners.iter().filter(|it| it.port == port).find_map(|listener| match &listener.owner {
+                // The ports of the swarm itself cannot be freed.
+                Owner::Process { name, .. }
+                    if name == "dockerd" && [MANAGER_PORT, GOSSIP_PORT].contains(&port) =>
+                {
+                    None
+                }
+                Owner::Process { pid, name } => {
+                    Some(Self { node: &host.name, listeners, listener, pid: *pid, name })
+                }
+                _ => None,
+            })
+        })
+    }
+
+    /// Whether the engine holds the port, for a container or for the routing mesh.
+    fn is_engine(&self) -> bool {
+        ["docker-proxy", "dockerd"].contains(&self.name)
+    }
+
+    /// As it follows "node2 cannot start web: ".
+    pub(super) fn state(&self) -> String {
+        let Self { node, name, pid, listener, .. } = self;
+        let holder = if self.is_engine() {
+            "another container or service".to_owned()
+        } else {
+            format!("{name} (pid {pid})")
+        };
+        format!("{holder} holds host port {} on {node}", listener.port)
+    }
+
+    pub(super) fn evidence(&self) -> Evidence {
+        let Self { name, pid, listener, .. } = self;
+        Evidence::value(
+            self.listeners,
+            format!("{name} (pid {pid}) listens on {}:{}", listener.addr, listener.port),
+        )
+    }
+
+    pub(super) fn remedy(&self, service: &Service) -> Remedy {
+        let Self { node, name, pid, .. } = *self;
+        let port = self.listener.port;
+        let (text, command) = if self.is_engine() {
+            ("stop the container that this lists", format!("docker ps --filter publish={port}"))
+        } else if UNITS.contains(&name) {
+            ("stop it, and keep it from starting at boot", format!("systemctl disable --now {name}"))
+        } else {
+            (
+                "stop the unit that this names, and keep it from starting at boot",
+                format!("systemctl status {pid}"),
+            )
+        };
+        Remedy {
+            title: format!("Free port {port} on {node} for {}", service.name).into(),
+            risk: Risk::Manual,
+            impact:
+                "What holds the port stops serving. The next attempt, some seconds later, starts the task."
+                    .into(),
+            steps: vec![Step::Manual {
+                node: node.into(),
+                text: format!("{text}; if it is needed, publish another port instead"),
+                commands: vec![command],
+            }],
+        }
+    }
+}

@@ -1,0 +1,55 @@
+use crate::model::network_names::names_are_known;
+use crate::remedy::shell_quote;
+use crate::workloads::{RULES, Workload};
+use crate::{Evidence, Finding, Findings, Judged, Remedy, Step, Subject, Target, View};
+
+check! {
+    /// A running service has a setting that cannot work.
+    ///
+    /// ## Why it matters
+    /// The service is at 1/1 and does not do its job. These are rules of `preflight --stack`, applied to what is deployed: Traefik or
+    /// Portainer's agent without the socket of the engine, a route for Caddy without a shared network, a secret that is read and
+    /// not given, and a volume beside the data folder of a database. The last two are warnings.
+    ///
+    /// ## How to fix it
+    /// Update the service as the remedy says, and make the same change in the stack file.
+    ///
+    /// ## When it is wrong
+    /// The image was changed, or a mounted configuration file overrides the setting.
+    ///
+    /// Source: the pages of `stack/engine-access`, `stack/caddy-route`, `stack/secret-path` and `stack/data-folder-unmounted`.
+    "service/setting-wrong": Error, "a running service has a setting that cannot work";
+    healthy "the settings of the services fit their programs";
+    needs Services, Networks;
+    explains Proxy;
+    for each Cluster: run
+}
+
+fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let services = view.snapshot.services.get()?;
+    let running = services.iter().filter(|service| service.replicas != Some(0));
+    let all: Vec<_> = running.map(|service| Workload::running(service, view)).collect();
+    for (service, (rule, severity)) in all.iter().flat_map(|it| RULES.map(|rule| (it, rule))) {
+        let name = service.name.value;
+        for flaw in rule(service, &all) {
+            let mut shown =
+                flaw.settings.iter().map(|it| Evidence::value(services, format!("{name}: {}", it.value)));
+            let Some(first) = shown.next() else { continue };
+            let (text, options) = flaw.update;
+            let step = Step::Manual {
+                node: Target::AnyManager,
+                text: format!("{text}; make the same change in the stack file"),
+                commands: options
+                    .map(|it| format!("docker service update {it} {}", shell_quote(name)))
+                    .into_iter()
+                    .collect(),
+            };
+            shown
+                .fold(out.report(Subject::Service(name.to_owned()), flaw.summary, first), Finding::with)
+                .severity(severity)
+                .confidence(flaw.confidence)
+                .remedy(Remedy::restarting_tasks(flaw.title, vec![step]));
+        }
+    }
+    names_are_known(view)
+}

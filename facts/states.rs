@@ -1,0 +1,84 @@
+//! The states of tasks and the availability of nodes, by the engine's words.
+
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// Declares an enum whose variants are words of the engine. A word that this doctor does not know is kept.
+macro_rules! words {
+    ($(#[$doc:meta])* $name:ident { $($variant:ident $word:literal $text:literal,)* }) => {
+        $(#[$doc])*
+        #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        #[serde(from = "String", into = "String")]
+        pub enum $name {
+            $(#[doc = $text] $variant,)*
+            /// A word that this doctor does not know.
+            Other(Box<str>),
+        }
+
+        impl $name {
+            /// The engine's word for it.
+            pub fn as_str(&self) -> &str {
+                match self {
+                    $(Self::$variant => $word,)*
+                    Self::Other(word) => word,
+                }
+            }
+        }
+
+        impl From<String> for $name {
+            fn from(word: String) -> Self {
+                match word.as_str() {
+                    $($word => Self::$variant,)*
+                    _ => Self::Other(word.into()),
+                }
+            }
+        }
+
+        impl From<$name> for String {
+            fn from(value: $name) -> Self {
+                value.as_str().to_owned()
+            }
+        }
+
+        impl Default for $name {
+            fn default() -> Self {
+                Self::Other("".into())
+            }
+        }
+
+        impl fmt::Display for $name {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str(self.as_str())
+            }
+        }
+    };
+}
+
+words! {
+    /// The state of a task, or the one that the managers want it to have.
+    TaskState {
+        New "new" "It waits for its addresses.",
+        Pending "pending" "It waits for a node.",
+        Assigned "assigned" "The scheduler chose its node.",
+        Accepted "accepted" "Its node knows of it.",
+        Preparing "preparing" "Its node pulls the image and creates the container.",
+        Ready "ready" "Its container is created.",
+        Starting "starting" "Its container starts, or is not healthy yet.",
+        Running "running" "Its container runs.",
+        Complete "complete" "Its program exited with 0.",
+        Shutdown "shutdown" "Swarm stopped it.",
+        Failed "failed" "Its container did not start, or its program exited with an error.",
+        Rejected "rejected" "Its node could not create the container.",
+        Remove "remove" "Its service was removed or scaled down.",
+        Orphaned "orphaned" "Its node has been down for a day.",
+    }
+}
+
+words! {
+    /// Whether a node takes tasks.
+    Availability {
+        Active "active" "It takes new tasks.",
+        Pause "pause" "It keeps its tasks, and takes no new ones.",
+        Drain "drain" "It runs no task.",
+    }
+}
