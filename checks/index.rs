@@ -1,6 +1,7 @@
 //! Look-ups in the lists of a manager, built once, so that judging takes time in proportion to the swarm.
 
 use crate::View;
+use facts::app::Program;
 use facts::service::{Service, Task};
 use facts::{Fact, ServiceId, TaskId};
 use std::collections::HashMap;
@@ -13,6 +14,8 @@ pub struct Index {
     tasks_by_service: Table<ServiceId>,
     services_by_id: Table<ServiceId>,
     services_by_name: Table<String>,
+    /// The services that run a known clustered program.
+    pub(crate) programs: OnceLock<Vec<(usize, &'static Program)>>,
 }
 
 type Table<K> = OnceLock<HashMap<K, Vec<usize>>>;

@@ -11,7 +11,7 @@ pub(crate) fn hint<'a>(text: &str, known: impl Iterator<Item = &'a str>) -> Stri
 }
 
 /// The known name that was probably meant: one with a few typing errors, or without its category.
-fn nearest<'a>(text: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+pub fn nearest<'a>(text: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let name = |id: &'a str| id.rsplit_once('/').map_or(id, |(_, name)| name);
     known
         .map(|id| (typos(text, id).min(typos(text, name(id))), id))

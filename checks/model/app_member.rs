@@ -7,6 +7,7 @@ use facts::app::{
 };
 use facts::service::Service;
 use facts::{Fact, Host, Seen, Source};
+use std::collections::BTreeSet;
 
 /// A member, or a whole service where its containers are on other nodes.
 pub(crate) struct Member<'a> {
@@ -159,16 +160,17 @@ pub(crate) fn members<'a>(view: &View<'a>, out: &mut Findings<'_>) -> Vec<Member
                 .filter(|app| !is_past(app, apps))
                 .filter_map(|app| of_container(app, apps, services)),
         );
-        named = Some(apps);
+        named = Some(&apps.value);
     }
-    for service in services.iter().flat_map(|services| &services.value) {
-        let is_here = members.iter().any(|member: &Member<'_>| member.service == service.name);
-        if !is_here && service.replicas != Some(0) && !service.job {
-            members.extend(
-                services.and_then(|services| of_service(service, services, named.map(|it| &it.value))),
-            );
-        }
-    }
+    let Some(services) = services else { return members };
+    let here: BTreeSet<&str> = members.iter().map(|member| member.service).collect();
+    let programs = view.index.programs.get_or_init(|| {
+        let running = services.iter().enumerate().filter(|(_, it)| it.replicas != Some(0) && !it.job);
+        running.filter_map(|(at, service)| Some((at, program_of(service, named)?))).collect()
+    });
+    let listed = programs.iter().filter_map(|(at, program)| Some((services.value.get(*at)?, *program)));
+    let elsewhere = listed.filter(|(service, _)| !here.contains(service.name.as_str()));
+    members.extend(elsewhere.map(|(service, program)| of_service(service, program, services)));
     members
 }
 
@@ -235,28 +237,30 @@ fn is_of(app: &App, spec: &Service, program: &Program) -> bool {
     hostname.is_none_or(|hostname| hostname == app.hostname) && settings.entries.iter().all(same)
 }
 
-fn of_service<'a>(
-    service: &'a Service,
-    services: &Seen<Vec<Service>>,
-    named: Option<&Apps>,
-) -> Option<Member<'a>> {
-    let named = named.and_then(|apps| apps.named.get(&service.name)).or(service.labels.get(LABEL));
-    let program = match named {
+fn program_of(service: &Service, named: Option<&Apps>) -> Option<&'static Program> {
+    match named.and_then(|apps| apps.named.get(&service.name)).or(service.labels.get(LABEL)) {
         Some(name) => Program::named(name),
         None => {
             let names = setting_names(environment(service), &command_line(service));
             let targets = service.mounts.iter().map(|mount| mount.target.as_str());
             Program::recognised(&service.image, names.iter().map(String::as_str), targets)
         }
-    }?;
-    Some(Member {
+    }
+}
+
+fn of_service<'a>(
+    service: &'a Service,
+    program: &'static Program,
+    services: &Seen<Vec<Service>>,
+) -> Member<'a> {
+    Member {
         program,
         config: program.config(&settings_of(service, program), version(&service.image), &service.name),
         service: &service.name,
         spec: Some(service),
         app: None,
         source: services.source.clone(),
-    })
+    }
 }
 
 fn settings_of(service: &Service, program: &Program) -> Settings {

@@ -6,6 +6,10 @@ use crate::remedy::shell_quote;
 use facts::network::Network;
 use facts::service::Service;
 
+/// The seconds that a task gets to stop by default, and those in which its node then detaches it.
+const DEFAULT_GRACE: u64 = 10;
+const TEARDOWN: u64 = 15;
+
 /// What happens to the services in the block of [`create_again_in_use`].
 pub(crate) fn about_services(view: &View<'_>) -> &'static str {
     match view.snapshot.services.get() {
@@ -36,8 +40,13 @@ pub(crate) fn create_again(wanted: &Network) -> Vec<String> {
 /// the list of services, which only a manager has, that is left to the operator.
 pub(crate) fn create_again_in_use(wanted: &[Network], view: &View<'_>) -> Vec<String> {
     let services = view.snapshot.services.get().into_iter().flat_map(|all| &all.value);
-    let (detach, attach): (Vec<_>, Vec<_>) = services.filter_map(|service| updates(service, wanted)).unzip();
-    detach.into_iter().chain(wanted.iter().flat_map(patiently)).chain(attach).collect()
+    let (graces, (detach, attach)): (Vec<_>, (Vec<_>, Vec<_>)) = services
+        .filter_map(|it| Some((it.stop_grace.unwrap_or(DEFAULT_GRACE), updates(it, wanted)?)))
+        .unzip();
+    // The managers remove the ingress network under a task that still stops, and its node then keeps a copy that blocks the name.
+    // `docker service ps` does not list such a task.
+    let wait = graces.into_iter().max().map(|grace| format!("sleep {}", grace.saturating_add(TEARDOWN)));
+    detach.into_iter().chain(wait).chain(wanted.iter().flat_map(patiently)).chain(attach).collect()
 }
 
 /// The commands that take a service off the networks and put it back; `None` if it is on none of them.

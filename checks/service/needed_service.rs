@@ -47,8 +47,7 @@ fn behind<'a>(host: &str, by: &Service, view: &View<'a>) -> Option<Needed<'a>> {
     };
     let called = services.iter().filter(|service| service.id != by.id).find(stands_for);
     let service = called.or_else(|| services.iter().find(is_meant))?;
-    let running =
-        tasks.iter().filter(|task| task.service == service.id && task.state == TaskState::Running).count();
+    let running = view.tasks_of(service).filter(|task| task.state == TaskState::Running).count();
     Some(Needed { service, services, running, is_called: called.is_some() })
 }
 

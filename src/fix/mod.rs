@@ -14,7 +14,7 @@ mod plan;
 mod run;
 mod script;
 mod session;
-mod show;
+pub(crate) mod show;
 mod signals;
 pub mod system;
 pub mod trial;

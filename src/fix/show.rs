@@ -8,7 +8,7 @@ use crate::terminal::{Console, steps};
 
 /// Writes a plan: the finding, what would be done here with its risk, and what is left to do by hand. Without
 /// operations, the steps of the remedy are shown.
-pub(super) fn plan(
+pub(crate) fn plan(
     console: &Console,
     plan: &Plan,
     number: usize,

@@ -130,7 +130,7 @@ fn apply(step: &Step, snapshot: &mut Snapshot) -> Option<()> {
         }
         Step::ActivateNode { id, .. } => {
             seen(&mut snapshot.nodes)?.iter_mut().find(|node| node.id.as_str() == id)?.availability =
-                "active".into();
+                facts::Availability::Active;
         }
         Step::RecreateIngress { subnet, .. } => {
             seen(&mut host.networks)?.iter_mut().find(|network| network.ingress)?.subnets =

@@ -26,7 +26,8 @@ use swarm_doctor::matrix::Matrix;
 use swarm_doctor::policy::Policy;
 use swarm_doctor::report::{
     self, Format, Github, Html, Human, Json, JsonLines, Junit, MATRIX_SCHEMA, Markdown, Nagios, Page,
-    Progress, Prometheus, SCHEMA, Sarif, Short, Terminal, explain, list, list_json, log_line, stats,
+    Progress, Prometheus, SCHEMA, Sarif, Short, Terminal, Tone, Voice, ascii_wanted, color_wanted, explain,
+    list, list_json, log_line, nearest, stats, width,
 };
 
 type Expected<T> = Result<T, ExpectedError>;
