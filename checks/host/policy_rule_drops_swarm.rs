@@ -18,7 +18,7 @@ check! {
     /// Source: Linux `ip-rule(8)`.
     "host/policy-rule-drops-swarm": Error, "a policy routing rule rejects packets to a port of the swarm";
     healthy "no policy routing rule rejects packets to the ports of the swarm";
-    needs Routes, Info, SwarmState, Interfaces, Nodes, Certificates, Neighbours, Overlays, Swarm;
+    needs Routes, Info, SwarmState, Interfaces, Nodes, Networks, Neighbours, Overlays;
     explains ManagerPort, GossipPort, DataPort, Encryption;
     for each Host: run
 }

@@ -24,7 +24,7 @@ check! {
     /// Source: Docker docs, "Networking overview" (DNS services) and "Overlay network driver".
     "service/dependency-unreachable": Error, "a service or container cannot reach what it connects to";
     healthy "the examined containers reach what they connect to";
-    needs Connections, Services, Tasks, Nodes, Networks, Containers, TaskNetns, Apps;
+    needs Connections, Services, Tasks, Nodes, Networks, Containers, TaskNetns, Apps, Info;
     shows Reach;
     may rest on Name, Records, Overlay, Payload, Backends, Vip, Published, Upstream, Egress;
     for each Cluster: run
