@@ -122,6 +122,11 @@ impl Service {
         self.restart != RestartCondition::Any || self.restart_attempts > 0
     }
 
+    /// How long a task may take to stop, in seconds, with the default of the engine.
+    pub fn stop_seconds(&self) -> u64 {
+        self.stop_grace.unwrap_or(10)
+    }
+
     /// Its aliases on any network.
     pub fn aliases(&self) -> impl Iterator<Item = &str> {
         self.network_aliases.iter().map(|(_, alias)| alias.as_str())
@@ -310,6 +315,13 @@ pub struct TaskAttachment {
     pub ingress: bool,
     /// The addresses of the task on it; empty if the nodes assign them, as with macvlan.
     pub addresses: Vec<IpAddr>,
+}
+
+/// The name of an image and its tag, without its digest. The port of a registry is no tag.
+pub fn name_and_tag(image: &str) -> (&str, Option<&str>) {
+    let reference = image.split('@').next().unwrap_or_default();
+    let tagged = reference.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'));
+    tagged.map_or((reference, None), |(name, tag)| (name, Some(tag)))
 }
 
 /// The last part of an image's name, without its tag and digest.

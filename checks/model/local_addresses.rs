@@ -78,6 +78,9 @@ pub(crate) fn is_private(addr: IpAddr) -> bool {
     }
 }
 
+/// A documentation address, which stands for any host behind the default route.
+pub(crate) const OUTSIDE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(198, 51, 100, 1));
+
 /// Whether an address can be reached from the Internet.
 pub(crate) fn is_public(addr: IpAddr) -> bool {
     match addr {

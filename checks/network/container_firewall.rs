@@ -1,4 +1,5 @@
 use crate::host::firewall::rule_owner::{removal, render};
+use crate::model::local_addresses::OUTSIDE;
 use crate::paths::listening::deaf;
 use crate::paths::{Caller, Server, callers};
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
@@ -6,7 +7,7 @@ use facts::Host;
 use facts::container::{Container, Netns};
 use facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
 use facts::host::{Protocol, Route};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 
 check! {
     /// A firewall rule inside a container drops connections that the swarm needs.
@@ -29,9 +30,6 @@ check! {
     explains Overlay, Reach, Published;
     for each Host: run
 }
-
-/// A documentation address stands for the clients of a published port.
-const OUTSIDE: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 1));
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let mut all = None;

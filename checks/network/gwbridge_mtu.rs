@@ -1,9 +1,9 @@
 use crate::model::gateway_bridge::{GATEWAY, working};
+use crate::model::local_addresses::OUTSIDE;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};
 use facts::Host;
 use facts::firewall::{Expr, Ruleset};
 use facts::host::{Interface, Route};
-use std::net::{IpAddr, Ipv4Addr};
 
 check! {
     /// Tasks use a larger MTU than docker_gwbridge, or than the interface of the default route.
@@ -27,9 +27,6 @@ check! {
     needs Interfaces, Routes, Firewall;
     for each Host: run
 }
-
-/// A documentation address stands for the outside. VPNs often override the default route with two routes of the prefix 1.
-const OUTSIDE: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 1));
 
 fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let Some((bridge, _)) = working(host)? else { return Ok(()) };

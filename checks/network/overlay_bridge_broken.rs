@@ -94,7 +94,7 @@ fn idle<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damag
 
 fn filtered<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damage<'a>> {
     let overlay = namespaces.filtered.iter().find(|one| network.has_namespace(&one.namespace))?;
-    let addr = network.subnets.first()?.split('/').next()?.parse().ok()?;
+    let addr = network.cidrs().next()?.addr;
     let bridge = Link { name: BRIDGE.to_owned(), index: 0 };
     let packet = Packet {
         link: Some(bridge.clone()),

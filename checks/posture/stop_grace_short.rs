@@ -27,7 +27,7 @@ check! {
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
     for service in services.iter().filter(|service| is_stateful(&service.image)) {
-        let grace = service.stop_grace.unwrap_or(10);
+        let grace = service.stop_seconds();
         if grace > 10 {
             continue;
         }

@@ -6,8 +6,7 @@ use crate::remedy::shell_quote;
 use facts::network::Network;
 use facts::service::Service;
 
-/// The seconds that a task gets to stop by default, and those in which its node then detaches it.
-const DEFAULT_GRACE: u64 = 10;
+/// The seconds in which a node detaches a task that has stopped.
 const TEARDOWN: u64 = 15;
 
 /// What happens to the services in the block of [`create_again_in_use`].
@@ -40,9 +39,8 @@ pub(crate) fn create_again(wanted: &Network) -> Vec<String> {
 /// the list of services, which only a manager has, that is left to the operator.
 pub(crate) fn create_again_in_use(wanted: &[Network], view: &View<'_>) -> Vec<String> {
     let services = view.snapshot.services.get().into_iter().flat_map(|all| &all.value);
-    let (graces, (detach, attach)): (Vec<_>, (Vec<_>, Vec<_>)) = services
-        .filter_map(|it| Some((it.stop_grace.unwrap_or(DEFAULT_GRACE), updates(it, wanted)?)))
-        .unzip();
+    let (graces, (detach, attach)): (Vec<_>, (Vec<_>, Vec<_>)) =
+        services.filter_map(|it| Some((it.stop_seconds(), updates(it, wanted)?))).unzip();
     // The managers remove the ingress network under a task that still stops, and its node then keeps a copy that blocks the name.
     // `docker service ps` does not list such a task.
     let wait = graces.into_iter().max().map(|grace| format!("sleep {}", grace.saturating_add(TEARDOWN)));

@@ -32,8 +32,12 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             continue;
         }
         let name = &client.service;
-        let service =
-            view.snapshot.services.get().ok().and_then(|all| all.iter().find(|it| it.name == *name));
+        let service = view
+            .snapshot
+            .services
+            .get()
+            .ok()
+            .and_then(|_| view.services_called(name).find(|it| it.name == *name));
         let summary = format!("{name} runs, and keeps failing: {}", cause.state());
         let shown = format!(
             "{}, three times or more in the last minute: {}",

@@ -78,7 +78,7 @@ fn is_unwanted(task: &Task) -> bool {
 
 /// Whether `new` has replaced `old` for so long that `old` must have stopped.
 fn replaces(new: &Task, old: &Task, service: &Service, view: &View<'_>) -> bool {
-    let grace = i64::try_from(service.stop_grace.unwrap_or(10)).unwrap_or(REPLACED);
+    let grace = i64::try_from(service.stop_seconds()).unwrap_or(REPLACED);
     (&new.service, new.slot) == (&old.service, old.slot)
         && new.id != old.id
         && new.state == TaskState::Running

@@ -17,8 +17,7 @@ pub(crate) struct Access {
 
 /// `None` for other programs, and for a Traefik with a TCP endpoint.
 pub(crate) fn access(service: &Workload<'_>) -> Option<Access> {
-    let bare = service.image.split('@').next().unwrap_or_default();
-    let name = bare.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(bare, |(name, _)| name);
+    let (name, _) = facts::service::name_and_tag(service.image);
     if name == "portainer/agent" || name.ends_with("/portainer/agent") {
         return Some(Access { title: "Portainer's agent", manager: false });
     }

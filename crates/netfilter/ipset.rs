@@ -157,24 +157,10 @@ impl Reach {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Flow, Protocol};
+    use crate::Protocol;
 
     fn packet(from: [u8; 4], port: u16) -> Packet {
-        Packet {
-            direction: Direction::In,
-            flow: Flow::New,
-            protocol: Protocol::Udp,
-            source: from.into(),
-            destination: [192, 0, 2, 1].into(),
-            source_port: None,
-            destination_port: Some(port),
-            link: None,
-            onward: None,
-            source_mac: None,
-            vni: None,
-            owner: None,
-            redirected: false,
-        }
+        Packet::first(Direction::In, Protocol::Udp, from.into(), [192, 0, 2, 1].into(), Some(port))
     }
 
     fn set(parts: &[Part], members: Vec<(Vec<Reach>, bool)>) -> IpSet {

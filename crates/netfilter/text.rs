@@ -534,21 +534,7 @@ mod tests {
             Table { family, name, legacy: false, dormant: false, chains: vec![chain], sets: Vec::new() };
         assert!(!rule.as_nft(&table).is_empty());
         let host = std::net::IpAddr::V4(Ipv4Addr::LOCALHOST);
-        let packet = Packet {
-            direction: Direction::In,
-            flow: Flow::New,
-            protocol: Protocol::Udp,
-            source: host,
-            destination: host,
-            source_port: None,
-            destination_port: Some(7946),
-            link: None,
-            onward: None,
-            source_mac: None,
-            vni: None,
-            owner: None,
-            redirected: false,
-        };
+        let packet = Packet::first(Direction::In, Protocol::Udp, host, host, Some(7946));
         let ruleset = Ruleset { tables: vec![table], ipsets: Vec::new() };
         assert_eq!(evaluate(&ruleset, &packet), Outcome::Passes);
     }

@@ -144,7 +144,8 @@ impl Gathering {
                 addr: addr.map(|addr| addr.to_string()),
                 role,
                 state: Some(node.state.as_str().to_owned()),
-                availability: Some(node.availability.to_string()).filter(|word| word != "active"),
+                availability: (node.availability != facts::Availability::Active)
+                    .then(|| node.availability.to_string()),
                 looked_at: false,
             },
             node.id.as_str(),

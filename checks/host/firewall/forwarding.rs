@@ -1,6 +1,7 @@
 //! The packets that a node forwards between its containers on overlay networks and the outside.
 
 use crate::model::gateway_bridge::GATEWAY;
+use crate::model::local_addresses::OUTSIDE;
 use facts::firewall::{Direction, Expr, Flow, Link, Packet, Ruleset, Xt};
 use facts::host::{Address, Interface, Protocol};
 use facts::network::MeshPort;
@@ -40,14 +41,13 @@ impl Forwarding {
         let Some(gateway) = bridge.addresses.iter().find_map(|address| v4(address.addr)) else {
             return Ok(None);
         };
-        // A documentation address stands for any address behind the default route.
-        let outside = if prefix == 0 { Ipv4Addr::new(198, 51, 100, 1) } else { after(network) };
+        let outside = if prefix == 0 { OUTSIDE } else { after(network).into() };
         Ok(Some(Self {
             bridge: Link { name: bridge.name.clone(), index: bridge.index },
             // The first address belongs to the ingress sandbox.
             container: after(gateway).into(),
             link: Link { name: interface.name.clone(), index: interface.index },
-            outside: outside.into(),
+            outside,
         }))
     }
 
@@ -73,19 +73,10 @@ impl Forwarding {
     /// A connection from a container to the outside, packet by packet.
     pub(in crate::host) fn outward(&self) -> [Packet; 3] {
         let out = |flow| Packet {
-            direction: Direction::Forward,
             flow,
-            protocol: Protocol::Tcp,
-            source: self.container,
-            destination: self.outside,
-            source_port: None,
-            destination_port: Some(HTTPS),
             link: Some(self.bridge.clone()),
             onward: Some(self.link.clone()),
-            source_mac: None,
-            vni: None,
-            owner: None,
-            redirected: false,
+            ..Packet::first(Direction::Forward, Protocol::Tcp, self.container, self.outside, Some(HTTPS))
         };
         let reply = Packet {
             flow: Flow::Answer,
@@ -100,19 +91,10 @@ impl Forwarding {
     /// The first packet to a published port, on its way to the ingress sandbox.
     pub(in crate::host) fn inward(&self, protocol: Protocol, port: u16) -> Packet {
         Packet {
-            direction: Direction::Forward,
-            flow: Flow::New,
-            protocol,
-            source: self.outside,
-            destination: self.container,
-            source_port: None,
-            destination_port: Some(port),
             link: Some(self.link.clone()),
             onward: Some(self.bridge.clone()),
-            source_mac: None,
-            vni: None,
-            owner: None,
             redirected: true,
+            ..Packet::first(Direction::Forward, protocol, self.outside, self.container, Some(port))
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::{Explained, with_name};
 use crate::remedy::shell_quote;
 use crate::{Step, Target};
-use facts::service::{Mount, Service};
+use facts::service::{Mount, Service, name_and_tag};
 use std::path::Path;
 
 /// What a row offers besides its text.
@@ -70,11 +70,9 @@ impl Explained<'_> {
 
     fn earlier_image(&self, service: &Service) -> Option<String> {
         let of_line = || {
-            let reference = service.image.split('@').next()?;
-            let (repository, tag) =
-                reference.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).unwrap_or((reference, ""));
+            let (repository, tag) = name_and_tag(&service.image);
             // Alpine and Debian sort text differently, so the variant stays.
-            let variant = if tag.contains("alpine") { "-alpine" } else { "" };
+            let variant = if tag.is_some_and(|tag| tag.contains("alpine")) { "-alpine" } else { "" };
             self.name
                 .starts_with(|char: char| char.is_ascii_digit())
                 .then(|| format!("{repository}:{}{variant}", self.name))
