@@ -38,6 +38,8 @@ pub struct Fault {
     pub esp: bool,
     /// Known not to be reported yet, with the reason.
     pub owed: Option<String>,
+    /// Why no printed command can cure it, so that `--as-printed` does not try.
+    pub person: Option<String>,
     /// Variables with their values; each combination is a separate fault.
     #[serde(default)]
     pub vary: BTreeMap<String, Vec<String>>,
@@ -269,6 +271,19 @@ impl Fault {
         let from = healthy().find(|name| !is_named(name)).or_else(|| healthy().next())?.clone();
         let run = ["run", "--all-nodes", "--via", "ssh"].map(str::to_owned).to_vec();
         Some(Self { expect: vec![Expect { from, run, fix: None, ..expect.clone() }], ..self.clone() })
+    }
+
+    /// The same fault with the one expectation whose remedy an operator would type: that of the node with the fault. `None`
+    /// if `run` has nothing to report.
+    #[must_use]
+    pub fn with_remedy(&self) -> Option<Self> {
+        let reports = || self.expect.iter().filter(|it| it.check.is_some() && it.run.is_empty());
+        let is_sick = |expect: &&Expect| self.make.last().is_some_and(|step| step.on == expect.from);
+        let expect = reports()
+            .find(|it| it.fix.is_some())
+            .or_else(|| reports().find(is_sick))
+            .or_else(|| reports().next())?;
+        self.owed.is_none().then(|| Self { expect: vec![expect.clone()], ..self.clone() })
     }
 
     /// Whether the fault exists with an engine of this version.

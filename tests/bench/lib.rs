@@ -8,6 +8,7 @@ mod fault;
 mod fix;
 pub mod generated;
 mod health;
+mod printed;
 mod record;
 mod report;
 mod run;

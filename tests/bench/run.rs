@@ -12,6 +12,7 @@ use serde::Serialize;
 
 use crate::fault::{Expect, Fault};
 use crate::fix::Fixed;
+use crate::printed;
 use crate::record::Recording;
 use crate::report::{Match, Report};
 use crate::scene::Scene;
@@ -23,7 +24,7 @@ const OWED_WITHIN: u64 = 6;
 /// Number of consecutive runs without findings that count as silence, and the pause between them.
 const SILENCE: (u32, Duration) = (3, Duration::from_secs(2));
 /// Pause between two runs.
-const PAUSE: Duration = Duration::from_millis(300);
+const PAUSE: Duration = Duration::from_millis(1000);
 
 /// The settings of the bench.
 #[derive(Clone, Debug)]
@@ -36,6 +37,8 @@ pub struct Bench {
     pub jobs: usize,
     /// Apply and undo fixes as well.
     pub fix: bool,
+    /// Type each remedy as it is printed, where no fix is applied.
+    pub as_printed: bool,
     /// Start an ssh server on each node.
     pub ssh: bool,
     /// Where the logs and bundles of a lab are saved after a failed verdict, in a folder for each fault.
@@ -80,6 +83,12 @@ pub enum Verdict {
     Owed(String),
     /// The finding was correct, and its fix failed.
     NotFixed(String),
+    /// The finding was correct, and its commands, typed as printed, brought the swarm back.
+    Healed,
+    /// The finding was not looked for: its remedy needs a person, for this reason.
+    Person(String),
+    /// The finding was correct, and its commands did not bring the swarm back, or lost something.
+    NotHealed(String),
     /// A finding remained after the fault was undone.
     NotResolved(String),
     /// The fault could not be injected.
@@ -92,7 +101,7 @@ impl Verdict {
     /// Whether this verdict fails the bench.
     #[must_use]
     pub fn fails(&self) -> bool {
-        !matches!(self, Self::Named | Self::Owed(_) | Self::Skipped)
+        !matches!(self, Self::Named | Self::Healed | Self::Person(_) | Self::Owed(_) | Self::Skipped)
     }
 }
 
@@ -147,6 +156,10 @@ impl Bench {
             Ok(false) => return vec![outcome(&fault.expect[0], Match::default(), Verdict::Skipped)],
             Err(error) => return broken(&error),
         }
+        let is_typed = self.as_printed && !(self.fix && fault.expect[0].fix.is_some());
+        if let Some(reason) = fault.person.clone().filter(|_| is_typed) {
+            return vec![outcome(&fault.expect[0], Match::default(), Verdict::Person(reason))];
+        }
         if fault.new_lab || scene.as_ref().is_none_or(|scene| scene.swarm != fault.swarm) {
             // Take the old lab down before the new one starts.
             drop(scene.take());
@@ -173,6 +186,11 @@ impl Bench {
                     Err(error) => verdict = Verdict::NotFixed(format!("{error:#}")),
                 }
             }
+            if is_typed && verdict == Verdict::Named {
+                let members = fault.swarm.managers + fault.swarm.workers;
+                verdict = printed::heal(&stage.lab, stage.lab.node(&expect.from), members)
+                    .map_or_else(|error| Verdict::NotHealed(format!("{error:#}")), |()| Verdict::Healed);
+            }
             if verdict.fails() {
                 self.save(&stage, &fault.folder(), &phase);
             }
@@ -186,7 +204,7 @@ impl Bench {
             outcomes.push(outcome);
         }
         let last = fault.expect.iter().filter_map(|expect| expect.fix.as_ref()).any(|fix| fix.last);
-        if fault.fresh || (self.fix && last) {
+        if fault.fresh || is_typed || (self.fix && last) {
             return outcomes;
         }
         let undone = stage

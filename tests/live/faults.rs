@@ -11,7 +11,16 @@ fn each_fault_is_the_first_finding_and_undone_there_is_none() {
     let faults: Vec<_> = faults(&folder).unwrap().into_iter().filter(|fault| fault.ci).collect();
     let doctor = env!("CARGO_BIN_EXE_swarm-doctor").into();
     let failures = Path::new(env!("CARGO_TARGET_TMPDIR")).join("faults");
-    let bench = Bench { doctor, engines: Vec::new(), jobs: 3, fix: true, ssh: false, failures, record: None };
+    let bench = Bench {
+        doctor,
+        engines: Vec::new(),
+        jobs: 3,
+        fix: true,
+        as_printed: false,
+        ssh: false,
+        failures,
+        record: None,
+    };
     let outcomes = bench.run(faults, |outcome| println!("{} {:?}", outcome.fault, outcome.verdict));
     println!("{}", table(&outcomes, 160));
     let failed: Vec<_> = outcomes.iter().filter(|outcome| outcome.verdict.fails()).collect();

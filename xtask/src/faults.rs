@@ -1,7 +1,7 @@
 //! `cargo xtask faults`: the fault bench.
 
 use anyhow::{Context, Result, bail, ensure};
-use bench::{Bench, Fault, Swarm};
+use bench::{Bench, Fault, Outcome, Swarm, Verdict};
 use clap::Args;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -26,6 +26,9 @@ pub(crate) struct Faults {
     /// Also apply the fix of each fault that has one, check again, and undo it
     #[arg(long)]
     fix: bool,
+    /// Type the remedy of each fault as it is printed, and expect a working swarm; with --fix, where it has no fix
+    #[arg(long, conflicts_with_all = ["all_nodes", "healthy", "churn"])]
+    as_printed: bool,
     /// Examine all nodes over ssh, from one without the fault
     #[arg(long, conflicts_with = "fix")]
     all_nodes: bool,
@@ -76,6 +79,7 @@ impl Faults {
             engines: self.engines,
             jobs: self.jobs,
             fix: self.fix,
+            as_printed: self.as_printed,
             ssh: self.all_nodes,
             failures,
             record: self.record,
@@ -103,6 +107,9 @@ impl Faults {
         if self.all_nodes {
             faults = faults.iter().filter_map(Fault::from_another_node).collect();
         }
+        if self.as_printed {
+            faults = faults.iter().filter_map(Fault::with_remedy).collect();
+        }
         if let Some(workers) = self.workers {
             for fault in faults.iter_mut().filter(|fault| fault.swarm == Swarm::default()) {
                 fault.swarm.workers = workers.into();
@@ -128,6 +135,15 @@ fn broken(bench: &Bench, faults: Vec<Fault>, json: Option<&Path>) -> Result<Exit
     let failed = outcomes.iter().filter(|outcome| outcome.verdict.fails()).count();
     let minutes = began.elapsed().as_secs_f64() / 60.0;
     println!("{count} faults, {} verdicts, {failed} failed, {minutes:.1} min", outcomes.len());
+    if bench.as_printed {
+        let number = |is: fn(&Outcome) -> bool| outcomes.iter().filter(|it| is(it)).count();
+        println!(
+            "healed by --fix: {}, healed as printed: {}, need a person: {}, failed: {failed}",
+            number(|it| it.fixed.is_some()),
+            number(|it| it.verdict == Verdict::Healed),
+            number(|it| matches!(it.verdict, Verdict::Person(_)))
+        );
+    }
     if failed == 0 {
         return Ok(ExitCode::SUCCESS);
     }

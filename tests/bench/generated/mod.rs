@@ -94,6 +94,10 @@ impl Generate {
         let lab = &scene.lab;
         let breaks = parts::choose(lab, &mut Random::new(self.seed, number), self.faults)?;
         breaks.iter().try_for_each(|it| it.make(lab))?;
+        // With a second fault a node may not report its tasks.
+        if self.faults == 1 && breaks[0].layer == Layer::Service {
+            oracle::wait_for_update(lab)?;
+        }
         let symptom = until(NOTICED, || oracle::symptom(lab), Option::is_some);
         let judge = |program, limit| {
             let once = || grade::grade(lab, program, &breaks, symptom.is_some(), self.layers_of);

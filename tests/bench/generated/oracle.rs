@@ -26,6 +26,17 @@ pub(super) fn deploy(lab: &Lab) -> Result<()> {
     })
 }
 
+/// Waits until an update has stopped the old tasks: till then the swarm works, or lacks tasks for a good reason.
+pub(super) fn wait_for_update(lab: &Lab) -> Result<()> {
+    const OLD: &str = "sleep 2; ! docker service ps -f desired-state=shutdown --format '{{.CurrentState}}' api web | grep Running";
+    lab.wait("the end of the old tasks", Duration::from_secs(60), || {
+        Ok(lab.node("node1").shell(OLD, &[]).is_ok())
+    })?;
+    // A new task of `web` counts after its first health check.
+    std::thread::sleep(Duration::from_secs(10));
+    Ok(())
+}
+
 /// The first thing that does not work.
 pub(super) fn symptom(lab: &Lab) -> Option<String> {
     const LISTS: &str = r#"

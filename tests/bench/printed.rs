@@ -1,0 +1,168 @@
+//! Types the remedy of the first finding as it is printed, and looks whether the swarm works afterwards.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+use lab::{Lab, Node};
+use serde_json::Value;
+
+use crate::report::Report;
+
+/// Time limit of the commands of one step, and for the swarm to recover after the last one.
+const TYPING: Duration = Duration::from_secs(150);
+const RECOVERY: Duration = Duration::from_secs(75);
+
+/// What every host has and a node of the lab has not: `sudo`, and systemd for the engine.
+const HOST: &str = r#"
+sudo() { "$@"; }
+systemctl() {
+    case "$1" in
+    start) docker info > /dev/null 2>&1 && return ;;
+    stop) /etc/init.d/docker stop; return ;;
+    restart | reload) ;;
+    *) return ;;
+    esac
+    /etc/init.d/docker "$1" < /dev/null > /dev/null 2>&1
+    for try in $(seq 100); do docker info > /dev/null 2>&1 && return; sleep 0.3; done
+}
+cd /root
+"#;
+
+/// Succeeds where Docker's own lists show nothing that is missing, and on a worker that it is a member.
+const WORKS: &str = r#"
+    docker info --format '{{.Swarm.LocalNodeState}}' | grep -qx active
+    [ "$(docker info --format '{{.Swarm.ControlAvailable}}')" = true ] || exit 0
+    ! docker node ls --format '{{.Hostname}} {{.Status}}' | grep -v ' Ready$' &&
+    ! docker service ls --format '{{.Name}} {{.Mode}} {{.Replicas}}' | grep -v ' job ' | grep -Ev ' ([0-9]+)/\1( |$)'
+"#;
+
+/// The names of the services, swarm networks and named volumes that a node knows.
+const POSSESSIONS: &str = r#"
+    timeout 5 docker volume ls -q | grep -Ev '^[0-9a-f]{64}$' | sed "s/^/volume on $(hostname): /"
+    [ "$(timeout 5 docker info --format '{{.Swarm.ControlAvailable}}')" = true ] || exit 0
+    timeout 5 docker service ls --format 'service {{.Name}}'
+    timeout 5 docker network ls --filter scope=swarm --format 'network {{.Name}}'
+"#;
+
+/// Types the remedy that the doctor prints on this node.
+///
+/// # Errors
+/// If it has no command or needs a value, if the swarm or the doctor is not green afterwards, or if something was lost.
+pub(crate) fn heal(lab: &Lab, from: &Node, members: usize) -> Result<()> {
+    let before = possessions(lab);
+    let mut typed = Vec::new();
+    let healed = type_remedy(lab, from, &mut typed, true).and_then(|()| {
+        let mut left = String::new();
+        let is_green = || {
+            left = trouble(lab, from, members, &typed).err().map(|it| format!("{it:#}")).unwrap_or_default();
+            std::thread::sleep(Duration::from_secs(if left.is_empty() { 0 } else { 5 }));
+            Ok(left.is_empty())
+        };
+        lab.wait("recovery", RECOVERY, is_green).ok().context(left)?;
+        let lost: Vec<String> = before.difference(&possessions(lab)).cloned().collect();
+        ensure!(lost.is_empty(), "lost: {}", lost.join(", "));
+        Ok(())
+    });
+    let typed: Vec<&str> = typed.iter().map(|it| it.log.as_str()).collect();
+    healed.map_err(|error| anyhow::anyhow!("{error:#}; typed: {}", typed.join(" | ")))
+}
+
+/// The commands of one step, typed on one node.
+struct Typed {
+    /// The check of its finding.
+    check: Value,
+    log: String,
+}
+
+fn type_remedy(lab: &Lab, from: &Node, typed: &mut Vec<Typed>, may_follow: bool) -> Result<()> {
+    let report = Report::of(from, &[])?;
+    let finding = report.findings().next().with_context(|| format!("no finding on {}", from.name()))?;
+    let steps = finding["remedy"]["steps"].as_array().into_iter().flatten();
+    for step in steps.filter(|step| step["alternative"] != true) {
+        let commands: Vec<&str> =
+            step["commands"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+        if commands.is_empty() {
+            continue;
+        }
+        let nodes = named(lab, from, step["node"].as_str().unwrap_or_default())?;
+        // The remedy that the other node prints takes over.
+        if may_follow && commands.contains(&"sudo swarm-doctor run") {
+            let has_finding =
+                |node: &&&Node| Report::of(node, &[]).is_ok_and(|it| it.findings().next().is_some());
+            if let Some(node) = nodes.iter().find(has_finding) {
+                return type_remedy(lab, node, typed, false);
+            }
+        }
+        let script =
+            with_token(&commands.join("\n"), step["text"].as_str().unwrap_or_default(), lab, &nodes)?;
+        for node in nodes {
+            let run = node.command(&["bash", "-c", &format!("{HOST}{script}")])?.timeout(TYPING).run();
+            let said = run.map_or_else(|error| format!("{error:#}"), |output| output.stderr);
+            let said = said.lines().last().map(|line| format!(" ({line})")).unwrap_or_default();
+            let log = format!("{}: {}{said}", node.name(), commands.join("; "));
+            typed.push(Typed { check: finding["check"].clone(), log });
+        }
+    }
+    ensure!(!typed.is_empty(), "the remedy has no command");
+    Ok(())
+}
+
+/// The nodes that a step names.
+fn named<'a>(lab: &'a Lab, from: &'a Node, place: &str) -> Result<Vec<&'a Node>> {
+    let on = || lab.nodes().iter().filter(|node| node.pid1().is_some());
+    let others = || on().filter(|node| node.name() != from.name());
+    let nodes: Vec<&Node> = match place {
+        "this host" => vec![from],
+        "every node" => on().collect(),
+        "every other node" => others().collect(),
+        "every worker" => on().filter(|node| !leads(node)).collect(),
+        "another manager" => others().find(|node| leads(node)).into_iter().collect(),
+        _ if place.contains("manager") => on().find(|node| leads(node)).into_iter().collect(),
+        _ => on().filter(|node| node.name() == place || node.address() == place).collect(),
+    };
+    if nodes.is_empty() {
+        bail!("no node that runs is {place:?}");
+    }
+    Ok(nodes)
+}
+
+/// Whether the node is a manager that answers.
+fn leads(node: &Node) -> bool {
+    node.shell("timeout 5 docker node ls", &[]).is_ok()
+}
+
+/// Fills in the join token, which the step tells its reader to copy from a manager.
+fn with_token(script: &str, text: &str, lab: &Lab, joining: &[&Node]) -> Result<String> {
+    if !script.contains("--token TOKEN") {
+        return Ok(script.to_owned());
+    }
+    let role = if text.contains("join-token -q manager") { "manager" } else { "worker" };
+    let others = lab.nodes().iter().filter(|node| joining.iter().all(|it| it.name() != node.name()));
+    let manager = others.into_iter().find(|node| leads(node)).context("no manager prints a token")?;
+    let token = manager.docker(&["swarm", "join-token", "-q", role])?;
+    Ok(script.replace("--token TOKEN", &format!("--token {token}")))
+}
+
+/// What Docker or the doctor still finds.
+fn trouble(lab: &Lab, from: &Node, members: usize, typed: &[Typed]) -> Result<()> {
+    let members = &lab.nodes()[..members];
+    for node in members {
+        let output = node.command(&["sh", "-ec", WORKS])?.timeout(Duration::from_secs(20)).run()?;
+        ensure!(output.success(), "{} does not work: {}{}", node.name(), output.stdout, output.stderr);
+    }
+    for node in std::iter::once(from).chain(members.iter().filter(|it| it.name() != from.name())) {
+        let report = Report::of(node, &[])?;
+        let remains =
+            |it: &&Value| it["severity"] == "error" || typed.iter().any(|step| step.check == it["check"]);
+        if let Some(finding) = report.findings().find(remains) {
+            bail!("{} reports {}", node.name(), crate::report::line(finding));
+        }
+    }
+    Ok(())
+}
+
+fn possessions(lab: &Lab) -> BTreeSet<String> {
+    let listed = lab.nodes().iter().filter_map(|node| node.exec(&["sh", "-c", POSSESSIONS]).ok());
+    listed.flat_map(|output| output.stdout.lines().map(str::to_owned).collect::<Vec<_>>()).collect()
+}
