@@ -39,6 +39,13 @@ fn protocol(port: &PublishedPort) -> &'static str {
     }
 }
 
+/// A port in place of one that is taken: the next that no service publishes, from 8080 for 80.
+pub(crate) fn free_port(taken: u16, services: &[facts::service::Service]) -> u16 {
+    let first = if taken < 1024 { taken + 8000 } else { taken.wrapping_add(1).max(1024) };
+    let is_free = |port: &u16| services.iter().flat_map(|it| &it.ports).all(|it| it.published != *port);
+    (first..=u16::MAX).find(is_free).unwrap_or(first)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,6 +1,6 @@
 //! What to do about a finding. Checks describe it; nothing in this crate carries it out.
 
-use crate::{Step, Str};
+use crate::{Step, Str, Target};
 
 /// A proposed change, with its steps.
 #[derive(Clone, Debug, PartialEq)]
@@ -20,6 +20,18 @@ impl Remedy {
     pub(crate) fn restarting_tasks(title: impl Into<Str>, steps: Vec<Step>) -> Self {
         let impact = "The tasks of the service restart.".into();
         Self { title: title.into(), risk: Risk::Disruptive, impact, steps }
+    }
+
+    /// A restart of the engine of one node.
+    pub(crate) fn restarting_engine(title: impl Into<Str>, node: impl Into<Target>) -> Self {
+        let (impact, steps) =
+            ("All tasks on this node restart.".into(), vec![Step::RestartEngine { node: node.into() }]);
+        Self { title: title.into(), risk: Risk::Disruptive, impact, steps }
+    }
+
+    /// Steps on which a person has to decide.
+    pub(crate) fn by_hand(title: impl Into<Str>, impact: impl Into<Str>, steps: Vec<Step>) -> Self {
+        Self { title: title.into(), risk: Risk::Manual, impact: impact.into(), steps }
     }
 }
 

@@ -2,15 +2,19 @@
 
 use crate::port_option;
 use crate::remedies::rejoin::join_command;
-use crate::remedies::remove_network::save_and_remove;
+use crate::remedies::remove_network::create_again;
 use crate::remedy::shell_quote;
 use crate::{FirewallChange, JsonRepair, ServiceChange, Target};
 use facts::NodeName;
+use facts::network::Network;
 use facts::service::PublishedPort;
 use std::net::{IpAddr, SocketAddr};
 
 /// The file for the kernel settings of a swarm. The last file wins, and hardening scripts name theirs `99-*.conf`.
 pub const SYSCTL_FILE: &str = "/etc/sysctl.d/zz-swarm.conf";
+
+/// The command that saves the state of a manager before a step that may lose it.
+pub(crate) const BACKUP: &str = "swarm-doctor backup";
 
 /// One step of a remedy. The set is closed: each step can be displayed, backed up, applied, and either reverted or declared
 /// irreversible.
@@ -200,9 +204,38 @@ pub enum Step {
         /// Commands for it, possibly none.
         commands: Vec<String>,
     },
+    /// Another way for a person, in place of the steps before it.
+    Alternative {
+        /// The node on which it is applied.
+        node: Target,
+        /// The instruction. It starts with "or".
+        text: String,
+        /// Commands for it, possibly none.
+        commands: Vec<String>,
+    },
 }
 
 impl Step {
+    /// An instruction for a person.
+    pub(crate) fn manual(
+        node: impl Into<Target>,
+        text: impl Into<String>,
+        commands: impl IntoIterator<Item = String>,
+    ) -> Self {
+        Self::Manual { node: node.into(), text: text.into(), commands: commands.into_iter().collect() }
+    }
+
+    /// The same step as another way, in place of the steps before it.
+    pub(crate) fn instead(self) -> Self {
+        let (node, text, commands) = (self.target().clone(), format!("or {}", self.text()), self.commands());
+        Self::Alternative { node, text, commands }
+    }
+
+    /// Whether only a person carries it out.
+    pub fn is_manual(&self) -> bool {
+        matches!(self, Self::Manual { .. } | Self::Alternative { .. })
+    }
+
     /// The node on which it is applied.
     pub fn target(&self) -> &Target {
         match self {
@@ -227,7 +260,8 @@ impl Step {
             | Self::Join { node, .. }
             | Self::Init { node, .. }
             | Self::AddAddress { node, .. }
-            | Self::Manual { node, .. } => node,
+            | Self::Manual { node, .. }
+            | Self::Alternative { node, .. } => node,
         }
     }
 
@@ -255,7 +289,7 @@ impl Step {
             Self::Join { .. } => "join",
             Self::Init { .. } => "init",
             Self::AddAddress { .. } => "add-address",
-            Self::Manual { .. } => "manual",
+            Self::Manual { .. } | Self::Alternative { .. } => "manual",
         }
     }
 
@@ -278,7 +312,8 @@ impl Step {
             }
             Self::ChangeFirewall { text, .. }
             | Self::UpdateService { text, .. }
-            | Self::Manual { text, .. } => text.clone(),
+            | Self::Manual { text, .. }
+            | Self::Alternative { text, .. } => text.clone(),
             Self::ReloadEngine { .. } => "reload the configuration of dockerd; nothing restarts".to_owned(),
             Self::StartEngine { .. } => "start dockerd if it does not run".to_owned(),
             Self::RestartEngine { .. } => "restart dockerd".to_owned(),
@@ -308,7 +343,7 @@ impl Step {
                         .to_owned()
                 };
                 format!(
-                    "only if {lost} permanently lost: back up <data-root>/swarm with dockerd stopped, then re-create the \
+                    "only if {lost} permanently lost: back up the swarm state, then re-create the \
                      cluster on this manager alone. A lost manager that returns forms a second swarm with the same tasks"
                 )
             }
@@ -375,15 +410,13 @@ impl Step {
                 let on = published
                     .iter()
                     .map(|one| update(one, |port| format!("--publish-add {}", port_option::added(port))));
-                let remove = save_and_remove(network);
-                let network = shell_quote(network);
-                let make =
-                    format!("docker network create --driver overlay --ingress --subnet {subnet} {network}");
-                off.chain([remove, make]).chain(on).collect()
+                let (name, subnets) = (network.clone(), vec![subnet.clone()]);
+                let wanted = Network { name, subnets, ingress: true, ..Network::default() };
+                off.chain(create_again(&wanted)).chain(on).collect()
             }
             Self::Unlock { .. } => one("docker swarm unlock"),
             Self::ForceNewCluster { flags, .. } => {
-                vec![format!("docker swarm init --force-new-cluster{flags}")]
+                vec![BACKUP.to_owned(), format!("docker swarm init --force-new-cluster{flags}")]
             }
             Self::RenewCertificate { root, flags, .. } => {
                 let state = shell_quote(&format!("{root}/swarm"));
@@ -405,7 +438,7 @@ impl Step {
             Self::AddAddress { device, addr, prefix, .. } => {
                 vec![format!("ip addr add {addr}/{prefix} dev {}", shell_quote(device))]
             }
-            Self::Manual { commands, .. } => commands.clone(),
+            Self::Manual { commands, .. } | Self::Alternative { commands, .. } => commands.clone(),
         }
     }
 }

@@ -78,6 +78,7 @@ conditions! {
         Route "there is a route to the other nodes" [Address];
         Link "packets reach the other nodes" [Route];
         Quality "packets are neither lost nor delayed" [Link, Firewall] seen;
+        PathMtu "full-size packets reach the other nodes" [];
         Source "overlay packets leave from the advertised address" [Route];
         ManagerPort "2377/tcp is open" [Link];
         GossipPort "7946 is open" [Link, Engine];
@@ -96,8 +97,8 @@ conditions! {
         Leader "the leader stays" [RaftDisk, DiskSpace, Quality, Raft, Quorum, ManagerPort];
         Ready "the node is Ready" [Raft, Engine, Identity, ManagerPort, Address] seen;
         Peer "the other node answers" [Ready, Raft, Quorum, ManagerPort, GossipPort] seen;
-        Session "the node has a session with the managers" [Peer, Quorum, Identity, Engine, ManagerPort, Quality, DiskSpace,
-            StateFiles];
+        Session "the node has a session with the managers" [Peer, Quorum, Identity, Engine, ManagerPort, Quality, PathMtu,
+            DiskSpace, StateFiles];
         Steady "the session lasts" [Session, Leader, Ready, Quality, RaftDisk, Resources];
         Join "the join succeeds" [JoinTrust, ManagerPort, DiskSpace, StateFiles, SwarmOptions, Quorum, Identity] seen;
         Joined "the join is complete" [Join, Session, GossipJoin, Vxlan] seen;
@@ -110,7 +111,7 @@ conditions! {
         Trust "other hosts accept the certificate" [Clock, Identity, GossipKeys];
         GossipJoin "gossip connects to the other nodes" [GossipPort, Peer, Ready, Session];
         Gossip "gossip knows each node" [GossipJoin];
-        GossipHealth "gossip runs without failures" [GossipJoin, Quality, Address];
+        GossipHealth "gossip runs without failures" [GossipJoin, Quality, PathMtu, Address];
     }
     Data {
         Subnet "the network has a subnet" [Quorum];
@@ -128,8 +129,9 @@ conditions! {
         Stopped "unwanted containers are stopped" [Ready, Session, Runtime] seen;
         Discovery "service discovery knows each task" [Gossip, GossipKeys, Stopped, Address];
         Backends "the load balancers know each task" [Discovery, UniqueAddress, Ipvs];
-        Fdb "the overlay knows the node of each endpoint" [Gossip];
-        Overlay "packets pass over the overlay" [DataPort, Fdb, GossipPort, Ready, Peer, Address];
+        Devices "the bridge of the overlay connects its tasks" [];
+        Fdb "the overlay knows the node of each endpoint" [Gossip, Devices];
+        Overlay "packets pass over the overlay" [DataPort, Devices, Fdb, GossipPort, Ready, Peer, Address];
         Encryption "encrypted packets pass" [Overlay, Ipsec, Address];
         Payload "full-size TCP packets pass over the overlay" [Overlay] seen;
         ForwardRules "the firewall forwards packets of containers" [Chains, Firewall, Membership] seen;
@@ -145,11 +147,12 @@ conditions! {
         Scheduled "a node is found for each task" [Ready, Address] seen;
         Image "the nodes have the image" [] seen;
         Started "the nodes start the containers" [Scheduled, FreeAddress, Attachment, Ingress] seen;
-        Sandbox "the node starts containers" [Started, Ingress, Network, Vxlan, Ipsec, Modules, DiskSpace, Chains, FreeAddress, Upstream,
-            GossipPort, ManagerPort] seen;
+        Sandbox "the node starts containers" [Started, Image, Ingress, Network, Vxlan, Ipsec, Modules, DiskSpace, Chains, FreeAddress,
+            Upstream, GossipPort, ManagerPort] seen;
         Healthy "the health check passes" [] seen;
         Running "the program keeps running" [Healthy, Advertise, Name, Reach, Resolver] seen;
-        Containers "the containers on the node keep running" [Healthy, Advertise, Reach, Resources, DiskSpace, Resolver, Upstream, Sandbox] seen;
+        Containers "the containers on the node keep running" [Running, Healthy, Advertise, Reach, Resources, DiskSpace, Resolver,
+            Upstream, Sandbox] seen;
         Update "the update goes on" [Scheduled, Image, Started, Running, Healthy] seen;
         Replicas "the service runs its replicas" [Update, Scheduled, Image, Started, Running, Healthy, FreeAddress, Subnet, Ready,
             Advertise, Name, Ingress] seen;

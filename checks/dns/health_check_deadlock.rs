@@ -254,7 +254,7 @@ fn report(
                     .into(),
                 commands: Vec::new(),
             },
-            Step::Manual {
+            Step::Alternative {
                 node: Target::AnyManager,
                 text: "or switch the health checks off: the names then exist as soon as the containers run"
                     .into(),

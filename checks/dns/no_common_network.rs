@@ -80,8 +80,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// For two services without any network. The ingress network resolves no names.
 fn new_network(both: [&Service; 2]) -> Remedy {
+    let network = shell_quote(&format!("{}-net", both[1].name));
     let attach =
-        both.map(|it| format!("docker service update --network-add NETWORK {}", shell_quote(&it.name)));
+        both.map(|it| format!("docker service update -d --network-add {network} {}", shell_quote(&it.name)));
     let names = both.map(|it| it.name.as_str()).join(" and ");
     Remedy {
         title: format!("Attach {names} to one overlay network").into(),
@@ -91,7 +92,7 @@ fn new_network(both: [&Service; 2]) -> Remedy {
             node: Target::AnyManager,
             text: "create a network and attach both; names of services do not resolve on the ingress network"
                 .into(),
-            commands: std::iter::once("docker network create --driver overlay NETWORK".to_owned())
+            commands: std::iter::once(format!("docker network create --driver overlay {network}"))
                 .chain(attach)
                 .collect(),
         }],

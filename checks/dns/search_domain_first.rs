@@ -58,7 +58,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
                             .into(),
                         commands: vec!["grep -n ndots /etc/resolv.conf /etc/docker/daemon.json".into()],
                     },
-                    Step::Manual {
+                    Step::Alternative {
                         node: Target::AnyManager,
                         text: "or set it for each service whose programs use names of services".into(),
                         commands: vec![format!(

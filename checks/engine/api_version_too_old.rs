@@ -187,7 +187,7 @@ fn report(
         format!("Update the image of {}", service.name),
         vec![
             Step::Manual { node: host.name.clone().into(), text: update, commands },
-            Step::Manual {
+            Step::Alternative {
                 node: host.name.clone().into(),
                 text: format!("or, on each node that runs it, {lower} and restart the engine"),
                 commands: vec![host.engine_service().command("restart")],

@@ -1,4 +1,5 @@
-use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
+use crate::remedies::leave_swarm::leave_first;
+use crate::{Evidence, Findings, Judged, Subject, View};
 use facts::Host;
 use facts::swarm::LocalState;
 
@@ -63,29 +64,6 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let shown = format!("the node certificate: O={}, OU={}", certificate.organisation, certificate.unit);
         finding.with(Evidence::value(seen, shown));
     }
-    finding.remedy(Remedy {
-        title: format!("Leave the present swarm before {} joins another", host.name).into(),
-        risk: Risk::Destructive,
-        impact: format!(
-            "The tasks of {} move to other nodes. A manager takes its vote with it; the last manager takes the swarm.",
-            host.name
-        )
-        .into(),
-        steps: vec![
-            Step::Manual {
-                node: Target::Described("a manager of the present swarm"),
-                text: "drain the node, and demote it if it is a manager".into(),
-                commands: vec![
-                    format!("docker node update --availability drain {}", crate::shell_quote(host.name.as_str())),
-                    format!("docker node demote {}", crate::shell_quote(host.name.as_str())),
-                ],
-            },
-            Step::Manual {
-                node: host.name.clone().into(),
-                text: "leave; use --force only if no manager of that swarm answers any more".into(),
-                commands: vec!["docker swarm leave".into()],
-            },
-        ],
-    });
+    finding.remedy(leave_first(host));
     Ok(())
 }

@@ -11,7 +11,7 @@ mod root_ca_unavailable;
 mod token_malformed;
 mod token_of_another_swarm;
 
-use crate::model::blocked_port::{Direction, open_port};
+use crate::remedies::open_port::{Direction, open_port};
 use crate::{BuiltIn, Remedy, Subject};
 use facts::join::{Found, Greeting, Join, Manager, TlsAnswer};
 use facts::link::Outcome;
@@ -65,8 +65,8 @@ fn open(host: &Host, manager: &Manager, outcome: &Outcome, port: u16) -> Remedy 
     let there = || NodeName(manager.addr.ip().to_string());
     let port = format!("{port}/tcp");
     if local {
-        open_port(host.name.clone(), &port, Direction::Out)
+        open_port(host.name.clone(), &port, Direction::Out, host)
     } else {
-        open_port(there(), &port, Direction::InOnPeer)
+        open_port(there(), &port, Direction::InOnPeer, host)
     }
 }

@@ -1,7 +1,7 @@
 //! Gossip over UDP: the complaints in the engine's log, and the captured datagrams.
 
-use super::blocked_port::{Direction, open_port};
 use super::reachability::by_peer;
+use crate::remedies::open_port::{Direction, open_port};
 use crate::{Confidence, Evidence, Findings, Flow, Subject, View};
 use facts::gossip_capture::{Gossip, GossipCapture, PeerCapture};
 use facts::join_progress::since_gossip_start;
@@ -121,7 +121,7 @@ fn report_all<'f>(host: &Host, first: Evidence, out: &'f mut Findings<'_>) -> &'
     let port = format!("{GOSSIP_PORT}/udp");
     let summary =
         format!("{port} is blocked between {here} and every other node, while {GOSSIP_PORT}/tcp is open");
-    let remedy = open_port(here.clone(), &port, Direction::In);
+    let remedy = open_port(here.clone(), &port, Direction::In, host);
     out.report(Subject::Node(here.clone()), summary, first)
         .suspect(format!("the firewall of {here} is the first suspect"))
         .remedy(remedy)
@@ -159,13 +159,13 @@ fn report_one<'f>(
     };
     let link = Subject::Link { from: here.clone(), to: to.clone() };
     let mut remedy = if at == here {
-        open_port(here.clone(), &port, Direction::In)
+        open_port(here.clone(), &port, Direction::In, host)
     } else {
-        open_port(at.clone(), &port, Direction::InOnPeer)
+        open_port(at.clone(), &port, Direction::InOnPeer, host)
     };
     if cut.heard.is_some() && at != here {
         // A capture on one end does not show which end drops the packets.
-        remedy.steps.extend(open_port(here.clone(), &port, Direction::In).steps);
+        remedy.steps.extend(open_port(here.clone(), &port, Direction::In, host).steps);
         remedy.title = format!("Open {port} between {here} and {at}").into();
     }
     out.report(link, summary, first).remedy(remedy)

@@ -13,13 +13,15 @@ pub(crate) fn local_holder(host: &Host, addr: IpAddr) -> Option<String> {
     interfaces.iter().find(|interface| interface.holds(addr)).map(|interface| interface.name.clone())
 }
 
-/// Whether an interface has `addr` besides the address that this node advertises, in one network: there it is the address of
-/// another host, and not one that every host has for itself.
+/// Whether an interface has `addr` in the network of the address that this node advertises, beside it or on `lo`: there it is the
+/// address of another host, and not one that every host has for itself.
 pub(crate) fn is_beside_own(host: &Host, addr: IpAddr) -> Result<bool, Gap> {
     let own = host.info.get()?.swarm.node_addr.filter(|own| *own != addr);
     let is_own = |it: &Address| Some(it.addr) == own && it.covers(addr);
-    let both = |one: &Interface| one.holds(addr) && one.addresses.iter().any(is_own);
-    Ok(host.interfaces.get()?.iter().any(both))
+    let interfaces = host.interfaces.get()?;
+    let uplink = interfaces.iter().find(|one| one.addresses.iter().any(is_own));
+    let on_loopback = || interfaces.iter().any(|one| one.name == "lo" && one.holds(addr));
+    Ok(uplink.is_some_and(|one| one.holds(addr) || on_loopback()))
 }
 
 /// Whether a bridge of Docker on this host has `addr` although the address is in the network of the address that this node

@@ -77,7 +77,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         for service in &short {
             finding.also_affects(Subject::Service(service.name.clone()));
         }
-        finding.remedy(larger_subnet(host, network, networks));
+        finding.remedy(larger_subnet(network, networks, view));
     }
     Ok(())
 }

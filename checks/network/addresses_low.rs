@@ -52,7 +52,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let names: Vec<_> = demand.services.iter().map(|service| service.name.as_str()).collect();
         out.report(Subject::Network(network.name.clone()), summary, Evidence::value(networks, config))
             .with(Evidence::value(services, format!("services on {}: {}", network.name, names.join(", "))))
-            .remedy(larger_subnet(host, network, networks));
+            .remedy(larger_subnet(network, networks, view));
     }
     Ok(())
 }

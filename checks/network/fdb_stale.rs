@@ -268,10 +268,5 @@ fn missing(
 }
 
 fn remedy(host: &Host) -> Remedy {
-    Remedy {
-        title: format!("Restart the engine of {}", host.name).into(),
-        risk: Risk::Disruptive,
-        impact: "all tasks on this node restart".into(),
-        steps: vec![Step::RestartEngine { node: host.name.clone().into() }],
-    }
+    Remedy::restarting_engine(format!("Restart the engine of {}", host.name), &host.name)
 }

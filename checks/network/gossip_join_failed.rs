@@ -1,7 +1,7 @@
-use crate::model::blocked_port::{Direction, open_port, run_on_peer};
 use crate::model::gossip_keys::undecrypted;
 use crate::model::gossip_members::{event, joined_addr};
 use crate::model::reachability::by_peer;
+use crate::remedies::open_port::{Direction, allow, open_port, run_on_peer};
 use crate::{Confidence, Evidence, Findings, Flow, Judged, Remedy, Risk, Step, Subject, View};
 use facts::join_progress::since_gossip_start;
 use facts::log::{Line, Log};
@@ -144,7 +144,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             finding.confidence(Confidence::Medium).remedy(restart_for_keys(host.name.clone()));
             return Ok(());
         }
-        let remedy = open_port(host.name.clone(), &format!("{GOSSIP_PORT}/tcp"), Direction::Out);
+        let remedy = open_port(host.name.clone(), &format!("{GOSSIP_PORT}/tcp"), Direction::Out, host);
         finding
             .about(Flow::tcp(GOSSIP_PORT))
             .suspect(format!("the firewall and the network of {} are the first suspects", host.name))
@@ -229,8 +229,8 @@ fn restart_for_keys(node: NodeName) -> Remedy {
 fn remedy(to: NodeName, addr: IpAddr, reason: Reason, host: &Host) -> Remedy {
     let port = format!("{GOSSIP_PORT}/tcp");
     let (text, commands) = match reason {
-        Reason::NotSent => return open_port(host.name.clone(), &port, Direction::Out),
-        Reason::TimedOut | Reason::NoRoute => return open_port(to, &port, Direction::InOnPeer),
+        Reason::NotSent => return open_port(host.name.clone(), &port, Direction::Out, host),
+        Reason::TimedOut | Reason::NoRoute => return open_port(to, &port, Direction::InOnPeer, host),
         Reason::Refused | Reason::Reset => (
             "check that the engine runs, that it is in the swarm, that it still has this address, and which firewall \
              rejects the port",
@@ -238,7 +238,7 @@ fn remedy(to: NodeName, addr: IpAddr, reason: Reason, host: &Host) -> Remedy {
                 "docker info --format '{{.Swarm.LocalNodeState}} {{.Swarm.NodeAddr}}'".into(),
                 format!("ip -brief address | grep -F {addr}"),
                 format!("ss -ltnup 'sport = :{GOSSIP_PORT}'"),
-                format!("firewall-cmd --add-port={port} --permanent && firewall-cmd --reload"),
+                allow(&port, host),
             ],
         ),
         Reason::Keys => (

@@ -1,6 +1,6 @@
-use crate::model::blocked_port::{Direction, open_port};
 use crate::model::engine_version::EngineVersion;
 use crate::model::gossip_members::addresses;
+use crate::remedies::open_port::{Direction, open_port};
 use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
 use facts::join_progress::since_start;
 use facts::log::{BULK_SYNC, Line, Program};
@@ -92,7 +92,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             let none = format!("conntrack has no completed connection from {addr} to 7946/tcp");
             finding.with(Evidence::value(clients, none));
         }
-        finding.remedy(open_port(host.name.clone(), "7946/tcp", Direction::In));
+        finding.remedy(open_port(host.name.clone(), "7946/tcp", Direction::In, host));
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-use crate::remedies::remove_network::create_again;
+use crate::remedies::remove_network::{about_services, create_again_in_use};
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::host::Address;
 use facts::network::Network;
@@ -41,7 +41,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             let shown = format!("{}: IPAM.Config has Subnet {subnet}", network.name);
             out.report(Subject::Network(network.name.clone()), summary, Evidence::value(networks, shown))
                 .confidence(Confidence::Medium)
-                .remedy(remedy(network));
+                .remedy(remedy(network, view));
         }
     }
     Ok(())
@@ -52,16 +52,15 @@ fn ipv6_subnet(network: &Network) -> Option<&str> {
     network.subnets.iter().find(is_ipv6).map(String::as_str)
 }
 
-fn remedy(network: &Network) -> Remedy {
+fn remedy(network: &Network, view: &View<'_>) -> Remedy {
     Remedy {
         title: format!("Re-create {} without IPv6", network.name).into(),
         risk: Risk::Disruptive,
         impact: "Containers on the network stop until it is re-created.".into(),
         steps: vec![Step::Manual {
             node: Target::AnyManager,
-            text: "remove the services that use the network, re-create it without --ipv6, and deploy again"
-                .into(),
-            commands: create_again(network),
+            text: format!("re-create it without --ipv6, in the stack file too; {}", about_services(view)),
+            commands: create_again_in_use(std::slice::from_ref(network), view),
         }],
     }
 }

@@ -41,6 +41,8 @@ enum Reason<'a> {
     NoCarrier(&'a str),
     /// The interface of the route does not use ARP.
     NoArp(&'a str),
+    /// The interface of the route is a port of a bridge or bond, which takes its incoming packets.
+    Port { name: &'a str, of: &'a str },
     /// The kernel answers no ARP request on the interface of the route.
     ArpIgnored(&'a str),
     /// A route leads away from the interface on the network of the peer. `replaced` is the route of that interface, if
@@ -54,8 +56,8 @@ enum Reason<'a> {
     Refuses { kind: RouteKind, network: IpAddr, prefix: u8 },
     /// The kernel drops the packets, and the main table does not show the route that does it.
     Blackhole,
-    /// There is no route.
-    Missing,
+    /// There is no route; with the one that the interface on the network of the peer should have.
+    Missing(Option<String>),
 }
 
 /// The value of `arp_ignore` with which the kernel answers no request at all. Lower ones answer some.
@@ -98,7 +100,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let finding =
             out.report(Subject::Node(host.name.clone()), summary, Evidence::value(probes, first.describe()));
         match reason {
-            Reason::Down(_) | Reason::NoCarrier(_) | Reason::NoArp(_) => {
+            Reason::Down(_) | Reason::NoCarrier(_) | Reason::NoArp(_) | Reason::Port { .. } => {
                 finding.with(Evidence::value(interfaces, describe(reason)))
             }
             Reason::ArpIgnored(_) => match &sysctls {
@@ -193,6 +195,11 @@ fn reason<'a>(
                 let replaced = replaced(route, direct, routes);
                 return Some(Reason::Elsewhere { route: shown(route), direct: &direct.name, replaced });
             }
+            let takes_packets = |one: &&Interface| matches!(one.kind.as_str(), "bridge" | "bond");
+            let master = interface.and_then(|one| interfaces.iter().find(|it| Some(it.index) == one.master));
+            if let Some((one, master)) = interface.zip(master.filter(takes_packets)) {
+                return Some(Reason::Port { name: &one.name, of: &master.name });
+            }
             match interface {
                 Some(one) if one.no_arp && route.gateway.is_none() && !one.mac.is_empty() => {
                     Some(Reason::NoArp(&one.name))
@@ -207,7 +214,10 @@ fn reason<'a>(
         None if refused(&[ENETUNREACH]) => {
             match interfaces.iter().filter(in_its_network).find(|one| !one.up) {
                 Some(one) => Some(Reason::Down(&one.name)),
-                None => Some(Reason::Missing),
+                None => Some(Reason::Missing(interfaces.iter().find_map(|one| {
+                    let own = one.addresses.iter().find(|own| own.covers(peer))?;
+                    Some(format!("{}/{} dev {} src {}", own.network(), own.prefix, one.name, own.addr))
+                }))),
             }
         }
         None => None,
@@ -241,6 +251,9 @@ fn describe(reason: &Reason<'_>) -> String {
         Reason::Down(name) => format!("interface {name} on their network is down"),
         Reason::NoCarrier(name) => format!("interface {name} of the route has no carrier"),
         Reason::NoArp(name) => format!("ARP is off on interface {name}"),
+        Reason::Port { name, of } => {
+            format!("{name} has the address and is a port of {of}, which takes its incoming packets")
+        }
         Reason::ArpIgnored(name) => {
             format!("the kernel answers no ARP request on {name} (arp_ignore is {ARP_IGNORED})")
         }
@@ -257,7 +270,7 @@ fn describe(reason: &Reason<'_>) -> String {
             "the policy rule `{rule}` looks up table {number}, whose route `{route}` leads away from {direct}, which is on their network"
         ),
         Reason::Blackhole => "the kernel drops the packets (EINVAL), as for a blackhole route".to_owned(),
-        Reason::Missing => "no route matches and there is no default route".to_owned(),
+        Reason::Missing(_) => "no route matches and there is no default route".to_owned(),
     }
 }
 
@@ -277,6 +290,11 @@ fn remedy(reason: &Reason<'_>, node: &NodeName) -> Remedy {
             format!("Enable ARP on {name}"),
             "enable ARP on the interface, and find what disabled it",
             vec![format!("ip link set {name} arp on")],
+        ),
+        Reason::Port { name, of } => (
+            format!("Take {name} out of {of}"),
+            "release the interface; if it has to be a port, move its address and routes in the network configuration",
+            vec![format!("ip link set {name} nomaster")],
         ),
         Reason::ArpIgnored(name) => (
             format!("Let the kernel answer ARP requests on {name}"),
@@ -309,21 +327,22 @@ fn remedy(reason: &Reason<'_>, node: &NodeName) -> Remedy {
                 format!("ip rule delete priority {priority} {selector} {}", kind.as_str()),
             ],
         ),
-        Reason::Table { number, rule, direct, network, .. } => (
+        Reason::Table { number, direct, network, .. } => (
             format!("Add the network of the nodes to table {number}"),
-            "add the route of the network of the nodes to the table, or delete the rule, and correct the file that sets them",
-            vec![
-                format!("ip route show table {number}"),
-                format!("ip route add {network} dev {direct} table {number}"),
-                format!("ip rule delete {rule}"),
-            ],
+            "add the route to the table, and to the file that sets it up",
+            vec![format!("ip route add {network} dev {direct} table {number}")],
         ),
         Reason::Blackhole => (
             "Find the blackhole route".to_owned(),
             "check the policy routing rules and the other tables",
             vec!["ip rule".to_owned(), "ip route show table all type blackhole".to_owned()],
         ),
-        Reason::Missing => (
+        Reason::Missing(Some(route)) => (
+            "Add the missing route".to_owned(),
+            "add the route to the network of the nodes, and find what deleted it",
+            vec![format!("ip route add {route}")],
+        ),
+        Reason::Missing(None) => (
             "Add the missing route".to_owned(),
             "compare with a node that reaches the others, and add the missing route",
             vec!["ip -brief addr".to_owned(), "ip route".to_owned()],

@@ -1,5 +1,5 @@
 use crate::host::firewall::rule_owner::{removal, render};
-use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
+use crate::{Evidence, Findings, Judged, Remedy, Step, Subject, View};
 use facts::Host;
 use facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
 use facts::host::Protocol;
@@ -25,7 +25,7 @@ check! {
     "network/overlay-bridge-broken": Error, "the bridge of an overlay network does not connect its tasks";
     healthy "the bridges of the overlay networks connect their tasks";
     needs Networks, Overlays;
-    explains Overlay;
+    explains Devices;
     for each Host: run
 }
 
@@ -40,8 +40,8 @@ struct Damage<'a> {
     state: String,
     effect: &'static str,
     shown: String,
-    /// Undoes it, inside the namespace.
-    command: String,
+    /// Undoes it, inside the namespace; `None` where only the engine can.
+    command: Option<String>,
 }
 
 fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
@@ -54,18 +54,22 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Some(Damage { namespace, part, state, effect, shown, command }) = found else { continue };
         let name = &network.name;
         let summary = format!("{part} of the overlay network {name} {state} on {}: {effect}", host.name);
+        let (node, title) = (&host.name, format!("Repair {part} of {name} on {}", host.name));
+        let remedy = match command {
+            Some(command) => Remedy::by_hand(
+                title,
+                "Running tasks are not affected.",
+                vec![Step::manual(
+                    node,
+                    "undo the change in the namespace of the network, and find what made it",
+                    [format!("nsenter --net=/run/docker/netns/{namespace} {command}")],
+                )],
+            ),
+            None => Remedy::restarting_engine(title, node),
+        };
         out.report(Subject::Node(host.name.clone()), summary, Evidence::value(namespaces, shown))
             .also_affects(Subject::Network(name.clone()))
-            .remedy(Remedy {
-                title: format!("Repair {part} of {name} on {}", host.name).into(),
-                risk: Risk::Manual,
-                impact: "Running tasks are not affected.".into(),
-                steps: vec![Step::Manual {
-                    node: host.name.clone().into(),
-                    text: "undo the change in the namespace of the network, and find what made it".into(),
-                    commands: vec![format!("nsenter --net=/run/docker/netns/{namespace} {command}")],
-                }],
-            });
+            .remedy(remedy);
     }
     Ok(())
 }
@@ -88,7 +92,8 @@ fn idle<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damag
             _ => "a task there is cut off from it",
         },
         shown: idle.iter().map(shown).collect::<Vec<_>>().join("; "),
-        command: format!("ip link set {} {change}", worst.name),
+        // A VXLAN device that goes down loses its forwarding entries.
+        command: (worst.up || worst.name != "vxlan0").then(|| format!("ip link set {} {change}", worst.name)),
     })
 }
 
@@ -108,7 +113,7 @@ fn filtered<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<D
         state: "drops all packets".to_owned(),
         effect: "its tasks there reach no other task",
         shown: format!("{}: {}", overlay.namespace, render(&location)),
-        command: removal(&location, &overlay.firewall),
+        command: Some(removal(&location, &overlay.firewall)),
     })
 }
 
@@ -120,6 +125,6 @@ fn narrow<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Dam
         state: format!("has the MTU {} instead of {}", one.mtu, one.others),
         effect: "large packets are dropped",
         shown: format!("{}: {} mtu {}", one.namespace, one.name, one.mtu),
-        command: format!("ip link set {} mtu {}", one.name, one.others),
+        command: Some(format!("ip link set {} mtu {}", one.name, one.others)),
     })
 }

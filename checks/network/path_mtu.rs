@@ -30,7 +30,7 @@ check! {
     healthy "packets of the overlay MTU pass between the nodes";
     needs Overlays, Interfaces, Info, SwarmState, Nodes, Networks, Services;
     shows Payload;
-    explains Session, GossipHealth;
+    explains PathMtu;
     for each Host: run
 }
 
@@ -157,16 +157,12 @@ fn remedy(
             commands: create_again_in_use(&wanted, view),
         });
     }
-    match narrow {
-        // A tunnel has its MTU because of the packets around its own.
-        Some(interface) if is_tunnel(interface) => {}
-        // The interface of a virtual machine has the MTU that its provider gives.
-        Some(_) => steps.push(raise),
-        None => steps.insert(0, raise),
+    // A tunnel has its MTU because of the packets around its own. The network of a provider can seldom be changed.
+    if !narrow.is_some_and(is_tunnel) {
+        steps.push(raise);
     }
-    if let Some(Step::Manual { text, .. }) = steps.get_mut(1) {
-        text.insert_str(0, "or: ");
-    }
+    let other = steps.split_off(steps.len().min(1));
+    steps.extend(other.into_iter().map(Step::instead));
     Remedy {
         title: format!("Align the MTU of {} and of the path", names.join(", ")).into(),
         risk: Risk::Manual,

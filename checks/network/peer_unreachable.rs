@@ -137,9 +137,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let mut impact = "checking changes nothing";
         if knows_no_manager && reach.peer.manager_port.is_some() {
             impact = "Checking changes nothing. A worker that leaves stops its tasks and loses its node ID and labels.";
-            steps.push(Step::Manual {
+            steps.push(Step::Alternative {
                 node: host.name.clone().into(),
-                text: "only if the managers were replaced: this worker knows none of the present ones; leave, and join through one \
+                text: "or, only if the managers were replaced: this worker knows none of the present ones; leave, and join through one \
                        of them"
                     .into(),
                 commands: vec!["docker swarm leave".into(), join_command(None, None)],

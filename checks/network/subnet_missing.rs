@@ -1,7 +1,7 @@
 use crate::model::engine_version::EngineVersion;
 use crate::model::free_subnet::free_subnet;
-use crate::remedies::remove_network::create_with_subnet;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
+use crate::remedies::remove_network::create_again_in_use;
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::Host;
 use facts::network::Network;
 
@@ -83,20 +83,23 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         for service in waiting {
             finding.also_affects(Subject::Service(service.to_owned()));
         }
-        finding.remedy(remedy(host, network, networks, is_ipv6));
+        finding.remedy(remedy(host, network, networks, is_ipv6, view));
     }
     Ok(())
 }
 
-fn remedy(host: &Host, network: &Network, all: &[Network], is_ipv6: bool) -> Remedy {
+fn remedy(host: &Host, network: &Network, all: &[Network], is_ipv6: bool, view: &View<'_>) -> Remedy {
     let text = if is_ipv6 {
-        "on a manager: remove the services that use the network, then re-create the network without --ipv6 and its IPv6 subnet"
+        "re-create the network without --ipv6 and its IPv6 subnet, in the stack file too"
     } else {
-        "on a manager: remove the services that use the network, then re-create the network with a free subnet, such as this one"
+        "re-create the network with a free subnet, in the stack file too"
     };
-    let mut commands = create_with_subnet(network, &free_subnet(all, &[], 24));
+    let mut commands =
+        create_again_in_use(&[Network { subnets: vec![free_subnet(all, &[], 24)], ..network.clone() }], view);
+    let services = view.snapshot.services.get().into_iter().flat_map(|all| &all.value);
+    let attached = services.filter(|it| it.networks.iter().any(|id| id == network.id.as_str())).count();
     // From API 1.52 on, inspecting a network without a subnet fails with "not found".
-    if let Some(save) = commands.first_mut()
+    if let Some(save) = commands.iter_mut().nth_back(attached + 1)
         && EngineVersion::of_host(host).is_some_and(|version| version.0 >= 29)
     {
         save.insert_str(0, "DOCKER_API_VERSION=1.51 ");
@@ -105,6 +108,6 @@ fn remedy(host: &Host, network: &Network, all: &[Network], is_ipv6: bool) -> Rem
         title: format!("Re-create {} with a free subnet", network.name).into(),
         risk: Risk::Safe,
         impact: "no task runs on the network".into(),
-        steps: vec![Step::Manual { node: host.name.clone().into(), text: text.into(), commands }],
+        steps: vec![Step::manual(Target::manager(view.manager()), text, commands)],
     }
 }

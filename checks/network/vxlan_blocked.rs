@@ -1,9 +1,9 @@
-use crate::model::blocked_port::{Direction, open_on_the_way, open_port};
 use crate::model::overlay_echo::{
     Joins, NodeEchoes, OverlayEcho, by_node, data_path_addr, gaps, is_on_underlay, is_up, too_early, underlay,
 };
 use crate::model::reachability::{Reach, by_peer};
 use crate::remedies::forget_flows::forget_flows;
+use crate::remedies::open_port::{Direction, open_on_the_way, open_port};
 use crate::{
     Confidence, Evidence, Finding, Findings, Flow, Judged, Remedy, Risk, Step, Subject, Target, View,
 };
@@ -147,7 +147,7 @@ fn report<'f>(
     // none arrives, the firewall of this node blocks nothing.
     let lost_on_the_way = path == Some(EchoPath::Lost);
     let not_sent = path == Some(EchoPath::NotSent);
-    let mut remedy = open_port(here.clone(), &port, Direction::In);
+    let mut remedy = open_port(here.clone(), &port, Direction::In, host);
     let between = format!("{port} (VXLAN){custom} is blocked between {here} and");
     let to = match extent {
         Extent::All => {
@@ -193,7 +193,7 @@ fn report<'f>(
             );
             remedy.title = format!("Open {port} between {here} and {}", listed.join(", ")).into();
             let theirs =
-                nodes.iter().flat_map(|node| open_port(node.clone(), &port, Direction::InOnPeer).steps);
+                nodes.iter().flat_map(|node| open_port(node.clone(), &port, Direction::InOnPeer, host).steps);
             remedy.steps = theirs.chain(remedy.steps).collect();
             return out
                 .report(Subject::Node(here), summary, first)
@@ -219,7 +219,7 @@ fn report<'f>(
         let remedy = let_out(&here, echo);
         return out.report(Subject::Link { from: here, to }, summary, first).remedy(remedy);
     }
-    let mut steps = open_port(to.clone(), &port, Direction::InOnPeer).steps;
+    let mut steps = open_port(to.clone(), &port, Direction::InOnPeer, host).steps;
     if lost_on_the_way {
         let reason = "if the port is open everywhere, an earlier rule or bridge network may have changed the addresses of open flows";
         steps.push(forget_flows(to.clone(), [echo.plane.port], reason));

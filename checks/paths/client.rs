@@ -80,7 +80,13 @@ pub(crate) fn callers<'a>(view: &View<'a>, mut unseen: impl FnMut(&NodeName, Gap
         }));
     }
     let all_apps = view.snapshot.hosts.iter().filter_map(|host| host.apps.get().ok());
-    for exited in all_apps.flat_map(|apps| &apps.exited).filter(|exited| exited.exit_code != 0) {
+    // A program that ignores SIGTERM is killed when an update replaces its task.
+    let tasks = view.snapshot.tasks.get().into_iter().flat_map(|tasks| &tasks.value);
+    let stopped: BTreeSet<_> = tasks.filter(|it| it.state == TaskState::Shutdown).map(|it| &it.id).collect();
+    for exited in all_apps.flat_map(|apps| &apps.exited) {
+        if exited.exit_code == 0 || stopped.contains(&exited.task) {
+            continue;
+        }
         let of_it = |caller: &&mut Caller<'_>| caller.service.is_some_and(|it| it.id == exited.service);
         for caller in callers.iter_mut().filter(of_it) {
             // A task that has been running for a while has left the failure of its predecessor behind.

@@ -179,17 +179,8 @@ fn network_of(trace: &Trace<'_, '_>, view: &View<'_>) -> Option<String> {
     service.networks.iter().rev().max_by_key(fits).map(|id| network_name(id, view))
 }
 
-fn manual(node: Target, text: impl Into<String>, commands: impl IntoIterator<Item = String>) -> Step {
-    Step::Manual { node, text: text.into(), commands: commands.into_iter().collect() }
-}
-
 fn advice(title: String, step: Step) -> Remedy {
-    Remedy {
-        title: title.into(),
-        risk: Risk::Manual,
-        impact: "These commands change nothing.".into(),
-        steps: vec![step],
-    }
+    Remedy::by_hand(title, "These commands change nothing.", vec![step])
 }
 
 fn remedy(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
@@ -207,7 +198,7 @@ fn remedy(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
         Fault::NoSuchName(Some(meant)) => readdress(trace, &meant.name, to.port),
         Fault::Itself(None) | Fault::NoSuchName(None) => advice(
             format!("Give {client} the name of the service that it needs"),
-            manual(
+            Step::manual(
                 Target::AnyManager,
                 format!(
                     "replace {} by a service name, or deploy the service on a network of {client}",
@@ -221,7 +212,7 @@ fn remedy(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
             title: format!("Start {server}").into(),
             risk: Risk::Safe,
             impact: format!("A task of {server} starts. Other services are not affected.").into(),
-            steps: vec![manual(
+            steps: vec![Step::manual(
                 Target::AnyManager,
                 "scale it to the number of tasks that it had",
                 [format!("docker service scale {quoted}=1")],
@@ -229,11 +220,11 @@ fn remedy(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
         },
         Fault::NoTask => advice(
             format!("Find out why {server} has no task"),
-            manual(Target::AnyManager, "ask about the service", [format!("swarm-doctor why {quoted}")]),
+            Step::manual(Target::AnyManager, "ask about the service", [format!("swarm-doctor why {quoted}")]),
         ),
         Fault::NoRecord | Fault::Vip => Remedy::restarting_tasks(
             format!("Replace the tasks of {server}"),
-            vec![manual(
+            vec![Step::manual(
                 Target::AnyManager,
                 "each new task is announced to all nodes",
                 [format!("docker service update --force {quoted}")],
@@ -257,7 +248,11 @@ fn remedy(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
         }
         Fault::Unanswered(_) => advice(
             format!("Test the overlay between {client} and {server}"),
-            manual(Target::AnyManager, "examine both ends", ["swarm-doctor run --all-nodes".to_owned()]),
+            Step::manual(
+                Target::AnyManager,
+                "examine both ends",
+                ["swarm-doctor run --all-nodes".to_owned()],
+            ),
         ),
         Fault::Refused(task, Some(Deaf::Elsewhere(_))) => {
             let program =
@@ -273,7 +268,7 @@ fn remedy(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
         }
         Fault::Refused(task, None) => advice(
             format!("Find out where {server} listens"),
-            manual(
+            Step::manual(
                 task.node.clone().map_or(Target::AnyManager, Target::Node),
                 format!(
                     "it has to listen on 0.0.0.0:{port}, or {client} has to use its port; this shows its sockets"
@@ -283,7 +278,7 @@ fn remedy(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
         ),
         Fault::Refused(_, Some(Deaf::Silent)) => advice(
             format!("Find out why {server} does not listen"),
-            manual(
+            Step::manual(
                 Target::AnyManager,
                 "read what it wrote",
                 [format!("docker service logs --tail 50 {quoted}")],
@@ -291,7 +286,7 @@ fn remedy(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
         ),
         Fault::Outside(Some(_)) if is_internal(trace, view) => Remedy::restarting_tasks(
             format!("Attach {client} to a network that is not internal"),
-            vec![manual(
+            vec![Step::manual(
                 Target::AnyManager,
                 "an internal network has no gateway; make the same change in the stack file",
                 [
@@ -308,7 +303,7 @@ fn remedy(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
                 format!("getent hosts {host}")
             };
             let text = "try it from the node: if that fails too, correct the address, or the server and its firewall";
-            advice(format!("Make {to} reachable from {client}"), manual(here(), text, [command]))
+            advice(format!("Make {to} reachable from {client}"), Step::manual(here(), text, [command]))
         }
     }
 }
@@ -316,8 +311,8 @@ fn remedy(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
 fn restart(trace: &Trace<'_, '_>, text: String) -> Step {
     let name = shell_quote(trace.caller.name);
     match trace.caller.container.filter(|_| trace.caller.is_plain()) {
-        Some((_, node)) => manual(node.into(), text, [format!("docker restart {name}")]),
-        None => manual(Target::AnyManager, text, [format!("docker service update --force {name}")]),
+        Some((_, node)) => Step::manual(node, text, [format!("docker restart {name}")]),
+        None => Step::manual(Target::AnyManager, text, [format!("docker service update --force {name}")]),
     }
 }
 
@@ -340,7 +335,7 @@ fn attach(trace: &Trace<'_, '_>, view: &View<'_>) -> Remedy {
         let create = format!("docker network create --driver overlay --attachable {quoted}");
         let text =
             format!("{server} is on no network that {client} may join: give it one; its tasks restart");
-        steps.push(manual(
+        steps.push(Step::manual(
             Target::AnyManager,
             text,
             [create, format!("docker service update --network-add {alias} {server}")],
@@ -348,12 +343,12 @@ fn attach(trace: &Trace<'_, '_>, view: &View<'_>) -> Remedy {
     }
     let plain = trace.caller.container.filter(|_| trace.caller.is_plain());
     steps.push(match plain {
-        Some((_, node)) => manual(
-            node.into(),
+        Some((_, node)) => Step::manual(
+            node,
             "attach the container; in its Compose file list the network as external",
             [format!("docker network connect {quoted} {client}")],
         ),
-        None => manual(
+        None => Step::manual(
             Target::AnyManager,
             "attach the service, in the stack file too",
             [format!("docker service update --network-add {quoted} {client}")],
@@ -387,7 +382,7 @@ fn readdress(trace: &Trace<'_, '_>, host: &str, port: Option<u16>) -> Remedy {
                     Some(variable_option(variable, &replaced(service.env.get(variable)?, trace, host, port)?))
                 }
             });
-            vec![manual(
+            vec![Step::manual(
                 Target::AnyManager,
                 format!("write {new} in {variable}, in the stack file too"),
                 update(option),
@@ -399,7 +394,7 @@ fn readdress(trace: &Trace<'_, '_>, host: &str, port: Option<u16>) -> Remedy {
             };
             let option = service.and_then(|service| replaced(&line(service), trace, host, port));
             let option = option.map(|line| format!("--args {}", shell_quote(&line)));
-            vec![manual(
+            vec![Step::manual(
                 Target::AnyManager,
                 format!("write {new} in its command, in the stack file too"),
                 update(option),
@@ -413,7 +408,7 @@ fn readdress(trace: &Trace<'_, '_>, host: &str, port: Option<u16>) -> Remedy {
             let node = trace.caller.container.map_or(Target::AnyManager, |(_, node)| node.into());
             let text = format!("write {new} in line {line} of {}", source.as_ref().unwrap_or(path));
             vec![
-                manual(node, text, source.as_ref().map(edit)),
+                Step::manual(node, text, source.as_ref().map(edit)),
                 restart(trace, "restart it with the changed file".into()),
             ]
         }
@@ -429,10 +424,14 @@ fn readdress(trace: &Trace<'_, '_>, host: &str, port: Option<u16>) -> Remedy {
                     shell_quote(name)
                 )
             });
-            vec![manual(Target::AnyManager, "set the port in the label, in the stack file too", command)]
+            vec![Step::manual(
+                Target::AnyManager,
+                "set the port in the label, in the stack file too",
+                command,
+            )]
         }
         Origin::Output | Origin::Socket | Origin::Asked => {
-            vec![manual(
+            vec![Step::manual(
                 Target::AnyManager,
                 format!("write {new} where the configuration of {client} has {old}"),
                 None,

@@ -1,7 +1,9 @@
 use super::advice;
+use crate::placement::has_to_run;
 use crate::shell_quote;
 use crate::{Evidence, Findings, Judged, Subject, Target, View};
 use facts::TaskState;
+use facts::service::Service;
 
 check! {
     /// Managers run tasks of replicated services although there are workers.
@@ -38,6 +40,17 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if run.is_empty() {
             continue;
         }
+        // Draining the manager would stop what has to run there.
+        let fits_worker = |service: &&&Service| {
+            nodes.iter().any(|it| it.manager.is_none() && has_to_run(service, it))
+                && service.mounts.iter().all(|mount| mount.kind == "tmpfs")
+        };
+        let constrain = |service: &&Service| {
+            format!(
+                "docker service update -d --constraint-add node.role==worker {}",
+                shell_quote(&service.name)
+            )
+        };
         let public = run.iter().any(|service| !service.ports.is_empty());
         let names: Vec<&str> = run.iter().take(8).map(|service| service.name.as_str()).collect();
         let what = if public { ", one of which publishes a port" } else { "" };
@@ -46,11 +59,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .remedy(advice(
                 Target::AnyManager,
                 "Keep managers free of services",
-                "drain the manager, or constrain the services to workers",
-                vec![
-                    format!("docker node update --availability drain {}", shell_quote(node.name.as_str())),
-                    "docker service update --constraint-add node.role==worker SERVICE".into(),
-                ],
+                "move the services that a worker can run and that have no data on this node, in the stack file too",
+                run.iter().filter(fits_worker).take(8).map(constrain).collect(),
             ));
     }
     Ok(())

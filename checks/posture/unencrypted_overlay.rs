@@ -1,6 +1,6 @@
 use super::advice;
 use crate::model::local_addresses::is_public;
-use crate::remedies::remove_network::create_again;
+use crate::remedies::remove_network::create_again_in_use;
 use crate::{Evidence, Findings, Judged, Subject, Target, View};
 use facts::network::Network;
 
@@ -49,8 +49,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .remedy(advice(
                 Target::AnyManager,
                 "Encrypt the network",
-                "remove the services from the network, create it again with encryption, and deploy again; they are down meanwhile",
-                create_again(&Network { encrypted: true, ..network.clone() }),
+                "create it again with encryption, in the stack file too; its services stop meanwhile",
+                create_again_in_use(&[Network { encrypted: true, ..network.clone() }], view),
             ));
         }
     }

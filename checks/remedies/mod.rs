@@ -7,6 +7,8 @@ pub(crate) mod host_mode;
 pub(crate) mod init_flags;
 pub(crate) mod join_token;
 pub(crate) mod larger_subnet;
+pub(crate) mod leave_swarm;
+pub(crate) mod open_port;
 pub(crate) mod rejoin;
 pub(crate) mod remove_network;
 pub(crate) mod remove_node;

@@ -133,16 +133,19 @@ fn quorum_without(node: &NodeName, view: &View<'_>) -> Option<String> {
 pub(crate) fn remove_old_entry(node: &NodeName, view: &View<'_>) -> Step {
     let listed = view.snapshot.nodes.get().ok();
     let mut ids = listed.iter().flat_map(|nodes| nodes.iter()).filter(|other| other.name == *node);
-    let id = ids.next().filter(|_| ids.next().is_none()).map(|node| node.id.to_string());
+    let own = || view.snapshot.hosts.iter().find(|host| host.name == *node)?.own_id();
+    let id = own().or_else(|| Some(ids.next().filter(|_| ids.next().is_none())?.id.clone()));
     let mut commands = Vec::new();
     if id.is_none() {
         commands.push(format!("docker node ls --filter name={}", shell_quote(node.as_str())));
     }
-    commands.push(format!("docker node rm {}", id.as_deref().unwrap_or("OLD-ID")));
+    let id = id.map_or_else(|| "OLD-ID".to_owned(), |id| shell_quote(id.as_str()));
+    // The managers take some seconds to notice that it is down.
+    commands.push(format!("for try in $(seq 30); do docker node rm {id} && break; sleep 2; done"));
     Step::Manual {
         // It comes last, so it must not look like a part of what this manager does first.
         node: Target::AnyManager,
-        text: "once the old entry is down, remove it by its ID".into(),
+        text: "remove the old entry as soon as it is down".into(),
         commands,
     }
 }

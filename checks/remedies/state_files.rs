@@ -193,9 +193,9 @@ fn rejoin(host: &Host, manager: bool, view: &View<'_>) -> Remedy {
     ]);
     if manager {
         steps.push(restore(
-            "only if the other managers have no leader without it, instead of the steps above: restore the directory from a \
-             backup, and force a new cluster from it",
-        ));
+            "only if the other managers have no leader without it: restore the directory from a backup, and force a \
+             new cluster from it",
+        ).instead());
     }
     let title = if manager {
         format!("Rejoin {} as a manager, or restore its backup", host.name)

@@ -1,5 +1,6 @@
 use crate::model::task_slots::{listed, seconds_since, slots};
 use crate::placement::{Constraint, closed_because, fits_platform, is_open, satisfies};
+use crate::port_option::free_port;
 use crate::remedies::host_mode::publish_in_host_mode;
 use crate::remedies::remove_service::save_and_remove;
 use crate::remedy::shell_quote;
@@ -129,6 +130,8 @@ struct Diagnosis {
     closed: Vec<(NodeName, NodeId)>,
     instruction: String,
     commands: Vec<String>,
+    /// Another way, with its command.
+    other: Option<(&'static str, String)>,
     risk: Risk,
 }
 
@@ -144,11 +147,12 @@ impl Diagnosis {
 
     fn steps(self, view: &View<'_>) -> Vec<Step> {
         if self.closed.is_empty() {
-            return vec![Step::Manual {
-                node: Target::AnyManager,
-                text: self.instruction,
-                commands: self.commands,
-            }];
+            let other =
+                self.other.map(|(text, command)| Step::manual(Target::AnyManager, text, [command]).instead());
+            return [Step::manual(Target::AnyManager, self.instruction, self.commands)]
+                .into_iter()
+                .chain(other)
+                .collect();
         }
         // Only a manager lists services, so that this is one.
         let here = view.snapshot.hosts.first();
@@ -201,6 +205,7 @@ impl Scheduling<'_> {
                     shell_quote(&self.service.name)
                 )],
                 closed: Vec::new(),
+                other: None,
                 risk: Risk::Manual,
             }
         }
@@ -227,6 +232,7 @@ impl Scheduling<'_> {
                 instruction,
                 commands,
                 closed: Vec::new(),
+                other: None,
                 risk: Risk::Safe,
             };
         };
@@ -241,39 +247,54 @@ impl Scheduling<'_> {
         let is_bare_label = |constraint: &Constraint<'_>| {
             !known && self.nodes.iter().any(|node| node.labels.contains_key(constraint.key))
         };
-        let (instruction, commands) = match constraint
-            .as_ref()
-            .and_then(|c| Some((c.node_label()?, c.equal, c.value)))
-        {
-            Some((label, true, value)) => (
-                "add the label to the right node, or remove the constraint",
-                vec![
-                    format!(
-                        "docker node update --label-add {} NODE",
-                        shell_quote(&format!("{label}={value}"))
-                    ),
-                    remove,
-                ],
+        let wanted =
+            constraint.as_ref().filter(|it| it.equal).and_then(|it| Some((it.node_label()?, it.value)));
+        let (instruction, command, other) = match wanted.zip(self.candidate(text)) {
+            Some(((label, value), node)) => (
+                format!("add the label to the node that should run it, such as {}", node.name),
+                format!(
+                    "docker node update --label-add {} {}",
+                    shell_quote(&format!("{label}={value}")),
+                    shell_quote(node.name.as_str())
+                ),
+                Some(("remove the constraint, in the stack file too", remove)),
             ),
-            _ if constraint.as_ref().is_some_and(is_bare_label) => (
-                "write node.labels. before the name of the label, in the stack file too",
-                vec![format!(
+            None if constraint.as_ref().is_some_and(is_bare_label) => (
+                "write node.labels. before the name of the label, in the stack file too".to_owned(),
+                format!(
                     "docker service update --constraint-rm {} --constraint-add {} {name}",
                     shell_quote(text),
                     shell_quote(&format!("node.labels.{}", text.trim()))
-                )],
+                ),
+                None,
             ),
-            _ => ("name a node that exists, or remove the constraint", vec!["docker node ls".into(), remove]),
+            None => (
+                "remove the constraint or name a node that exists, in the stack file too".to_owned(),
+                remove,
+                None,
+            ),
         };
         let nodes = self.compared(std::slice::from_ref(text));
         Diagnosis {
             reason,
             nodes,
-            instruction: instruction.into(),
-            commands,
+            instruction,
+            commands: vec![command],
             closed: Vec::new(),
+            other,
             risk: Risk::Safe,
         }
+    }
+
+    /// The node that lacks only this constraint. One on which the service ran before may have its data.
+    fn candidate(&self, lacking: &str) -> Option<&Node> {
+        let others: Vec<String> =
+            self.service.placement.constraints.iter().filter(|it| *it != lacking).cloned().collect();
+        let ran = |node: &&Node| {
+            self.tasks.iter().any(|it| it.service == self.service.id && it.node.as_ref() == Some(&node.id))
+        };
+        let fitting = self.nodes.iter().filter(|node| is_open(node) && satisfies(&others, node));
+        fitting.min_by_key(|node| (!ran(node), &node.name))
     }
 
     /// What the nodes have in place of what is required.
@@ -305,7 +326,15 @@ impl Scheduling<'_> {
         let closed = fit.iter().filter(|node| node.availability != Availability::Active);
         let closed = closed.map(|node| (node.name.clone(), node.id.clone())).collect();
         let instruction = "bring a node back, or remove the constraint".into();
-        Diagnosis { reason, nodes: standing, instruction, commands: Vec::new(), closed, risk: Risk::Safe }
+        Diagnosis {
+            reason,
+            nodes: standing,
+            instruction,
+            commands: Vec::new(),
+            closed,
+            other: None,
+            risk: Risk::Safe,
+        }
     }
 
     fn resources(&self, open: &[&Node]) -> Diagnosis {
@@ -366,6 +395,7 @@ impl Scheduling<'_> {
                 shell_quote(&self.service.name)
             )],
             closed: Vec::new(),
+            other: None,
             risk: Risk::Disruptive,
         }
     }
@@ -409,7 +439,7 @@ impl Scheduling<'_> {
                      reserve less"
                 .into(),
             commands: vec![format!("docker service update {} {name}", remove.collect::<Vec<_>>().join(" "))],
-            closed: Vec::new(),
+            closed: Vec::new(), other: None,
             risk: Risk::Disruptive,
         }
     }
@@ -455,27 +485,29 @@ impl Scheduling<'_> {
                      each may run{closed}"
                 ),
                 nodes: standing,
-                instruction: "let updates stop the old task first, allow one more task on each node, or bring a node back".into(),
-                commands: vec![
-                    format!("docker service update --update-order stop-first {name}"),
-                    format!("docker service update --replicas-max-per-node {} {name}", most.saturating_add(1)),
-                ],
+                instruction: "allow one more task on each node, in the stack file too".into(),
+                commands: vec![format!(
+                    "docker service update --replicas-max-per-node {} {name}",
+                    most.saturating_add(1)
+                )],
                 closed: Vec::new(),
+                other: Some((
+                    "let updates stop the old task first",
+                    format!("docker service update --force --update-order stop-first {name}"),
+                )),
                 risk: Risk::Disruptive,
             };
         }
         Diagnosis {
             reason: format!("{wanted} tasks are wanted, and {open} nodes may run {most} each{closed}"),
             nodes: standing,
-            instruction: "allow more tasks on one node, want fewer, or add a node".into(),
-            commands: vec![
-                format!(
-                    "docker service update --replicas-max-per-node {} {name}",
-                    wanted.div_ceil(open.max(1) as u64)
-                ),
-                format!("docker service scale {name}={room}"),
-            ],
+            instruction: "allow more tasks on one node, in the stack file too".into(),
+            commands: vec![format!(
+                "docker service update --replicas-max-per-node {} {name}",
+                wanted.div_ceil(open.max(1) as u64)
+            )],
             closed: Vec::new(),
+            other: Some(("run only the tasks that fit", format!("docker service scale {name}={room}"))),
             risk: Risk::Disruptive,
         }
     }
@@ -506,14 +538,14 @@ impl Scheduling<'_> {
                     .ports
                     .iter()
                     .filter(|port| !port.ingress)
-                    .map(|port| publish_in_host_mode(&self.service.name, port, "PORT", port.target))
+                    .map(|port| publish_in_host_mode(&self.service.name, port, free_port(port.published, self.others), port.target))
                     .collect(),
                 None => vec![format!(
                     "docker service update --update-order stop-first {}",
                     shell_quote(&self.service.name)
                 )],
             },
-            closed: Vec::new(),
+            closed: Vec::new(), other: None,
             risk: Risk::Disruptive,
         }
     }
@@ -561,6 +593,7 @@ impl Scheduling<'_> {
                 instruction: instruction.into(),
                 commands,
                 closed: Vec::new(),
+                other: None,
                 risk,
             };
         }
@@ -570,6 +603,7 @@ impl Scheduling<'_> {
             instruction: "build the image for the platform of the nodes too".into(),
             commands: vec![format!("docker manifest inspect {}", shell_quote(&self.service.image))],
             closed: Vec::new(),
+            other: None,
             risk: Risk::Manual,
         }
     }
@@ -591,7 +625,7 @@ impl Scheduling<'_> {
                           options of a stack file create no cluster volume: create it before the deployment"
                 .into(),
             commands: std::iter::once("docker volume ls --cluster".to_owned()).chain(create).collect(),
-            closed: Vec::new(),
+            closed: Vec::new(), other: None,
             risk: Risk::Manual,
         }
     }
@@ -613,13 +647,13 @@ impl Scheduling<'_> {
             return Diagnosis {
                 reason: format!("no node has the log driver {driver}"),
                 nodes: Vec::new(),
-                instruction: "set a log driver that the nodes have, or install the plugin on each node"
-                    .into(),
-                commands: vec![
-                    format!("docker service update --log-driver json-file {name}"),
-                    format!("docker plugin install {}", shell_quote(driver)),
-                ],
+                instruction: "set a log driver that the nodes have, in the stack file too".into(),
+                commands: vec![format!("docker service update --log-driver json-file {name}")],
                 closed: Vec::new(),
+                other: Some((
+                    "install the plugin on each node",
+                    format!("docker plugin install {}", shell_quote(driver)),
+                )),
                 risk: Risk::Disruptive,
             };
         }
@@ -636,6 +670,7 @@ impl Scheduling<'_> {
                 instruction: "upgrade the managers to 17.09.1 or later; until then, name a log driver".into(),
                 commands: vec![format!("docker service update --log-driver json-file {name}")],
                 closed: Vec::new(),
+                other: None,
                 risk: Risk::Disruptive,
             };
         }
@@ -648,7 +683,15 @@ impl Scheduling<'_> {
             None => vec!["docker plugin ls".to_owned()],
         };
         let instruction = "install the plugin on each node that should run it".to_owned();
-        Diagnosis { reason, nodes: Vec::new(), instruction, commands, closed: Vec::new(), risk: Risk::Manual }
+        Diagnosis {
+            reason,
+            nodes: Vec::new(),
+            instruction,
+            commands,
+            closed: Vec::new(),
+            other: None,
+            risk: Risk::Manual,
+        }
     }
 }
 

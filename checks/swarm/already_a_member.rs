@@ -1,5 +1,6 @@
 use crate::model::refused_requests::{refused_requests, within_minutes};
-use crate::{Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View};
+use crate::remedies::leave_swarm::leave_first;
+use crate::{Evidence, Findings, Judged, Severity, Subject, View};
 use facts::Host;
 use facts::swarm::LocalState;
 
@@ -85,37 +86,4 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     finding.remedy(leave_first(host));
     Ok(())
-}
-
-fn leave_first(host: &Host) -> Remedy {
-    let name = crate::shell_quote(host.name.as_str());
-    Remedy {
-        title: format!("Leave the present swarm before {} joins another", host.name).into(),
-        risk: Risk::Destructive,
-        impact: format!(
-            "The tasks of {} move to other nodes. A manager takes its vote with it; the last manager takes the swarm.",
-            host.name
-        )
-        .into(),
-        steps: vec![
-            Step::Manual {
-                node: Target::Described("a manager of the present swarm"),
-                text: "drain the node, and demote it if it is a manager".into(),
-                commands: vec![
-                    format!("docker node update --availability drain {name}"),
-                    format!("docker node demote {name}"),
-                ],
-            },
-            Step::Manual {
-                node: host.name.clone().into(),
-                text: "leave; use --force only if no manager of that swarm answers any more".into(),
-                commands: vec!["docker swarm leave".into()],
-            },
-            Step::Manual {
-                node: host.name.clone().into(),
-                text: "check whether a join to the other swarm would succeed".into(),
-                commands: vec!["swarm-doctor preflight --join MANAGER --token TOKEN".into()],
-            },
-        ],
-    }
 }

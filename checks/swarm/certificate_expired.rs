@@ -211,14 +211,15 @@ fn renew(host: &Host, view: &View<'_>) -> Remedy {
     } else {
         "remove the old entry of this node by its ID"
     };
+    let old = host.own_id().map_or_else(|| "OLD-ID".to_owned(), |id| shell_quote(id.as_str()));
+    let name = shell_quote(node.as_str());
     let remove_old_entry = Step::Manual {
         node: Target::AnyManager,
         text: text.into(),
         commands: [
-            (true, format!("docker node ls --filter name={}", shell_quote(node.as_str()))),
-            (is_manager, "docker node demote OLD-ID".into()),
-            (true, "docker node rm OLD-ID".into()),
-            (is_manager, "docker node promote NEW-ID".into()),
+            (is_manager, format!("docker node demote {old}")),
+            (true, format!("docker node rm --force {old}")),
+            (is_manager, format!("docker node promote {name}")),
         ]
         .into_iter()
         .filter_map(|(needed, command)| needed.then_some(command))

@@ -154,9 +154,9 @@ fn restore(managers: &Managers, own: Option<&Host>) -> Remedy {
     if managers.present() + managers.recoverable() >= managers.needed() {
         // A host whose engine left the swarm refuses connections like one whose engine is stopped.
         if managers.silent().any(|manager| matches!(manager.standing, Standing::EngineOff)) {
-            steps.push(Step::Manual {
+            steps.push(Step::Alternative {
                 node: Target::RemainingManager,
-                text: "only if `docker info` shows \"Swarm: inactive\" on all of them: they left the swarm, and this manager has to \
+                text: "or, only if `docker info` shows \"Swarm: inactive\" on all of them: they left the swarm, and this manager has to \
                        run `docker swarm init --force-new-cluster`, which keeps the services; read the steps first".into(),
                 commands: vec!["swarm-doctor explain swarm/lost-quorum".into()],
             });

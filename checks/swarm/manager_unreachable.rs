@@ -92,9 +92,9 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         commands: commands.iter().map(|command| (*command).into()).collect(),
     }];
     if left >= needed {
-        steps.push(Step::Manual {
+        steps.push(Step::Alternative {
             node: view.manager().filter(|name| *name != node.name).map_or(Target::RemainingManager, Target::Node),
-            text: "only if it is permanently lost: remove it, then promote another node; do not use --force-new-cluster, \
+            text: "or, only if it is permanently lost: remove it, then promote another node; do not use --force-new-cluster, \
                    because there is a leader"
                 .into(),
             commands: vec![format!("docker node demote {}", node.id), format!("docker node rm --force {}", node.id)],

@@ -95,7 +95,7 @@ fn remedy(host: &Host, root: &str, id: &str, view: &View<'_>) -> Remedy {
                 Target::manager(view.manager().filter(|manager| *manager != host.name)),
                 "only if the data is lost: print the join command, and remove the old entry",
                 &["docker swarm join-token worker".into(), format!("docker node rm --force {}", shell_quote(id))],
-            ),
+            ).instead(),
         ],
     }
 }

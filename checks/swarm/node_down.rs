@@ -121,9 +121,9 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         commands: vec!["sudo swarm-doctor run".into(), "systemctl status docker".into()],
     }];
     if may_have_left {
-        steps.push(Step::Manual {
+        steps.push(Step::Alternative {
             node: view.manager().filter(|name| *name != node.name).map_or(Target::AnyManager, Target::Node),
-            text: "only if it left the swarm on purpose: remove its entry".into(),
+            text: "or, only if it left the swarm on purpose: remove its entry".into(),
             commands: vec![format!("docker node rm {}", node.id)],
         });
     }

@@ -68,7 +68,7 @@ fn complete_or_undo(node: &Node, view: &View<'_>) -> Remedy {
                     "docker info --format '{{.Swarm.Error}}'".into(),
                 ],
             },
-            Step::Manual {
+            Step::Alternative {
                 node: on_manager(view),
                 text: "or undo the promotion, and promote another node".into(),
                 commands: vec![format!("docker node demote {}", shell_quote(node.name.as_str()))],

@@ -89,12 +89,12 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 Target::EachWorker,
                 "only without a backup: leave, and join with the command that the manager prints",
                 &["docker swarm leave --force"],
-            ),
+            ).instead(),
             by_hand(
                 Target::from(&host.name),
                 "only without a backup: print the join command, and deploy the stacks again",
                 &["docker swarm join-token worker", "docker stack deploy -c FILE NAME"],
-            ),
+            ).instead(),
         ],
     });
     Ok(())

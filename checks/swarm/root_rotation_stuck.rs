@@ -62,12 +62,12 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                     .into(),
                 commands: vec!["sudo swarm-doctor run".into()],
             },
-            Step::Manual {
+            Step::Alternative {
                 node: view
                     .manager()
                     .filter(|name| *name != node.name)
                     .map_or(Target::AnyManager, Target::Node),
-                text: "only if the node is permanently lost: remove it".into(),
+                text: "or, only if the node is permanently lost: remove it".into(),
                 commands: vec![format!("docker node rm {}", shell_quote(node.id.as_str()))],
             },
         ],

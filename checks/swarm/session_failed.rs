@@ -94,7 +94,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         (summary, remedy, Confidence::Medium)
     };
+    let known = host.info.get().into_iter().flat_map(|info| &info.value.swarm.managers);
     out.report(Subject::Node(host.name.clone()), summary, quote(log, last, error))
+        .on_nodes(known.map(|manager| view.name_of(manager.addr.ip())))
         .confidence(confidence)
         .remedy(remedy);
     Ok(())

@@ -15,7 +15,8 @@ impl Level {
             | Step::ReloadEngine { .. }
             | Step::CreateIngress { .. }
             | Step::Unlock { .. }
-            | Step::Manual { .. } => Self::Safe,
+            | Step::Manual { .. }
+            | Step::Alternative { .. } => Self::Safe,
             Step::AddAddress { .. }
             | Step::StartEngine { .. }
             | Step::RestartEngine { .. }

@@ -114,7 +114,7 @@ fn lines(plan: &Plan, steps: &[&Step], allowed: Level) -> Vec<String> {
 }
 
 fn is_manual(step: &Step) -> bool {
-    matches!(step, Step::Manual { .. } | Step::ForceNewCluster { .. } | Step::RenewCertificate { .. })
+    step.is_manual() || matches!(step, Step::ForceNewCluster { .. } | Step::RenewCertificate { .. })
 }
 
 /// Whether a command of the step contains a word that stands for an unknown value.

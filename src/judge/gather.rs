@@ -5,7 +5,7 @@ use facts::bundle::{Bundle, Manifest};
 use facts::swarm::Node;
 use facts::{Need, NodeName, Snapshot, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 /// From how many seconds between two bundles on it is worth a word: the cluster may have changed in between.
 const APART: i64 = 15 * 60;
@@ -65,8 +65,15 @@ pub struct Profile {
 }
 
 /// What a profile is made of.
-const PROFILED: [Need; 6] =
-    [Need::OsRelease, Need::Info, Need::Certificates, Need::Interfaces, Need::Nodes, Need::DaemonJson];
+const PROFILED: [Need; 7] = [
+    Need::OsRelease,
+    Need::Info,
+    Need::SwarmState,
+    Need::Certificates,
+    Need::Interfaces,
+    Need::Nodes,
+    Need::DaemonJson,
+];
 
 impl Profile {
     /// The profile of a node whose bundle is read again when it is judged.
@@ -102,6 +109,12 @@ impl Profile {
         macs.sort();
         let holds = |addr| interfaces.is_some_and(|all| all.iter().any(|interface| interface.holds(addr)));
         let os = host.and_then(|host| host.os.get().ok());
+        // An engine that does not answer has saved its address.
+        let saved_addr = || {
+            let state = host?.swarm_state.get().ok()?.value.as_ref()?;
+            let advertised = state.advertise_addr.parse::<SocketAddr>().map(|addr| addr.ip());
+            advertised.or_else(|_| state.advertise_addr.parse()).or_else(|_| state.local_addr.parse()).ok()
+        };
         let underlay = || {
             let addr = info?.swarm.node_addr?;
             interfaces?.iter().find(|interface| interface.holds(addr))
@@ -117,7 +130,7 @@ impl Profile {
             leads: nodes.iter().any(leads),
             lists_nodes: !nodes.is_empty(),
             listed: listed.collect(),
-            addr: info.and_then(|info| info.swarm.node_addr).map(|addr| (addr, holds(addr))),
+            addr: info.map_or_else(saved_addr, |info| info.swarm.node_addr).map(|addr| (addr, holds(addr))),
             options: host.and_then(config_drift::options),
             node_id,
             macs,

@@ -66,7 +66,8 @@ fn find_cases() -> Vec<Case> {
             let steps = finding.remedy.iter().flat_map(|remedy| &remedy.steps);
             let automatic = |step: &&Step| {
                 matches!(step.target(), Target::Node(_))
-                    && !matches!(step, Step::Manual { .. } | Step::DemoteManager { id: None, .. })
+                    && !step.is_manual()
+                    && !matches!(step, Step::DemoteManager { id: None, .. })
             };
             let mut by_host: BTreeMap<&Target, Vec<Step>> = BTreeMap::new();
             for step in steps.filter(automatic) {

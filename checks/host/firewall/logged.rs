@@ -1,8 +1,8 @@
 //! Packets of the swarm that the firewall of a node blocked and logged.
 
-use crate::model::blocked_port::{Direction, open_port};
 use crate::model::gossip_members::joined_addr;
 use crate::model::local_addresses::is_private;
+use crate::remedies::open_port::{Direction, open_port};
 use crate::{Confidence, Evidence, Findings, Flow, Subject, View};
 use facts::host::{Address, Protocol};
 use facts::log::{Line, Log, Program};
@@ -100,9 +100,9 @@ pub(in crate::host) fn report_logged(
         finding.also_affects(Subject::Node(name.clone())).explains_pair(host.name.clone(), name);
         finding.explains(Flow { protocol: *protocol, port: *port });
     }
-    let mut remedy = open_port(host.name.clone(), &ports.join(", "), Direction::In);
+    let mut remedy = open_port(host.name.clone(), &ports.join(", "), Direction::In, host);
     remedy.steps =
-        ports.iter().flat_map(|port| open_port(host.name.clone(), port, Direction::In).steps).collect();
+        ports.iter().flat_map(|port| open_port(host.name.clone(), port, Direction::In, host).steps).collect();
     finding.confidence(Confidence::Medium).remedy(remedy);
     true
 }

@@ -214,7 +214,7 @@ impl Planned {
             Step::Init { advertise, .. } => membership::plan_init(self, advertise, context).await,
             Step::ForceNewCluster { .. } => new_cluster::plan(self, context).await,
             Step::RenewCertificate { .. } => new_cluster::plan_renewal(self, context).await,
-            Step::DemoteManager { id: None, .. } | Step::Manual { .. } => {
+            Step::DemoteManager { id: None, .. } | Step::Manual { .. } | Step::Alternative { .. } => {
                 Err(FixError::Refused(format!("only a person can do this: {}", step.text())))
             }
         }

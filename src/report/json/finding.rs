@@ -58,6 +58,8 @@ pub(super) struct Action {
     kind: &'static str,
     text: String,
     commands: Vec<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    alternative: bool,
 }
 
 pub(in crate::report) fn top(cause: &Cause) -> OneFinding<'_> {
@@ -120,5 +122,6 @@ pub(super) fn action(step: &Step) -> Action {
         kind: step.kind(),
         text: step.text(),
         commands: step.commands(),
+        alternative: matches!(step, Step::Alternative { .. }),
     }
 }

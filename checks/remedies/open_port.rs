@@ -1,0 +1,72 @@
+//! How a port between nodes is opened where no rule that blocks it was seen.
+
+use crate::{Remedy, Risk, Step, Target};
+use facts::{Host, NodeName};
+
+/// The direction in which a port has to be opened, and on which node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Direction {
+    /// Outgoing, on the node that was examined.
+    Out,
+    /// Incoming, on the node that was examined.
+    In,
+    /// Incoming, on another node. A run on that node names the rule.
+    InOnPeer,
+}
+
+/// Opens a port, such as `7946/udp`, in the firewall of a node. `seen` is the host that was examined.
+pub(crate) fn open_port(node: NodeName, port: &str, direction: Direction, seen: &Host) -> Remedy {
+    let open = || {
+        let text = "open the port in its firewall, and in the cloud's security group";
+        Step::manual(&node, text, [allow(port, seen)])
+    };
+    let steps = match direction {
+        Direction::Out => vec![Step::manual(
+            &node,
+            "allow outgoing packets to this port: check the OUTPUT rules of this node first, then the network between the nodes",
+            ["nft list ruleset".into(), "iptables -S OUTPUT".into()],
+        )],
+        Direction::In => vec![open()],
+        Direction::InOnPeer => vec![run_on_peer(node.clone()), open().instead()],
+    };
+    let title = format!("Open {port} in the firewall of {node}").into();
+    Remedy { title, risk: Risk::Safe, impact: "Running tasks are not affected.".into(), steps }
+}
+
+/// The command for the firewall that a host has. The nodes of one swarm usually have the same.
+pub(crate) fn allow(port: &str, like: &Host) -> String {
+    let tables = || like.firewall.get().into_iter().flat_map(|rules| &rules.value.tables);
+    let has_chain = |start: &str| tables().flat_map(|it| &it.chains).any(|it| it.name.starts_with(start));
+    if tables().any(|table| table.name.starts_with("firewalld")) || has_chain("IN_public") {
+        // Without a reload, which deletes Docker's rules on engines before 25.0.13.
+        format!("firewall-cmd --add-port={port} && firewall-cmd --permanent --add-port={port}")
+    } else if has_chain("ufw-user-input") {
+        format!("ufw allow {port}")
+    } else {
+        let (number, protocol) = port.split_once('/').unwrap_or((port, "tcp"));
+        format!("iptables -I INPUT -p {protocol} --dport {number} -j ACCEPT")
+    }
+}
+
+/// Opens a port where packets leave this node and none returns from any other: on the other nodes, or between them.
+pub(crate) fn open_on_the_way(here: &NodeName, port: &str) -> Remedy {
+    let rule = "run swarm-doctor: it names the rule if the firewall of that node blocks the packets";
+    let network = format!(
+        "allow {port} between all nodes in the network: security groups, network ACLs, the firewall of the hypervisor"
+    );
+    Remedy {
+        title: format!("Open {port} between {here} and the other nodes").into(),
+        risk: Risk::Safe,
+        impact: "Running tasks are not affected.".into(),
+        steps: vec![
+            Step::manual(Target::EachOtherNode, rule, ["sudo swarm-doctor run".into()]),
+            Step::manual(Target::EachNode, network, []).instead(),
+        ],
+    }
+}
+
+/// The first step where another node is the suspect: a run on that node sees its firewall rules.
+pub(crate) fn run_on_peer(node: NodeName) -> Step {
+    let text = format!("run swarm-doctor on {node}: it names the rule that blocks the packets");
+    Step::manual(node, text, ["sudo swarm-doctor run".into()])
+}
