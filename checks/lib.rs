@@ -29,6 +29,7 @@ pub mod posture;
 pub mod service;
 pub mod stack;
 pub mod swarm;
+pub mod what_if;
 pub mod why;
 mod workloads;
 

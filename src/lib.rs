@@ -36,4 +36,5 @@ mod toml_place;
 mod version;
 pub mod watch;
 pub mod watchdog;
+pub mod what_if;
 pub mod why;

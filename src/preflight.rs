@@ -18,6 +18,9 @@ const MASKED: &str = "SWMTKN-1-***";
 
 /// Examines this host, or bundles, for a join or a deployment.
 pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnosis, ExpectedError> {
+    if preflight.change.is_asked() {
+        return crate::what_if::what_if(preflight, policy).await;
+    }
     let join = target(&preflight.join)?;
     let stack = stack(&preflight.stack)?;
     let deploy = stack.as_ref().map(deploying);

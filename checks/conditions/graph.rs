@@ -129,6 +129,15 @@ impl Finding {
         let same_flow = self.explained_flows.is_empty()
             || flows.peek().is_none()
             || flows.any(|flow| self.explained_flows.contains(flow));
+        // Without its datagrams gossip goes on over TCP, so the nodes keep each other's forwarding entries.
+        let own = if self.explained_flows.is_empty() { &self.flows } else { &self.explained_flows };
+        if condition == Condition::GossipPort
+            && own.contains(&Flow::udp(GOSSIP_PORT))
+            && !own.contains(&Flow::tcp(GOSSIP_PORT))
+            && effect.flows.iter().any(|flow| port_of(*flow) == Condition::DataPort)
+        {
+            return false;
+        }
         let on = |node: &NodeName| effect.on_nodes.contains(node);
         // A service is affected by the nodes that it runs on, and by the path between them.
         let hosts_it = match &self.subject {
@@ -177,7 +186,8 @@ mod tests {
         assert!(!follows(&gossip(link("node1", "node3"), Flow::udp(7946)), &rule), "another pair");
         assert!(!follows(&finding("swarm/node-down", node("node1")), &rule), "heartbeats use another port");
         let overlay = about("network/vxlan-blocked", link("node1", "node2"), Flow::udp(4789));
-        assert!(follows(&overlay, &rule), "an overlay needs gossip");
+        assert!(!follows(&overlay, &rule), "gossip goes on over TCP");
+        assert!(follows(&overlay, rule.explains(Flow::tcp(7946))), "an overlay needs gossip");
     }
 
     #[test]

@@ -77,7 +77,7 @@ fn restore_range(host: &Host) -> Remedy {
 }
 
 fn reserve_fewer(host: &Host) -> Remedy {
-    change_setting(host, "Reserve only the ports of servers", RESERVED, "PORTS")
+    change_setting(host, "Release the reserved ports", RESERVED, "''")
 }
 
 fn change_setting(host: &Host, title: &str, key: &str, value: &str) -> Remedy {

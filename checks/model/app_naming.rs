@@ -4,7 +4,7 @@ use crate::model::app_member::Member;
 use crate::remedy::shell_quote;
 use crate::service_change::update;
 use crate::{Remedy, ServiceChange, Step, Target, View};
-use facts::app::{Addressing, HostSetting, Origin, SERVICE_NAME};
+use facts::app::{Addressing, HostSetting, Origin, SERVICE_NAME, Setting};
 
 /// Gives each task a unique hostname and puts it into these settings.
 pub(crate) fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], view: &View<'_>) -> Remedy {
@@ -18,7 +18,7 @@ pub(crate) fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], view
     if member.hostname() != Some(&name) {
         changes.push(ServiceChange::Hostname(name.clone()));
     }
-    let mut manual = Vec::new();
+    let (mut manual, mut arguments) = (Vec::new(), Vec::new());
     for host_setting in host_settings {
         let (setting, value) = (&host_setting.setting, with_host(host_setting, &name));
         match &setting.origin {
@@ -33,8 +33,13 @@ pub(crate) fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], view
             Origin::File { path, line } => {
                 manual.push(format!("in {path}, line {line}, set {}={value}", setting.name));
             }
+            Origin::Argument if !name.contains("{{") => arguments.push((setting, value)),
             _ => manual.push(format!("set {} to {value}", setting.name)),
         }
+    }
+    let option = with_arguments(member, &arguments);
+    if option.is_none() {
+        manual.extend(arguments.iter().map(|(setting, value)| format!("set {} to {value}", setting.name)));
     }
     if member.config.is_sentinel && !manual.is_empty() {
         manual.push("every Sentinel needs the line sentinel resolve-hostnames yes".into());
@@ -52,6 +57,12 @@ pub(crate) fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], view
     }
     let node = view.manager().map_or(Target::AnyManager, Target::Node);
     let step = match (changes.is_empty(), manual.is_empty()) {
+        _ if option.is_some() => {
+            let options: Vec<String> = changes.iter().map(ServiceChange::flag).chain(option).collect();
+            let command =
+                format!("docker service update {} {}", options.join(" "), shell_quote(member.service));
+            Step::manual(node, format!("{text}, in the stack file too"), [command])
+        }
         (true, _) => Step::Manual { node, text, commands: Vec::new() },
         (false, true) => update(view, member.service, text, changes),
         // Half of it would leave the application between two names.
@@ -61,6 +72,26 @@ pub(crate) fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], view
         }
     };
     Remedy::restarting_tasks(format!("Give each task of {} a unique hostname", member.service), vec![step])
+}
+
+/// The option of `docker service update` that gives these arguments new values. `None` where the command has a secret, or
+/// where the place of a value is not certain.
+fn with_arguments(member: &Member<'_>, new: &[(&Setting, String)]) -> Option<String> {
+    let service = member.spec.filter(|_| !new.is_empty())?;
+    let (option, mut words) = match service.args.is_empty() {
+        true => ("--entrypoint", service.command.clone()),
+        false => ("--args", service.args.clone()),
+    };
+    for (setting, value) in new {
+        let at = words.iter().position(|word| word.contains(&setting.name))?;
+        let word = words.iter_mut().skip(at).take(2).find(|word| word.contains(&setting.value))?;
+        if word.matches(&setting.value).count() != 1 {
+            return None;
+        }
+        *word = word.replace(&setting.value, value);
+    }
+    let line = words.iter().map(|word| shell_quote(word)).collect::<Vec<_>>().join(" ");
+    (!line.contains("***")).then(|| format!("{option} {}", shell_quote(&line)))
 }
 
 /// The remedy for settings in which the program accepts no hostname.
@@ -93,7 +124,16 @@ fn own_address(member: &Member<'_>, host_settings: &[&HostSetting], view: &View<
                     new().map(|(name, value)| ServiceChange::Environment { name, value }).collect(),
                 )
             } else {
-                manual(text)
+                let new: Vec<_> =
+                    host_settings.iter().map(|host| (&host.setting, with_wildcard(host))).collect();
+                let in_arguments = new.iter().all(|(setting, _)| setting.origin == Origin::Argument);
+                match with_arguments(member, &new).filter(|_| in_arguments) {
+                    Some(option) => {
+                        let command = format!("docker service update {option} {}", shell_quote(service));
+                        Step::manual(Target::manager(view.manager()), text, [command])
+                    }
+                    None => manual(text),
+                }
             };
             (format!("Let {service} listen on all addresses"), step)
         }

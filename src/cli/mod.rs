@@ -1,5 +1,7 @@
 //! The command line: its options, and nothing that acts on them.
 
+mod backup;
+mod change;
 mod fixing;
 mod fleet;
 mod gate;
@@ -15,6 +17,8 @@ mod why;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use std::path::{Path, PathBuf};
 
+pub use backup::{Backup, Restore};
+pub use change::Change;
 pub use fixing::{Confirmation, Fix, Fixing, Level, Receipts};
 pub use fleet::{Fleet, SshArguments, Via};
 pub use gate::Gate;
@@ -111,7 +115,16 @@ pub enum Command {
     },
     /// List the fixes that were applied on this node
     History(Receipts),
-    /// Check whether a join or a stack deployment would succeed
+    /// Save the swarm state of this manager
+    ///
+    /// Services, networks, secrets, configs and nodes; not the data in volumes. The engine keeps running. The file holds the
+    /// keys of the swarm.
+    Backup(Box<Backup>),
+    /// Re-create a swarm on this host from a backup
+    ///
+    /// For a swarm that has lost all its managers. It refuses while one of them runs, and keeps the state that it replaces.
+    Restore(Box<Restore>),
+    /// Check a join, deployment, drain, reboot or upgrade first
     ///
     /// Changes nothing, neither on this host nor on the manager. Without --join and --stack it checks this host, and on a
     /// manager prints how another host joins.
@@ -222,6 +235,8 @@ impl Command {
             Self::Why(why) if why.bundle.is_empty() => &why.source,
             Self::Fix(fix) => &fix.source,
             Self::Undo { source, .. } => source,
+            Self::Backup(backup) => &backup.source,
+            Self::Restore(restore) => &restore.source,
             // A stack file needs no right on the host.
             Self::Preflight(preflight) if preflight.bundle.is_empty() && preflight.stack.file.is_none() => {
                 &preflight.source

@@ -90,6 +90,9 @@ pub struct Run {
 #[derive(Clone, Debug, Args)]
 #[command(mut_args = hide_fix_option)]
 pub struct Preflight {
+    /// The change to predict.
+    #[command(flatten)]
+    pub change: super::Change,
     /// The swarm to join.
     #[command(flatten)]
     pub join: Join,

@@ -12,13 +12,14 @@ mod why;
 
 pub use rules::trial::test as test_rules;
 
-use crate::cli::{Command, Document};
+use crate::cli::{Command, Document, When};
 use crate::container;
 use crate::error::ExpectedError;
 use crate::exit::ExitCode;
 use crate::fleet;
 use crate::report::{MATRIX_SCHEMA, SCHEMA};
 use crate::rules::{answer_schema, facts_schema};
+use crate::terminal::{Console, Stream, Terminal};
 use crate::watchdog;
 use std::io::{self, Write};
 use std::time::Instant;
@@ -36,6 +37,8 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
         Command::Undo { receipt, source, receipts, confirmation } => {
             report::undo(receipt.as_deref(), &source, &receipts, &confirmation)
         }
+        Command::Backup(backup) => to_the_end(crate::fix::backup::save(&backup, &console())),
+        Command::Restore(restore) => to_the_end(crate::fix::backup::restore(&restore, &console())),
         Command::History(receipts) => report::history(&receipts),
         Command::Preflight(preflight) => report::preflight(&preflight, began),
         Command::Demo(output) => report::demo(&output, began),
@@ -69,6 +72,10 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
             interruptible(fleet::collect_as_lines(&collect))
         }
     }
+}
+
+fn console() -> Console {
+    Console::new(Terminal::stdout(When::Auto), Stream::Output)
 }
 
 /// Grows the table of file descriptors before threads share it: afterwards the kernel waits for an RCU grace period each time that it

@@ -181,7 +181,7 @@ pub(super) fn undo(
     receipts: &Receipts,
     confirmation: &Confirmation,
 ) -> Result<ExitCode, ExpectedError> {
-    let console = Console::new(Terminal::stdout(When::Auto), Stream::Output);
+    let console = super::console();
     to_the_end(async {
         let ended = fixes::undo(receipt, source, receipts, confirmation, &console).await?;
         if !ended.summary.is_empty() {

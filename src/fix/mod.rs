@@ -4,6 +4,7 @@
 //! it runs again on new facts and does not find it.
 
 mod all_nodes;
+pub mod backup;
 mod consent;
 pub mod error;
 mod journal;

@@ -1,9 +1,10 @@
 //! Types the remedy of the first finding as it is printed, and looks whether the swarm works afterwards.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
+use std::fmt;
+use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use lab::{Lab, Node};
 use serde_json::Value;
 
@@ -12,6 +13,8 @@ use crate::report::Report;
 /// Time limit of the commands of one step, and for the swarm to recover after the last one.
 const TYPING: Duration = Duration::from_secs(150);
 const RECOVERY: Duration = Duration::from_secs(75);
+/// Checks that read the log report a failure for up to 150 s after its last line.
+const FADING: Duration = Duration::from_secs(180);
 
 /// What every host has and a node of the lab has not: `sudo`, and systemd for the engine.
 const HOST: &str = r#"
@@ -53,19 +56,29 @@ pub(crate) fn heal(lab: &Lab, from: &Node, members: usize) -> Result<()> {
     let before = possessions(lab);
     let mut typed = Vec::new();
     let healed = type_remedy(lab, from, &mut typed, true).and_then(|()| {
-        let mut left = String::new();
-        let is_green = || {
-            left = trouble(lab, from, members, &typed).err().map(|it| format!("{it:#}")).unwrap_or_default();
-            std::thread::sleep(Duration::from_secs(if left.is_empty() { 0 } else { 5 }));
-            Ok(left.is_empty())
-        };
-        lab.wait("recovery", RECOVERY, is_green).ok().context(left)?;
+        let began = Instant::now();
+        while let Err(trouble) = trouble(lab, from, members, &typed) {
+            if began.elapsed() > if trouble.is::<Logged>() { FADING } else { RECOVERY } {
+                return Err(trouble);
+            }
+            std::thread::sleep(Duration::from_secs(8));
+        }
         let lost: Vec<String> = before.difference(&possessions(lab)).cloned().collect();
         ensure!(lost.is_empty(), "lost: {}", lost.join(", "));
         Ok(())
     });
     let typed: Vec<&str> = typed.iter().map(|it| it.log.as_str()).collect();
-    healed.map_err(|error| anyhow::anyhow!("{error:#}; typed: {}", typed.join(" | ")))
+    healed.map_err(|error| anyhow!("{error:#}; typed: {}", typed.join(" | ")))
+}
+
+/// A finding that rests on a line of the log.
+#[derive(Debug)]
+struct Logged(String);
+
+impl fmt::Display for Logged {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
 }
 
 /// The commands of one step, typed on one node.
@@ -79,7 +92,12 @@ fn type_remedy(lab: &Lab, from: &Node, typed: &mut Vec<Typed>, may_follow: bool)
     let report = Report::of(from, &[])?;
     let finding = report.findings().next().with_context(|| format!("no finding on {}", from.name()))?;
     let steps = finding["remedy"]["steps"].as_array().into_iter().flatten();
-    for step in steps.filter(|step| step["alternative"] != true) {
+    // Whether the step before asked another node, which had nothing to say.
+    let mut unanswered = false;
+    for step in steps {
+        if step["alternative"] == true && !std::mem::take(&mut unanswered) {
+            continue;
+        }
         let commands: Vec<&str> =
             step["commands"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
         if commands.is_empty() {
@@ -93,6 +111,7 @@ fn type_remedy(lab: &Lab, from: &Node, typed: &mut Vec<Typed>, may_follow: bool)
             if let Some(node) = nodes.iter().find(has_finding) {
                 return type_remedy(lab, node, typed, false);
             }
+            unanswered = true;
         }
         let script =
             with_token(&commands.join("\n"), step["text"].as_str().unwrap_or_default(), lab, &nodes)?;
@@ -119,12 +138,16 @@ fn named<'a>(lab: &'a Lab, from: &'a Node, place: &str) -> Result<Vec<&'a Node>>
         "every worker" => on().filter(|node| !leads(node)).collect(),
         "another manager" => others().find(|node| leads(node)).into_iter().collect(),
         _ if place.contains("manager") => on().find(|node| leads(node)).into_iter().collect(),
-        _ => on().filter(|node| node.name() == place || node.address() == place).collect(),
+        _ => on().filter(|node| node.name() == place || has(node, place)).collect(),
     };
     if nodes.is_empty() {
         bail!("no node that runs is {place:?}");
     }
     Ok(nodes)
+}
+
+fn has(node: &Node, address: &str) -> bool {
+    node.address() == address || node.shell(r#"ip -o address | grep -F " $1/""#, &[address]).is_ok()
 }
 
 /// Whether the node is a manager that answers.
@@ -156,7 +179,9 @@ fn trouble(lab: &Lab, from: &Node, members: usize, typed: &[Typed]) -> Result<()
         let remains =
             |it: &&Value| it["severity"] == "error" || typed.iter().any(|step| step.check == it["check"]);
         if let Some(finding) = report.findings().find(remains) {
-            bail!("{} reports {}", node.name(), crate::report::line(finding));
+            let text = format!("{} reports {}", node.name(), crate::report::line(finding));
+            let is_logged = finding["evidence"][0]["line"].is_number();
+            return Err(if is_logged { anyhow!(Logged(text)) } else { anyhow!(text) });
         }
     }
     Ok(())

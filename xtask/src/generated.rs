@@ -20,6 +20,9 @@ pub(crate) struct Generated {
     /// The same seed gives the same faults
     #[arg(long, default_value_t = 1, requires = "generate")]
     seed: u64,
+    /// Drain a node of generated swarms instead, and compare with `preflight --drain`
+    #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "baseline"])]
+    drains: bool,
     /// Break two parts at a time
     #[arg(long, requires = "generate")]
     pairs: bool,
@@ -35,6 +38,12 @@ impl Generated {
     /// Runs the trials, if any are asked for.
     pub(crate) fn run(self, bench: &Bench, json: Option<&Path>) -> Result<Option<ExitCode>> {
         let Some(count) = self.generate else { return Ok(None) };
+        if self.drains {
+            let wrong = bench::generated::drains(bench, count, self.seed, |line| eprintln!("{line}"))?;
+            wrong.iter().for_each(|line| println!("wrong: {line}"));
+            println!("{} of {count} predictions were wrong", wrong.len());
+            return Ok(Some(if wrong.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
+        }
         let (faults, hold) = (1 + usize::from(self.pairs), Duration::from_secs(self.hold));
         let generate = Generate { count, seed: self.seed, faults, hold, baseline: self.baseline, layers_of };
         let trials: Vec<Trial> = generate.run(bench, show).into_iter().flatten().collect();

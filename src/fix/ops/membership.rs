@@ -14,13 +14,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The name of the copy of the swarm state beside the journal.
-pub(super) const COPY: &str = "swarm";
+pub(in crate::fix) const COPY: &str = "swarm";
 /// The name of a copy of the swarm state that a rollback replaces.
 const REPLACED: &str = "replaced-swarm";
 /// How long a manager may take to answer a TLS handshake.
 const HANDSHAKE: Duration = Duration::from_secs(5);
 /// The file below the swarm state in which an engine records how it joined: without it, it starts in no swarm.
-const DOCKER_STATE: &str = "docker-state.json";
+pub(super) const DOCKER_STATE: &str = "docker-state.json";
 /// The certificate of the node, below the swarm state.
 const CERTIFICATE: &str = "certificates/swarm-node.crt";
 /// A database that a worker's engine writes all the time and creates where it is missing.
@@ -112,9 +112,13 @@ pub(super) fn plan_backup(
     context: &FixContext<'_>,
 ) -> Result<()> {
     engine::plan(planned, engine::Action::Stop, context)?;
-    planned.push(Operation::StateCopy(StateCopy { from: swarm_state(info), except: None }));
+    planned.push(state_copy(info));
     planned.operations.extend(also);
     engine::plan_start_after_stop(planned, context)
+}
+
+pub(super) fn state_copy(info: &Value) -> Operation {
+    Operation::StateCopy(StateCopy { from: swarm_state(info), except: None })
 }
 
 pub(super) fn forget(info: &Value) -> Operation {
@@ -204,7 +208,7 @@ pub(super) async fn plan_init(
 }
 
 /// Refuses an advertise address that no other node can reach.
-fn ensure_advertisable(advertise: &str, context: &FixContext<'_>) -> Result<()> {
+pub(super) fn ensure_advertisable(advertise: &str, context: &FixContext<'_>) -> Result<()> {
     let Some(addr) = address_of(advertise) else { return Ok(()) };
     let local_only = match addr {
         IpAddr::V4(addr) => addr.is_link_local() || addr.is_loopback() || addr.is_unspecified(),
@@ -249,7 +253,7 @@ async fn manager_of_token(digest: &str, info: &Value, context: &FixContext<'_>) 
 }
 
 /// The address of `10.0.0.1`, `10.0.0.1:2377` or `[::1]:2377`; the name of an interface has none.
-fn address_of(text: &str) -> Option<IpAddr> {
+pub(super) fn address_of(text: &str) -> Option<IpAddr> {
     text.parse::<SocketAddr>().map(|addr| addr.ip()).or_else(|_| text.parse()).ok()
 }
 

@@ -13,6 +13,7 @@ mod module;
 mod new_cluster;
 mod nodes;
 mod raft_compare;
+mod restore;
 mod saved;
 mod service;
 mod sysctl;
@@ -20,7 +21,8 @@ mod unversioned;
 
 pub(super) use engine::start as start_engine;
 pub(super) use file::FileEdit;
-pub(super) use new_cluster::aftermath;
+pub(super) use membership::COPY;
+pub(super) use new_cluster::{aftermath, rejoining};
 pub(super) use unversioned::Unversioned;
 
 use super::error::{FixError, Result};
@@ -151,6 +153,8 @@ operations! {
     Join(membership::Join),
     Init(membership::Init),
     NewCluster(new_cluster::NewCluster),
+    StateInstall(restore::StateInstall),
+    Revive(restore::Revive),
     Unversioned(Unversioned),
 }
 
@@ -226,7 +230,7 @@ impl Planned {
 }
 
 /// Where an engine stores its swarm state.
-fn swarm_state(info: &Value) -> PathBuf {
+pub(super) fn swarm_state(info: &Value) -> PathBuf {
     Path::new(info["DockerRootDir"].as_str().unwrap_or("/var/lib/docker")).join("swarm")
 }
 

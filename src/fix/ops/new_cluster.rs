@@ -115,7 +115,12 @@ pub(super) async fn plan_renewal(planned: &mut Planned, context: &FixContext<'_>
 /// Refuses while another manager may return with the old cluster: two clusters would run the same services.
 async fn ensure_no_live_manager(info: &Value, context: &FixContext<'_>) -> Result<()> {
     let known = known_managers(info, context);
-    let mut addrs: Vec<_> = known.iter().filter_map(|addr| addr.parse::<SocketAddr>().ok()).collect();
+    ensure_all_lost(known.iter().filter_map(|addr| addr.parse().ok()).collect(), context).await?;
+    raft_compare::ensure_newest(info, context).await.map(drop)
+}
+
+/// Refuses while the host of one of these managers shows a sign of life.
+pub(super) async fn ensure_all_lost(mut addrs: Vec<SocketAddr>, context: &FixContext<'_>) -> Result<()> {
     // The engine lists them in a different order each time.
     addrs.sort_unstable();
     let signs = join_all(addrs.iter().map(|addr| sign_of_life(*addr, context))).await;
@@ -134,7 +139,7 @@ async fn ensure_no_live_manager(info: &Value, context: &FixContext<'_>) -> Resul
             )));
         }
     }
-    raft_compare::ensure_newest(info, context).await.map(drop)
+    Ok(())
 }
 
 async fn sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option<SignOfLife> {
@@ -230,17 +235,7 @@ impl Change for NewCluster {
             body["AdvertiseAddr"] = advertise.as_str().into();
         }
         context.change(Method::POST, "/swarm/init", &body).await?;
-        wait_for_leader(context).await?;
-        if gossip::wait(context).await.is_ok() {
-            return Ok(());
-        }
-        // The cluster exists by now, so no error from here on may count as a refusal.
-        let failed = |error| {
-            FixError::Failed(format!("the new cluster exists, and dockerd had to be restarted: {error}"))
-        };
-        engine::restart(context).await.map_err(failed)?;
-        wait_for_leader(context).await.map_err(failed)?;
-        gossip::wait(context).await.map_err(failed)
+        settle(context).await
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
@@ -251,6 +246,20 @@ impl Change for NewCluster {
         // It is called only where it did not take effect.
         Ok(())
     }
+}
+
+/// Waits until a new cluster has a leader and its networks.
+pub(super) async fn settle(context: &FixContext<'_>) -> Result<()> {
+    wait_for_leader(context).await?;
+    if gossip::wait(context).await.is_ok() {
+        return Ok(());
+    }
+    // The cluster exists by now, so no error from here on may count as a refusal.
+    let failed =
+        |error| FixError::Failed(format!("the new cluster exists, and dockerd had to be restarted: {error}"));
+    engine::restart(context).await.map_err(failed)?;
+    wait_for_leader(context).await.map_err(failed)?;
+    gossip::wait(context).await.map_err(failed)
 }
 
 async fn wait_for_leader(context: &FixContext<'_>) -> Result<()> {
@@ -268,7 +277,16 @@ async fn wait_for_leader(context: &FixContext<'_>) -> Result<()> {
 
 /// What is left to do after the cluster was re-created, node by node; `saved` is the directory of the receipt.
 pub(in crate::fix) async fn aftermath(saved: &Path, context: &FixContext<'_>) -> Result<Vec<String>> {
-    let saved = saved.join(COPY);
+    let (saved, info, here) = (saved.join(COPY), context.get("/info").await?, &context.here);
+    let mut lines = rejoining(&saved, context).await?;
+    lines.push("As long as no node has joined, this restores the previous state:".into());
+    let commands = restore_commands(&swarm_state(&info), &saved, context)?;
+    lines.extend(commands.into_iter().map(|command| format!("on {here}: {command}")));
+    Ok(lines)
+}
+
+/// How the other nodes come back into a new cluster; `saved` is the swarm state from which it was created.
+pub(in crate::fix) async fn rejoining(saved: &Path, context: &FixContext<'_>) -> Result<Vec<String>> {
     let (info, nodes) = (context.get("/info").await?, context.get("/nodes").await?);
     let services = items(&context.get("/services").await?).count();
     let own = text(&info["Swarm"]["NodeID"]);
@@ -314,9 +332,6 @@ pub(in crate::fix) async fn aftermath(saved: &Path, context: &FixContext<'_>) ->
         lines.push(format!("on {here}: docker swarm join-token -q worker"));
         lines.push(format!("on {name}: docker swarm join --token TOKEN {advertised}:2377"));
     }
-    lines.push("As long as no node has joined, this restores the previous state:".into());
-    let commands = restore_commands(&swarm_state(&info), &saved, context)?;
-    lines.extend(commands.into_iter().map(|command| format!("on {here}: {command}")));
     Ok(lines)
 }
 

@@ -1,9 +1,11 @@
 //! Faults that no one wrote: parts of a working request, broken at random and judged by an oracle that knows nothing of the doctor.
 
+mod drains;
 mod grade;
 mod oracle;
 mod parts;
 
+pub use drains::drains;
 pub use grade::{Grade, LayersOf};
 pub use parts::Layer;
 

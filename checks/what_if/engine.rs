@@ -1,0 +1,175 @@
+//! What happens to the managers and to an engine that stops and starts again, in the same version or another one.
+
+use super::{Change, Kind, Prediction};
+use crate::Condition::{Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions};
+use crate::model::engine_version::EngineVersion;
+use crate::model::task_slots::listed;
+use crate::{
+    Check, Evidence, Finding, Findings, Judged, Remedy, Severity, Step, Subject, Target, View, built_in,
+};
+use facts::swarm::Node;
+use facts::{Fact, Gap, Need, Snapshot, Why};
+
+pub(super) static QUORUM: Kind = Kind {
+    id: "change/quorum-lost",
+    severity: Severity::Error,
+    title: "the managers would lose their quorum",
+    healthy: "the other managers keep their quorum",
+    run: quorum,
+};
+
+pub(super) static STAYS_DOWN: Kind = Kind {
+    id: "change/node-stays-down",
+    severity: Severity::Error,
+    title: "the node would not come back by itself",
+    healthy: "the engine starts and rejoins by itself",
+    run: stays_down,
+};
+
+pub(super) static BREAKS: Kind = Kind {
+    id: "change/upgrade-breaks",
+    severity: Severity::Error,
+    title: "something would not work with that version",
+    healthy: "no known change of that version affects this swarm",
+    run: breaks,
+};
+
+fn quorum(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let nodes = view.snapshot.nodes.get()?;
+    let answers = |node: &&Node| node.manager.as_ref().is_some_and(|it| it.leader || it.reachable);
+    let managers = || nodes.iter().filter(|node| node.manager.is_some());
+    let (all, up) = (managers().count(), managers().filter(answers).count());
+    let needed = all / 2 + 1;
+    let Some(node) = prediction.change.nodes(view)?.into_iter().find(answers).filter(|_| up <= needed) else {
+        return Ok(());
+    };
+    let down: Vec<_> = managers().filter(|node| !answers(node)).map(|node| &node.name).collect();
+    let (summary, text) = match (all, down.as_slice()) {
+        (1, _) => (
+            format!(
+                "{} is the only manager: while it is down, tasks keep running and none is replaced",
+                node.name
+            ),
+            "save the swarm state".to_owned(),
+        ),
+        (_, down) => (
+            format!(
+                "without {}, {} of {all} managers would be left, and {needed} are needed",
+                node.name,
+                up - 1
+            ),
+            match down {
+                [] => "promote a further manager, and save the swarm state".to_owned(),
+                down => format!("bring back {}, and save the swarm state", listed(down)),
+            },
+        ),
+    };
+    let shown = Evidence::value(nodes, format!("{all} managers, {up} reachable"));
+    let step = Step::manual(&node.name, text, [crate::step::BACKUP.to_owned()]);
+    out.report(Subject::Node(node.name.clone()), summary, shown)
+        .severity(if all == 1 { Severity::Warning } else { Severity::Error })
+        .remedy(Remedy::by_hand("Protect the swarm state first", "Nothing is broken now.", vec![step]));
+    Ok(())
+}
+
+fn stays_down(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let is_boot = matches!(prediction.change, Change::Reboot(_));
+    // What an engine reads when it starts.
+    let stops_it = |finding: &&Finding| {
+        finding
+            .role
+            .broken()
+            .any(|it| matches!(it, ConfigSyntax | ConfigOptions | SwarmOptions | StateFiles | Address))
+            || is_boot && finding.check == "engine/not-enabled"
+    };
+    let (nodes, cluster) = (view.snapshot.nodes.get()?, view.snapshot.cluster.get()?);
+    for node in prediction.change.nodes(view)? {
+        let subject = Subject::Node(node.name.clone());
+        if view.snapshot.hosts.iter().all(|host| host.own_id().as_ref() != Some(&node.id)) {
+            let what = format!(
+                "{} was not examined: save `collect --all-nodes`, and pass it with --bundle",
+                node.name
+            );
+            out.inconclusive(
+                subject.clone(),
+                Gap { source: nodes.source.clone(), why: Why::Undecidable { what } },
+            );
+        }
+        for finding in prediction.now.iter().filter(stops_it).filter(|it| it.subject == subject) {
+            if let Some(again) = repeat(finding, &format!("{} would not come back", node.name), out) {
+                again.severity(Severity::Error);
+            }
+        }
+        if cluster.autolock && node.manager.is_some() {
+            let summary = format!("{} would start locked, and wait for the unlock key", node.name);
+            let step = Step::manual(
+                Target::AnyManager,
+                "print the key, and save it",
+                ["docker swarm unlock-key".into()],
+            );
+            out.report(subject, summary, Evidence::value(cluster, "AutoLockManagers: true"))
+                .severity(Severity::Warning)
+                .remedy(Remedy::by_hand("Have the unlock key ready", "Nothing is broken now.", vec![step]));
+        }
+    }
+    Ok(())
+}
+
+/// Reports the finding of another check, with its evidence and its remedy.
+fn repeat<'f>(finding: &Finding, lead: &str, out: &'f mut Findings<'_>) -> Option<&'f mut Finding> {
+    let (first, more) = finding.evidence().split_first()?;
+    let again = out.report(finding.subject.clone(), format!("{lead}: {}", finding.summary), first.clone());
+    for evidence in more {
+        again.with(evidence.clone());
+    }
+    again.remedy.clone_from(&finding.remedy);
+    Some(again.severity(finding.severity).confidence(finding.confidence))
+}
+
+/// Runs the checks that read the version on the same facts with the new one. What they find then and not now is its effect.
+fn breaks(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let Change::Upgrade(version) = prediction.change else { return Ok(()) };
+    view.snapshot.services.get()?;
+    view.snapshot.hosts.iter().try_for_each(|host| host.version.get().map(drop))?;
+    let upgraded = upgraded(view.snapshot, version);
+    let then = View { thresholds: view.thresholds, ..View::of(&upgraded) };
+    for check in built_in().filter(|check| check.meta.needs.contains(&Need::Version) && !check.meta.remaining)
+    {
+        let [before, after] = [view, &then].map(|view| {
+            let mut found = Findings::of(&check.meta);
+            check.judge(view, &mut found);
+            found.found
+        });
+        for finding in after.iter().filter(|it| before.iter().all(|old| old.subject != it.subject)) {
+            repeat(finding, &format!("after the upgrade to {version}"), out);
+        }
+    }
+    Ok(())
+}
+
+fn upgraded(snapshot: &Snapshot, version: &str) -> Snapshot {
+    // Source: moby `daemon/config/config.go` (`defaultMinAPIVersion`).
+    let oldest_api = match EngineVersion::parse(version) {
+        Some(version) if version >= EngineVersion(29, 3, 0) => "1.40",
+        Some(version) if version >= EngineVersion(29, 0, 0) => "1.44",
+        _ => "1.24",
+    };
+    let mut upgraded = snapshot.clone();
+    for host in &mut upgraded.hosts {
+        let file = host.daemon_json.get().ok().and_then(|file| file.value.as_ref());
+        let is_pinned = file.is_some_and(|file| file.text.0.contains("\"min-api-version\""));
+        if let Fact::Seen(seen) = &mut host.version {
+            version.clone_into(&mut seen.value.engine);
+            if !is_pinned {
+                oldest_api.clone_into(&mut seen.value.min_api);
+            }
+        }
+        if let Fact::Seen(info) = &mut host.info {
+            version.clone_into(&mut info.value.server_version);
+        }
+    }
+    if let Fact::Seen(nodes) = &mut upgraded.nodes {
+        nodes.value.iter_mut().for_each(|node| version.clone_into(&mut node.engine));
+    }
+    upgraded
+}

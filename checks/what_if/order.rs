@@ -1,0 +1,52 @@
+//! The safe order of the steps of a change.
+
+use super::Change;
+use crate::model::task_slots::listed;
+use crate::step::BACKUP;
+use crate::{Step, Target, View, shell_quote};
+use facts::Gap;
+use facts::swarm::Node;
+
+pub(super) fn steps(change: &Change, view: &View<'_>) -> Result<Vec<Step>, Gap> {
+    let mut nodes = change.nodes(view)?;
+    // Managers before workers, and the leader last of them, so that there is one election.
+    nodes.sort_by_key(|node| (node.manager.as_ref().map_or(2, |it| u8::from(it.leader)), &node.name));
+    let Some(node) = nodes.first() else { return Ok(Vec::new()) };
+    Ok(match change {
+        Change::Drain(_) => vec![drain(node)],
+        Change::Reboot(_) => {
+            let is_locked = node.manager.is_some() && view.snapshot.cluster.get()?.autolock;
+            let reboot = Step::manual(&node.name, "reboot", ["reboot".into()]);
+            let unlock = is_locked.then(|| Step::Unlock { node: (&node.name).into() });
+            let (name, id) = (node.name.clone(), node.id.to_string());
+            let activate = Step::ActivateNode { node: Target::AnyManager, name, id };
+            [drain(node), reboot].into_iter().chain(unlock).chain([activate]).collect()
+        }
+        Change::Upgrade(version) => {
+            let names: Vec<_> = nodes.iter().map(|node| &node.name).collect();
+            let order = format!(
+                "install {version} on one node at a time: {}. Ask this before each, and go on when the node is Ready",
+                listed(&names)
+            );
+            let ask = format!("swarm-doctor preflight --reboot {}", shell_quote(node.name.as_str()));
+            vec![
+                Step::manual(&node.name, "save the swarm state", [BACKUP.into()]),
+                Step::manual(Target::AnyManager, order, [ask]),
+            ]
+        }
+    })
+}
+
+fn drain(node: &Node) -> Step {
+    let id = shell_quote(node.id.as_str());
+    Step::manual(
+        Target::AnyManager,
+        format!("drain {}, and wait until its tasks have stopped", node.name),
+        [
+            format!("docker node update --availability drain {id}"),
+            format!(
+                "while sleep 2; docker node ps {id} --format '{{{{.CurrentState}}}}' | grep -q Running; do :; done"
+            ),
+        ],
+    )
+}

@@ -1,0 +1,75 @@
+//! `preflight --drain`, `--reboot` and `--upgrade`: what the change would break, or its steps.
+
+use crate::cli::{self, Preflight};
+use crate::error::ExpectedError;
+use crate::examine::{live, members, together};
+use crate::judge::{Diagnosis, Member, judge};
+use crate::policy::Policy;
+use crate::request::Asked;
+use crate::spelling::hint;
+use checks::what_if::Change;
+use checks::{Check, Finding, Severity, View};
+use facts::{NodeId, Snapshot};
+
+/// Examines this host or the bundles, and predicts.
+pub(crate) async fn what_if(preflight: &Preflight, policy: &Policy) -> Result<Diagnosis, ExpectedError> {
+    let members = match preflight.bundle.as_slice() {
+        [] => vec![
+            live(&preflight.source, preflight.save.as_deref(), &Policy::default(), Asked::default()).await?,
+        ],
+        paths => members(paths)?,
+    };
+    predict(&preflight.change, members, policy)
+}
+
+/// Predicts a change from the facts of these nodes.
+///
+/// # Errors
+/// If the change names no node of the swarm, or no version.
+pub fn predict(
+    asked: &cli::Change,
+    members: Vec<Member>,
+    policy: &Policy,
+) -> Result<Diagnosis, ExpectedError> {
+    let manifest = members.first().map(|member| member.manifest.clone());
+    // A finding that a gate ignores still keeps an engine from starting.
+    let (manifest, (snapshot, now)) = manifest
+        .zip(together(members, &Policy::default()))
+        .ok_or_else(|| ExpectedError::usage("the bundle contains no node"))?;
+    let change = match (&asked.drain, &asked.reboot, asked.upgrade.as_deref().unwrap_or_default()) {
+        (Some(node), ..) => Change::Drain(node_id(node, &snapshot)?),
+        (_, Some(node), _) => Change::Reboot(node_id(node, &snapshot)?),
+        (.., version) => Change::upgrade(version).ok_or_else(|| {
+            ExpectedError::usage(format!("{version:?} is not an engine version, such as 29.1.3"))
+        })?,
+    };
+    let found: Vec<Finding> = now.all_findings().cloned().collect();
+    let predictions = change.predictions(&found);
+    let mut diagnosis = judge(predictions.iter().map(|it| it as &dyn Check), &snapshot, &manifest, policy);
+    diagnosis.header = now.header;
+    if diagnosis.all_findings().all(|finding| finding.severity < Severity::Error) {
+        diagnosis.next = change.steps(&View::of(&snapshot));
+    }
+    Ok(diagnosis)
+}
+
+/// The node with this hostname or id. Without a node list each prediction is unknown, whatever the id.
+fn node_id(name: &str, snapshot: &Snapshot) -> Result<NodeId, ExpectedError> {
+    let Ok(nodes) = snapshot.nodes.get() else { return Ok(NodeId::default()) };
+    let named: Vec<_> =
+        nodes.iter().filter(|it| it.name.as_str() == name || it.id.as_str() == name).collect();
+    match named.as_slice() {
+        [node] => Ok(node.id.clone()),
+        [] => {
+            let hint = hint(name, nodes.iter().map(|node| node.name.as_str()));
+            Err(ExpectedError::usage(format!("the swarm has no node {name:?}{hint}")))
+        }
+        all => {
+            let ids: Vec<&str> = all.iter().map(|node| node.id.as_str()).collect();
+            Err(ExpectedError::usage(format!(
+                "several nodes are called {name:?}; name one by its ID: {}",
+                ids.join(", ")
+            )))
+        }
+    }
+}
