@@ -26,7 +26,7 @@ const FUNCTIONS: [(&str, &str); 2] = [
 ];
 
 /// Words that stand for a value which only a person knows.
-const PLACEHOLDERS: [&str; 8] = ["TOKEN", "MANAGER", "OLD-ID", "NEW-ID", "NAME", "FILE", "BACKUP", "ADDRESS"];
+const PLACEHOLDERS: [&str; 7] = ["TOKEN", "MANAGER", "OLD-ID", "NAME", "FILE", "BACKUP", "ADDRESS"];
 
 /// A script of plain sh: on each node it does what is for that node, and nothing on others. What is above the level, needs a
 /// value that only a person knows, or has to be judged by a person stands there as a comment.

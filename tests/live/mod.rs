@@ -9,6 +9,7 @@
 #![expect(clippy::print_stdout, reason = "a test prints what it skips and its progress")]
 
 mod all_nodes;
+mod backup;
 mod bundles;
 mod container;
 mod crash;

@@ -36,8 +36,8 @@ pub async fn restore(restore: &Restore, console: &Console) -> Expected<ExitCode>
         let title = format!("Restore the swarm as {} saved it at {taken}", about.host);
         console.say(MessageKind::Good, &format!("{} is complete.", restore.file.display()));
         (context.lost, context.advertise) = (restore.lost.clone(), restore.advertise_addr.clone());
-        let planned = Planned::restore(&from, &info(&context).await, &context).await?;
-        unlock(&from, restore, console).await?;
+        let autolock = unlock(&from, restore, console).await?;
+        let planned = Planned::restore(&from, autolock, &info(&context).await, &context).await?;
         show(&title, &planned, console);
         if restore.dry_run {
             console.say(MessageKind::Plain, "Nothing was changed.");
@@ -59,12 +59,12 @@ pub async fn restore(restore: &Restore, console: &Console) -> Expected<ExitCode>
     .await
 }
 
-/// Decrypts the key of the manager in the unpacked state, where autolock was on.
-async fn unlock(state: &Path, restore: &Restore, console: &Console) -> Expected<()> {
+/// Decrypts the key of the manager in the unpacked state, where autolock was on; whether it was.
+async fn unlock(state: &Path, restore: &Restore, console: &Console) -> Expected<bool> {
     let path = state.join(node_key::PATH);
     let file = fs::read(&path).map_err(|error| ExpectedError::file("read", &path, &error))?;
     if !node_key::is_locked(&file) {
-        return Ok(());
+        return Ok(false);
     }
     let key = match restore.key_stdin {
         true => std::io::stdin().lines().next().and_then(Result::ok),
@@ -78,5 +78,5 @@ async fn unlock(state: &Path, restore: &Restore, console: &Console) -> Expected<
     let open = node_key::unlocked(&file, &key).ok_or_else(|| {
         refused("this is not the unlock key from the time of the backup, or the swarm ran in FIPS mode")
     })?;
-    fs::write(&path, open).map_err(|error| ExpectedError::file("write", &path, &error))
+    fs::write(&path, open).map(|()| true).map_err(|error| ExpectedError::file("write", &path, &error))
 }

@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_millis(300);
 const LEADER: Duration = Duration::from_secs(60);
 const LOCKED: &str = "autolock is on in this swarm, and a new cluster takes no unlock key: Docker refuses to load the \
                       encrypted state and leaves the engine in no swarm until it is restarted and unlocked; restore \
-                      managers instead";
+                      managers instead, or run `swarm-doctor backup` and then `swarm-doctor restore`, which takes the key";
 
 /// The cluster is re-created.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -47,7 +47,12 @@ impl Planned {
     }
 
     /// Re-creates a cluster from the swarm state in `from`, unless a swarm lives here or on a manager of that state.
-    pub(in crate::fix) async fn restore(from: &Path, info: &Value, context: &FixContext<'_>) -> Result<Self> {
+    pub(in crate::fix) async fn restore(
+        from: &Path,
+        autolock: bool,
+        info: &Value,
+        context: &FixContext<'_>,
+    ) -> Result<Self> {
         let is_worker =
             info["Swarm"]["LocalNodeState"] == "active" && info["Swarm"]["ControlAvailable"] != true;
         if is_worker || context.get("/nodes").await.is_ok() {
@@ -61,7 +66,9 @@ impl Planned {
             context,
         )
         .await?;
-        let request = request(&json_file(&from.join(DOCKER_STATE), context), context)?;
+        let mut request = request(&json_file(&from.join(DOCKER_STATE), context), context)?;
+        // The engine keeps the other settings of the swarm, and takes this one from the request.
+        request["Spec"] = json!({"EncryptionConfig": {"AutoLockManagers": autolock}});
         let place = swarm_state(info);
         let mut planned = Self::default();
         engine::plan(&mut planned, engine::Action::Stop, context)?;
@@ -90,7 +97,6 @@ fn request(old: &Value, context: &FixContext<'_>) -> Result<Value> {
     ensure_advertisable(advertise, context)?;
     Ok(json!({
         "ForceNewCluster": true,
-        "Spec": {},
         "AdvertiseAddr": advertise,
         "ListenAddr": held("ListenAddr").unwrap_or("0.0.0.0:2377"),
         "DataPathAddr": held("DataPathAddr").unwrap_or_default(),
