@@ -30,7 +30,7 @@ impl Resolved {
 
 /// The check of an id, or of an old id.
 pub fn exact(text: &str, catalogue: &Catalogue) -> Result<Resolved, String> {
-    let by_id = |id: &str| catalogue.metas().find(|meta| meta.id == id);
+    let by_id = |id: &str| catalogue.metas().chain(checks::what_if::metas()).find(|meta| meta.id == id);
     if let Some(meta) = by_id(text) {
         return Ok(Resolved { meta, old: None });
     }

@@ -1,6 +1,6 @@
 //! What happens to the managers and to an engine that stops and starts again, in the same version or another one.
 
-use super::{Change, Kind, Prediction};
+use super::{Change, Kind, Prediction, meta};
 use crate::Condition::{Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions};
 use crate::model::engine_version::EngineVersion;
 use crate::model::task_slots::listed;
@@ -11,26 +11,44 @@ use facts::swarm::Node;
 use facts::{Fact, Gap, Need, Snapshot, Why};
 
 pub(super) static QUORUM: Kind = Kind {
-    id: "change/quorum-lost",
-    severity: Severity::Error,
-    title: "the managers would lose their quorum",
-    healthy: "the other managers keep their quorum",
+    meta: meta(
+        "change/quorum-lost",
+        Severity::Error,
+        [
+            "the managers would lose their quorum",
+            "the other managers keep their quorum",
+            "More than half of the managers have to run. With fewer, running tasks go on, none is replaced, and no \
+             command about the swarm works.",
+        ],
+    ),
     run: quorum,
 };
 
 pub(super) static STAYS_DOWN: Kind = Kind {
-    id: "change/node-stays-down",
-    severity: Severity::Error,
-    title: "the node would not come back by itself",
-    healthy: "the engine starts and rejoins by itself",
+    meta: meta(
+        "change/node-stays-down",
+        Severity::Error,
+        [
+            "the node would not come back by itself",
+            "the engine starts and rejoins by itself",
+            "An engine reads its options, its state files and its address when it starts. A mistake in them has no \
+             effect until then. With autolock a manager also waits for the unlock key.",
+        ],
+    ),
     run: stays_down,
 };
 
 pub(super) static BREAKS: Kind = Kind {
-    id: "change/upgrade-breaks",
-    severity: Severity::Error,
-    title: "something would not work with that version",
-    healthy: "no known change of that version affects this swarm",
+    meta: meta(
+        "change/upgrade-breaks",
+        Severity::Error,
+        [
+            "something would not work with that version",
+            "no known change of that version affects this swarm",
+            "The checks that read the version of the engine run again on the same facts, with the new version. This is \
+             what they find only then.",
+        ],
+    ),
     run: breaks,
 };
 

@@ -9,6 +9,7 @@ use crate::model::engine_version::EngineVersion;
 use crate::{Check, Finding, Findings, Judged, Meta, Role, Severity, Step, Subject, View};
 use facts::swarm::Node;
 use facts::{Gap, Need, NodeId, Why};
+use std::borrow::Cow;
 
 /// A change that is planned.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,14 +32,14 @@ impl Change {
 
     /// The checks of what it would break. `now` are the findings of a run before it.
     pub fn predictions<'a>(&'a self, now: &'a [Finding]) -> Vec<Prediction<'a>> {
-        let kinds: &[&Kind] = match self {
+        let kinds: &[&'static Kind] = match self {
             Self::Drain(_) => &[&services::NO_NODE, &services::DATA, &services::GAP],
             Self::Reboot(_) => {
                 &[&engine::QUORUM, &engine::STAYS_DOWN, &services::NO_NODE, &services::DATA, &services::GAP]
             }
             Self::Upgrade(_) => &[&engine::QUORUM, &engine::STAYS_DOWN, &engine::BREAKS],
         };
-        kinds.iter().map(|kind| Prediction { meta: kind.meta(), run: kind.run, change: self, now }).collect()
+        kinds.iter().map(|kind| Prediction { kind, change: self, now }).collect()
     }
 
     /// The steps that carry it out, in the safe order.
@@ -60,44 +61,53 @@ type Run = fn(&Prediction<'_>, &View<'_>, &mut Findings<'_>) -> Judged;
 
 /// One way in which a change can go wrong.
 struct Kind {
-    id: &'static str,
-    severity: Severity,
-    title: &'static str,
-    healthy: &'static str,
+    meta: Meta,
     run: Run,
 }
 
-impl Kind {
-    fn meta(&self) -> Meta {
-        Meta {
-            id: self.id.into(),
-            title: self.title.into(),
-            healthy: self.healthy.into(),
-            severity: self.severity,
-            explain: self.title.into(),
-            needs: [Need::Nodes, Need::Services, Need::Tasks].as_slice().into(),
-            role: Role::NONE,
-            caused_by: Vec::new().into(),
-            remaining: false,
-        }
+/// Describes a kind: the problem, what holds without it, and the text of `explain`.
+const fn meta(id: &'static str, severity: Severity, [title, healthy, explain]: [&'static str; 3]) -> Meta {
+    Meta {
+        id: Cow::Borrowed(id),
+        title: Cow::Borrowed(title),
+        healthy: Cow::Borrowed(healthy),
+        severity,
+        explain: Cow::Borrowed(explain),
+        needs: Cow::Borrowed(&[Need::Nodes, Need::Services, Need::Tasks]),
+        role: Role::NONE,
+        caused_by: Cow::Borrowed(&[]),
+        remaining: false,
     }
+}
+
+/// The checks of all changes.
+pub fn metas() -> impl Iterator<Item = &'static Meta> {
+    [
+        &services::NO_NODE,
+        &services::DATA,
+        &services::GAP,
+        &engine::QUORUM,
+        &engine::STAYS_DOWN,
+        &engine::BREAKS,
+    ]
+    .into_iter()
+    .map(|kind| &kind.meta)
 }
 
 /// A check of one change.
 pub struct Prediction<'a> {
-    meta: Meta,
-    run: Run,
+    kind: &'static Kind,
     change: &'a Change,
     now: &'a [Finding],
 }
 
 impl Check for Prediction<'_> {
     fn meta(&self) -> &Meta {
-        &self.meta
+        &self.kind.meta
     }
 
     fn judge(&self, view: &View<'_>, out: &mut Findings<'_>) {
-        if let Err(Gap { source, why }) = (self.run)(self, view, out) {
+        if let Err(Gap { source, why }) = (self.kind.run)(self, view, out) {
             // What does not apply to a worker is still not known.
             let why = if why.leaves_open() { why } else { Why::Undecidable { what: why.to_string() } };
             out.inconclusive(Subject::Cluster, Gap { source, why });

@@ -1,33 +1,52 @@
 //! What the services lose with a node.
 
 use super::schedule::{Fate, Obstacle, without};
-use super::{Kind, Prediction};
+use super::{Kind, Prediction, meta};
 use crate::model::task_slots::listed;
 use crate::{Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View, shell_quote};
 use facts::service::Mount;
 use facts::swarm::Node;
 
 pub(super) static NO_NODE: Kind = Kind {
-    id: "change/no-node-left",
-    severity: Severity::Error,
-    title: "tasks would have no node",
-    healthy: "each task gets another node",
+    meta: meta(
+        "change/no-node-left",
+        Severity::Error,
+        [
+            "tasks would have no node",
+            "each task gets another node",
+            "A task of the node fits on no other one: by its constraints, platform, reservations, host ports or \
+             maximum of replicas per node. Or swarm does not replace it. It stays away until the node takes tasks \
+             again.",
+        ],
+    ),
     run: |it, view, out| each(it, view, out, no_node),
 };
 
 pub(super) static DATA: Kind = Kind {
-    id: "change/data-left-behind",
-    severity: Severity::Error,
-    title: "a task would move away from its data",
-    healthy: "no task that moves has data on the node",
+    meta: meta(
+        "change/data-left-behind",
+        Severity::Error,
+        [
+            "a task would move away from its data",
+            "no task that moves has data on the node",
+            "A local volume does not move with its task. On the next node the task gets an empty volume of that name, \
+             or an old one, and starts as if nothing had happened.",
+        ],
+    ),
     run: |it, view, out| each(it, view, out, data),
 };
 
 pub(super) static GAP: Kind = Kind {
-    id: "change/service-interrupted",
-    severity: Severity::Warning,
-    title: "a service would run no task for a moment",
-    healthy: "each service that moves has a task on another node",
+    meta: meta(
+        "change/service-interrupted",
+        Severity::Warning,
+        [
+            "a service would run no task for a moment",
+            "each service that moves has a task on another node",
+            "Swarm stops the tasks of a drained node first, and then starts their replacements. A service without a \
+             task on another node does not answer meanwhile.",
+        ],
+    ),
     run: |it, view, out| each(it, view, out, gap),
 };
 

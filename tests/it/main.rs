@@ -20,5 +20,6 @@ mod rules;
 mod scale;
 mod side_effects;
 mod support;
+mod what_if;
 mod withheld;
 mod wording;
