@@ -7,6 +7,7 @@ use crate::error::ExpectedError;
 use crate::exit::ExitCode;
 use clap::CommandFactory as _;
 use clap::builder::PossibleValuesParser;
+use clap_complete::Shell;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -14,7 +15,7 @@ use std::path::{Path, PathBuf};
 /// Where receipts are, unless `--state-dir` names another place.
 const RECEIPTS: &str = "/var/lib/swarm-doctor/receipts";
 
-pub(super) fn script(shell: clap_complete::Shell) -> Result<ExitCode, ExpectedError> {
+pub(super) fn script(shell: Shell) -> Result<ExitCode, ExpectedError> {
     let ids: Vec<&'static str> = checks::built_in().map(|check| check.meta.id.as_ref()).collect();
     let categories: BTreeSet<&'static str> = ids.iter().filter_map(|id| id.split('/').next()).collect();
     let chosen: Vec<&'static str> = categories.into_iter().chain(ids.iter().copied()).collect();
@@ -35,8 +36,41 @@ pub(super) fn script(shell: clap_complete::Shell) -> Result<ExitCode, ExpectedEr
         clap_complete::generate(shell, &mut command, "swarm-doctor", &mut text);
         // For a name with a hyphen its script for bash sets one name for a subcommand and tests another.
         let text = String::from_utf8_lossy(&text).replace("swarm__subcmd__doctor", "swarm__doctor");
-        out.write_all(text.as_bytes())
+        out.write_all(with_names(shell, text).as_bytes())
     })
+}
+
+/// Lists what `why` may be asked about, at the moment of the completion. A hostname may be any text, so only words pass.
+const NAMES: &str = "{ docker service ls --format '{{.Name}}'; docker stack ls --format '{{.Name}}'; \
+                     docker node ls --format '{{.Hostname}}'; docker ps --format '{{.Names}}'; } 2> /dev/null \
+                     | grep -E '^[[:alnum:]][[:alnum:]._-]*$'";
+
+/// The script with the completion of services, stacks, nodes and containers after `why`.
+fn with_names(shell: Shell, script: String) -> String {
+    match shell {
+        Shell::Bash => {
+            let names = format!(
+                r#"_swarm__doctor_names() {{
+    _swarm__doctor "$@"
+    if [[ $3 == why && $2 != -* ]]; then mapfile -t COMPREPLY < <(compgen -W "$({NAMES})" -- "$2"); fi
+}}
+"#
+            );
+            script.replace("-F _swarm__doctor ", "-F _swarm__doctor_names ") + &names
+        }
+        Shell::Zsh => {
+            let names = format!("\n_swarm_doctor_names() {{ compadd -- $({NAMES}) }}\n");
+            script
+                .replace("PORT or URL:_default", "PORT or URL:_swarm_doctor_names")
+                .replacen('\n', &names, 1)
+        }
+        Shell::Fish => format!(
+            "{script}function __swarm_doctor_names; sh -c {}; end\n\
+             complete -c swarm-doctor -n '__fish_seen_subcommand_from why' -f -a '(__swarm_doctor_names)'\n",
+            checks::shell_quote(NAMES)
+        ),
+        _ => script,
+    }
 }
 
 /// The command line with the values of one argument of one command.
