@@ -389,6 +389,25 @@ pub struct Disk {
     /// The size of `swarm/worker/tasks.db` in the directory, in bytes; absent where there is none, or only root may see it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task_database_bytes: Option<u64>,
+    /// The largest logs of containers, the largest first. They are looked for only where less than a fifth is free.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub largest_logs: Vec<ContainerLog>,
+}
+
+/// The file in which the log driver `json-file` keeps the output of a container.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ContainerLog {
+    /// The id of the container.
+    pub container: String,
+    /// Its size in bytes.
+    pub bytes: u64,
+}
+
+impl ContainerLog {
+    /// Its path below the data root.
+    pub fn path(&self) -> String {
+        format!("containers/{0}/{0}-json.log", self.container)
+    }
 }
 
 impl Disk {

@@ -49,8 +49,13 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 configured_hosts(it).find(|(_, host)| attached && host.eq_ignore_ascii_case(name))?;
             Some(variable.to_owned())
         };
-        let client = active().find_map(|it| Some((it, variable_of(it)?)));
-        report(name, network, (first, other), client, services, view, out);
+        let clients: Vec<_> = active().filter_map(|it| Some((it, variable_of(it)?))).collect();
+        if clients.is_empty() {
+            report(name, network, (first, other), None, services, view, out);
+        }
+        for client in clients {
+            report(name, network, (first, other), Some(client), services, view, out);
+        }
     }
     Ok(())
 }

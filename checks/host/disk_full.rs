@@ -1,8 +1,11 @@
 use crate::remedy::shell_quote;
-use crate::{Condition, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Thresholds, View};
-use facts::host::Disk;
+use crate::{
+    Condition, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, Thresholds, View,
+};
+use facts::host::{ContainerLog, Disk};
 use facts::log::{Level, Line, Log, Program};
 use facts::{Gap, Host, SignedDuration};
+use std::collections::BTreeSet;
 
 check! {
     /// The file system of the engine's data root has no free space, no free inodes, or is read-only. The file systems of
@@ -23,7 +26,7 @@ check! {
     /// Source: etcd `wal` preallocates segments of 64 MB; Docker docs "Prune unused Docker objects".
     "host/disk-full": Error, "the disk of the engine's data root is full or read-only";
     healthy "the engine's data root has free space and is writable";
-    needs Disk, EngineLog;
+    needs Disk, EngineLog, Containers;
     explains DiskSpace;
     may rest on TaskDatabase;
     for each Host: run
@@ -48,7 +51,12 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         disk.inodes,
         if disk.read_only { ", mounted read-only" } else { "" }
     );
-    let summary = format!("the data root {} {state}", disk.path);
+    // A log that takes a tenth of the disk.
+    let logs = disk.largest_logs.iter().filter(|log| !disk.read_only && log.bytes > disk.size_bytes / 10);
+    let logs: Vec<&ContainerLog> = logs.collect();
+    let of_log =
+        logs.first().map(|log| format!("; the log of {} takes {}", owner(log, host).0, mebibytes(log.bytes)));
+    let summary = format!("the data root {} {state}{}", disk.path, of_log.unwrap_or_default());
     let finding = out.report(Subject::Node(host.name.clone()), summary, Evidence::value(disk, shown));
     finding.severity(severity);
     if !disk.read_only && disk.task_database_bytes.is_some_and(|bytes| bytes > disk.size_bytes / 4) {
@@ -59,8 +67,48 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     {
         finding.with(Evidence::log(log, line));
     }
-    finding.remedy(remedy(host, &disk.path, disk.read_only));
+    finding.remedy(if logs.is_empty() {
+        remedy(host, &disk.path, disk.read_only)
+    } else {
+        limit_logs(host, disk, &logs)
+    });
     Ok(())
+}
+
+/// The service that writes a log, or else its container; and whether it is a service.
+fn owner<'a>(log: &'a ContainerLog, host: &'a Host) -> (&'a str, bool) {
+    let mut containers = host.containers.get().into_iter().flat_map(|all| &all.value);
+    match containers.find(|it| it.id.as_str() == log.container && !it.service_name.is_empty()) {
+        Some(container) => (&container.service_name, true),
+        None => (log.container.get(..12).unwrap_or(&log.container), false),
+    }
+}
+
+fn limit_logs(host: &Host, disk: &Disk, logs: &[&ContainerLog]) -> Remedy {
+    let empty = |log: &&ContainerLog| {
+        format!("truncate -s 0 {}", shell_quote(&format!("{}/{}", disk.path, log.path())))
+    };
+    let services: BTreeSet<&str> =
+        logs.iter().map(|log| owner(log, host)).filter(|it| it.1).map(|it| it.0).collect();
+    let limit = |service: &&str| {
+        let options = "--log-driver json-file --log-opt max-size=10m --log-opt max-file=3";
+        format!("docker service update -d {options} {}", shell_quote(service))
+    };
+    let mut steps = vec![Step::manual(
+        &host.name,
+        "empty the log; copy it to another disk first if you need it",
+        logs.iter().map(empty),
+    )];
+    if !services.is_empty() {
+        steps.push(Step::manual(
+            Target::AnyManager,
+            "limit its size, in the stack file too",
+            services.iter().map(limit),
+        ));
+    }
+    let impact =
+        "The lines of the log are deleted permanently. A service that gets a limit restarts its tasks.";
+    Remedy::by_hand(format!("Empty the container log that fills {}", disk.path), impact, steps)
 }
 
 fn remedy(host: &Host, folder: &str, read_only: bool) -> Remedy {
@@ -224,6 +272,7 @@ mod tests {
     fn disk(size_mib: u64, free_mib: u64, inodes_free: u64) -> Disk {
         Disk {
             task_database_bytes: None,
+            largest_logs: Vec::new(),
             path: "/var/lib/docker".into(),
             size_bytes: size_mib << 20,
             available_bytes: free_mib << 20,

@@ -40,8 +40,8 @@ struct Damage<'a> {
     state: String,
     effect: &'static str,
     shown: String,
-    /// Undoes it, inside the namespace; `None` where only the engine can.
-    command: Option<String>,
+    /// Undo it, inside the namespace; none where only the engine can.
+    commands: Vec<String>,
 }
 
 fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
@@ -51,21 +51,23 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         networks.iter().filter(|network| network.driver == "overlay" && !network.endpoints.is_empty())
     {
         let found = [idle, filtered, narrow].iter().find_map(|damage| damage(network, namespaces));
-        let Some(Damage { namespace, part, state, effect, shown, command }) = found else { continue };
+        let Some(Damage { namespace, part, state, effect, shown, commands }) = found else { continue };
         let name = &network.name;
         let summary = format!("{part} of the overlay network {name} {state} on {}: {effect}", host.name);
         let (node, title) = (&host.name, format!("Repair {part} of {name} on {}", host.name));
-        let remedy = match command {
-            Some(command) => Remedy::by_hand(
+        let remedy = match commands.is_empty() {
+            false => Remedy::by_hand(
                 title,
                 "Running tasks are not affected.",
                 vec![Step::manual(
                     node,
                     "undo the change in the namespace of the network, and find what made it",
-                    [format!("nsenter --net=/run/docker/netns/{namespace} {command}")],
+                    commands
+                        .iter()
+                        .map(|command| format!("nsenter --net=/run/docker/netns/{namespace} {command}")),
                 )],
             ),
-            None => Remedy::restarting_engine(title, node),
+            true => Remedy::restarting_engine(title, node),
         };
         out.report(Subject::Node(host.name.clone()), summary, Evidence::value(namespaces, shown))
             .also_affects(Subject::Network(name.clone()))
@@ -81,7 +83,10 @@ fn idle<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damag
     let shown = |one: &&IdleInterface| {
         format!("{}: {} {}", one.namespace, one.name, if one.up { "has no bridge" } else { "is down" })
     };
-    let change = if worst.up { format!("master {BRIDGE}") } else { "up".to_owned() };
+    let repair = |one: &&IdleInterface| match one.up {
+        true => format!("ip link set {} master {BRIDGE}", one.name),
+        false => format!("ip link set {} up", one.name),
+    };
     Some(Damage {
         namespace: &worst.namespace,
         part: &worst.name,
@@ -93,7 +98,11 @@ fn idle<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damag
         },
         shown: idle.iter().map(shown).collect::<Vec<_>>().join("; "),
         // A VXLAN device that goes down loses its forwarding entries.
-        command: (worst.up || worst.name != "vxlan0").then(|| format!("ip link set {} {change}", worst.name)),
+        commands: if idle.iter().any(|one| !one.up && one.name == "vxlan0") {
+            Vec::new()
+        } else {
+            idle.iter().map(repair).collect()
+        },
     })
 }
 
@@ -113,7 +122,7 @@ fn filtered<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<D
         state: "drops all packets".to_owned(),
         effect: "its tasks there reach no other task",
         shown: format!("{}: {}", overlay.namespace, render(&location)),
-        command: Some(removal(&location, &overlay.firewall)),
+        commands: vec![removal(&location, &overlay.firewall)],
     })
 }
 
@@ -125,6 +134,6 @@ fn narrow<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Dam
         state: format!("has the MTU {} instead of {}", one.mtu, one.others),
         effect: "large packets are dropped",
         shown: format!("{}: {} mtu {}", one.namespace, one.name, one.mtu),
-        command: Some(format!("ip link set {} mtu {}", one.name, one.others)),
+        commands: vec![format!("ip link set {} mtu {}", one.name, one.others)],
     })
 }

@@ -96,13 +96,10 @@ fn remedy(host: &Host, network: &Network, all: &[Network], is_ipv6: bool, view: 
     };
     let mut commands =
         create_again_in_use(&[Network { subnets: vec![free_subnet(all, &[], 24)], ..network.clone() }], view);
-    let services = view.snapshot.services.get().into_iter().flat_map(|all| &all.value);
-    let attached = services.filter(|it| it.networks.iter().any(|id| id == network.id.as_str())).count();
-    // From API 1.52 on, inspecting a network without a subnet fails with "not found".
-    if let Some(save) = commands.iter_mut().nth_back(attached + 1)
-        && EngineVersion::of_host(host).is_some_and(|version| version.0 >= 29)
-    {
-        save.insert_str(0, "DOCKER_API_VERSION=1.51 ");
+    // From API 1.52 on, inspecting a network without a subnet fails with "not found", and the client inspects what it detaches.
+    if EngineVersion::of_host(host).is_some_and(|version| version.0 >= 29) {
+        commands.insert(0, "export DOCKER_API_VERSION=1.51".into());
+        commands.push("unset DOCKER_API_VERSION".into());
     }
     Remedy {
         title: format!("Re-create {} with a free subnet", network.name).into(),

@@ -148,19 +148,18 @@ fn report_device<'f>(
     if let Some(network) = network {
         finding.also_affects(Subject::Network(network.name.clone()));
     }
-    finding
-        .remedy(Remedy {
-            title: format!("Delete the VXLAN device {name} on {}", host.name).into(),
-            risk: Risk::Manual,
-            impact: "if the device belongs to another product (flannel, Calico, Proxmox SDN), its network stops".into(),
-            steps: vec![Step::Manual {
-                node: host.name.clone().into(),
-                text: "check that no other product uses the device, and delete it; otherwise re-create the Docker network, \
-                       which gives it another VNI"
-                    .into(),
-                commands,
-            }],
-        })
+    let text = "check that no other product uses the device, and delete it; otherwise re-create the Docker network, which gives \
+                it another VNI";
+    let mut steps = vec![Step::manual(&host.name, text, commands)];
+    let mut impact =
+        "If the device belongs to another product (flannel, Calico, Proxmox SDN), its network stops."
+            .to_owned();
+    // The engine sets up the ingress network once, at its start.
+    if network.is_none_or(|network| network.ingress) {
+        steps.push(Step::RestartEngine { node: (&host.name).into() });
+        impact.push_str(" All tasks on this node restart.");
+    }
+    finding.remedy(Remedy::by_hand(format!("Delete the VXLAN device {name} on {}", host.name), impact, steps))
 }
 
 /// The directory of the engine's namespaces.

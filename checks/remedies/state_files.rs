@@ -1,6 +1,7 @@
 //! What to do about a damaged file of the engine's state.
 
 use super::rejoin::{demote, join_command, join_target, remove_old_entry};
+use crate::model::local_addresses::uplink_address;
 use crate::model::state_files::StateFile;
 use crate::{Remedy, Risk, Step, Target, View, shell_quote};
 use facts::{Fact, Host, Source};
@@ -97,16 +98,20 @@ fn write_managers(host: &Host, view: &View<'_>) -> Remedy {
 /// A member needs its own address in the file; the other keys have defaults.
 fn write_docker_state(host: &Host) -> Remedy {
     let path = shell_quote(&format!("{}/{}", root(host), StateFile::DockerState.path()));
-    let line = r#"{"LocalAddr":"ADDRESS","ListenAddr":"0.0.0.0:2377","AdvertiseAddr":"ADDRESS:2377"}"#;
+    let uplink = host.interfaces.get().ok().and_then(|all| uplink_address(&all.value));
+    let addr = uplink.map_or_else(|| "ADDRESS".to_owned(), |(_, address)| address.addr.to_string());
+    let line =
+        format!(r#"{{"LocalAddr":"{addr}","ListenAddr":"0.0.0.0:2377","AdvertiseAddr":"{addr}:2377"}}"#);
     Remedy {
         title: format!("Write {} again", StateFile::DockerState.path()).into(),
         risk: Risk::Disruptive,
         impact: tasks_restart(host).into(),
         steps: vec![Step::Manual {
             node: host.name.clone().into(),
-            text: "back up the directory; replace ADDRESS with the address of this host that the other nodes reach; add \
-                   DataPathAddr or DataPathPort if the swarm was created with them"
-                .into(),
+            text: format!(
+                "check that {addr} is the address that the other nodes know, and add DataPathAddr or DataPathPort if the swarm \
+                   was created with them"
+            ),
             commands: vec![
                 "systemctl stop docker docker.socket".into(),
                 format!("cp -a {0} {0}.broken", shell_quote(&format!("{}/swarm", root(host)))),
@@ -164,10 +169,10 @@ fn rejoin(host: &Host, manager: bool, view: &View<'_>) -> Remedy {
             impact: "Services, networks and secrets that are newer than the backup are lost. Without a backup the swarm has \
                      to be created again."
                 .into(),
-            steps: vec![restore(
-                "this node knows no other manager: check the disk, restore the directory from a backup, and force a new \
-                 cluster from it",
-            )],
+            steps: vec![
+                Step::manual(node(), "this node knows no other manager: check the disk, and restore a backup", ["swarm-doctor restore BACKUP".into()]),
+                restore("restore a copy of the directory, and force a new cluster from it").instead(),
+            ],
         };
     }
     let mut steps = Vec::new();

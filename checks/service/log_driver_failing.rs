@@ -59,12 +59,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             impact: "Setting another log driver or mode restarts the tasks of the service.".into(),
             steps: vec![Step::Manual {
                 node: host.name.clone().into(),
-                text: "check that the server of the log driver answers; then set the mode non-blocking for the services".into(),
+                text: "check that the server of the log driver answers; this lists its address for each container. With the log option \
+                       mode=non-blocking a slow server does not stall a program".into(),
                 commands: vec![
                     "docker ps --quiet | xargs docker inspect --format '{{.Name}} {{json .HostConfig.LogConfig}}'".into(),
-                    format!(
-                        "docker service update --log-driver {driver} --log-opt mode=non-blocking --log-opt max-buffer-size=4m SERVICE"
-                    ),
                 ],
             }],
         });

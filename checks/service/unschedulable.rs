@@ -188,7 +188,7 @@ impl Scheduling<'_> {
         } else if task.error.contains("max replicas per node") {
             self.too_many(&fit, open.len())
         } else if task.error.contains("host-mode port") {
-            self.host_port()
+            self.host_port(open.len())
         } else if task.error.contains("unsupported platform") {
             self.platform(&open)
         } else if task.error.contains("missing plugin") {
@@ -512,7 +512,7 @@ impl Scheduling<'_> {
         }
     }
 
-    fn host_port(&self) -> Diagnosis {
+    fn host_port(&self, open: usize) -> Diagnosis {
         let own: Vec<u16> =
             self.service.ports.iter().filter(|port| !port.ingress).map(|port| port.published).collect();
         let holder = self.others.iter().find(|other| {
@@ -520,6 +520,12 @@ impl Scheduling<'_> {
                 && other.ports.iter().any(|port| !port.ingress && own.contains(&port.published))
         });
         let ports = listed(&own);
+        let fewer = self
+            .service
+            .replicas
+            .filter(|wanted| *wanted > open as u64)
+            .map(|_| format!("--replicas {open} "));
+        let fewer = fewer.unwrap_or_default();
         let reason = match holder {
             Some(other) => format!("service {} holds host port {ports} on the nodes", other.name),
             None => format!("other tasks of this service hold host port {ports} on the nodes"),
@@ -529,7 +535,7 @@ impl Scheduling<'_> {
             nodes: Vec::new(),
             instruction: match holder {
                 Some(_) => "publish another host port",
-                None => "let updates stop the old task before they start the new one, and want no more tasks than nodes",
+                None => "run no more tasks than nodes, and let updates stop the old task before they start the new one",
             }
             .into(),
             commands: match holder {
@@ -541,7 +547,7 @@ impl Scheduling<'_> {
                     .map(|port| publish_in_host_mode(&self.service.name, port, free_port(port.published, self.others), port.target))
                     .collect(),
                 None => vec![format!(
-                    "docker service update --update-order stop-first {}",
+                    "docker service update --update-order stop-first {fewer}{}",
                     shell_quote(&self.service.name)
                 )],
             },

@@ -3,7 +3,7 @@
 use super::files::{self, Mount};
 use super::{Artifact, Place, Session, apart, why};
 use crate::container;
-use facts::host::Disk;
+use facts::host::{ContainerLog, Disk};
 use facts::{Why, artifact};
 use nix::errno::Errno;
 use nix::sys::statvfs::{FsFlags, statvfs};
@@ -84,7 +84,25 @@ fn free_space(path: &Path, shown: String, shared: bool) -> Result<Option<Disk>, 
         read_only: read_only && (shared || mount.is_none_or(|mount| mount.read_only)),
         file_system: mount.map(|mount| mount.kind.to_owned()),
         task_database_bytes: path.join(Disk::TASK_DATABASE).metadata().ok().map(|file| file.len()),
+        largest_logs: if stat.blocks_available() < stat.blocks() / 5 {
+            largest_logs(path)
+        } else {
+            Vec::new()
+        },
     }))
+}
+
+/// The three largest logs of the first 5,000 containers below a data root.
+fn largest_logs(data_root: &Path) -> Vec<ContainerLog> {
+    let log_of = |entry: std::fs::DirEntry| {
+        let log = ContainerLog { container: entry.file_name().into_string().ok()?, bytes: 0 };
+        Some(ContainerLog { bytes: data_root.join(log.path()).metadata().ok()?.blocks() * 512, ..log })
+    };
+    let containers = std::fs::read_dir(data_root.join("containers")).into_iter().flatten().flatten();
+    let mut logs: Vec<ContainerLog> = containers.take(5000).filter_map(log_of).collect();
+    logs.sort_by_key(|log| std::cmp::Reverse(log.bytes));
+    logs.truncate(3);
+    logs
 }
 
 #[cfg(test)]

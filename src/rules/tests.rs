@@ -91,7 +91,7 @@ fn each_fault_of_a_file_has_its_place_and_what_may_have_been_meant() {
         5,
         "message = \"{host.disk.inode}\"",
         "rule.toml:5:23: host.disk has no field \"inode\"; did you mean inodes?; it has available_bytes, file_system, inodes, \
-         inodes_free, path, read_only, size_bytes, task_database_bytes",
+         inodes_free, largest_logs, path, read_only, size_bytes, task_database_bytes",
     );
     with_line(
         5,

@@ -13,6 +13,8 @@ use crate::report::Report;
 /// Time limit of the commands of one step, and for the swarm to recover after the last one.
 const TYPING: Duration = Duration::from_secs(150);
 const RECOVERY: Duration = Duration::from_secs(75);
+/// After this time another first finding is not an after-effect, and its remedy is typed too, once.
+const SECOND: Duration = Duration::from_secs(45);
 /// Checks that read the log report a failure for up to 150 s after its last line.
 const FADING: Duration = Duration::from_secs(180);
 
@@ -55,9 +57,19 @@ const POSSESSIONS: &str = r#"
 pub(crate) fn heal(lab: &Lab, from: &Node, members: usize) -> Result<()> {
     let before = possessions(lab);
     let mut typed = Vec::new();
-    let healed = type_remedy(lab, from, &mut typed, true).and_then(|()| {
-        let began = Instant::now();
+    let healed = type_remedy(lab, from, &[], &mut typed, true).and_then(|()| {
+        let (mut began, mut more) = (Instant::now(), true);
         while let Err(trouble) = trouble(lab, from, members, &typed) {
+            // A fault may have two causes, or hit two nodes.
+            let first = Report::of(from, &[])?.findings().next().map(subject_and_check);
+            if first.is_some_and(|it| typed.iter().all(|step| step.finding != it))
+                && began.elapsed() > SECOND
+                && more
+            {
+                more = false;
+                type_remedy(lab, from, &[], &mut typed, true)?;
+                began = Instant::now();
+            }
             if began.elapsed() > if trouble.is::<Logged>() { FADING } else { RECOVERY } {
                 return Err(trouble);
             }
@@ -83,16 +95,26 @@ impl fmt::Display for Logged {
 
 /// The commands of one step, typed on one node.
 struct Typed {
-    /// The check of its finding.
-    check: Value,
+    /// The subject and the check of its finding.
+    finding: (String, Value),
     log: String,
 }
 
-fn type_remedy(lab: &Lab, from: &Node, typed: &mut Vec<Typed>, may_follow: bool) -> Result<()> {
-    let report = Report::of(from, &[])?;
+fn subject_and_check(finding: &Value) -> (String, Value) {
+    (crate::report::subject_of(finding), finding["check"].clone())
+}
+
+fn type_remedy(
+    lab: &Lab,
+    from: &Node,
+    run: &[String],
+    typed: &mut Vec<Typed>,
+    may_follow: bool,
+) -> Result<()> {
+    let report = Report::of(from, run)?;
     let finding = report.findings().next().with_context(|| format!("no finding on {}", from.name()))?;
     let steps = finding["remedy"]["steps"].as_array().into_iter().flatten();
-    // Whether the step before asked another node, which had nothing to say.
+    // Whether the step before had no command, or asked another node that had nothing to say.
     let mut unanswered = false;
     for step in steps {
         if step["alternative"] == true && !std::mem::take(&mut unanswered) {
@@ -100,7 +122,11 @@ fn type_remedy(lab: &Lab, from: &Node, typed: &mut Vec<Typed>, may_follow: bool)
         }
         let commands: Vec<&str> =
             step["commands"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+        // No command edits JSON: the report offers `--fix` for it.
+        let edits = step["kind"] == "edit-json" || step["kind"] == "repair-json";
+        let commands = if edits { vec!["swarm-doctor run --fix=disruptive --yes"] } else { commands };
         if commands.is_empty() {
+            unanswered = true;
             continue;
         }
         let nodes = named(lab, from, step["node"].as_str().unwrap_or_default())?;
@@ -109,9 +135,13 @@ fn type_remedy(lab: &Lab, from: &Node, typed: &mut Vec<Typed>, may_follow: bool)
             let has_finding =
                 |node: &&&Node| Report::of(node, &[]).is_ok_and(|it| it.findings().next().is_some());
             if let Some(node) = nodes.iter().find(has_finding) {
-                return type_remedy(lab, node, typed, false);
+                return type_remedy(lab, node, &[], typed, false);
             }
             unanswered = true;
+        }
+        if may_follow && commands == ["swarm-doctor run --all-nodes"] {
+            lab.start_ssh()?;
+            return type_remedy(lab, nodes[0], &["run", "--all-nodes"].map(str::to_owned), typed, false);
         }
         let script =
             with_token(&commands.join("\n"), step["text"].as_str().unwrap_or_default(), lab, &nodes)?;
@@ -120,7 +150,7 @@ fn type_remedy(lab: &Lab, from: &Node, typed: &mut Vec<Typed>, may_follow: bool)
             let said = run.map_or_else(|error| format!("{error:#}"), |output| output.stderr);
             let said = said.lines().last().map(|line| format!(" ({line})")).unwrap_or_default();
             let log = format!("{}: {}{said}", node.name(), commands.join("; "));
-            typed.push(Typed { check: finding["check"].clone(), log });
+            typed.push(Typed { finding: subject_and_check(finding), log });
         }
     }
     ensure!(!typed.is_empty(), "the remedy has no command");
@@ -176,8 +206,9 @@ fn trouble(lab: &Lab, from: &Node, members: usize, typed: &[Typed]) -> Result<()
     }
     for node in std::iter::once(from).chain(members.iter().filter(|it| it.name() != from.name())) {
         let report = Report::of(node, &[])?;
-        let remains =
-            |it: &&Value| it["severity"] == "error" || typed.iter().any(|step| step.check == it["check"]);
+        let remains = |it: &&Value| {
+            it["severity"] == "error" || typed.iter().any(|step| step.finding == subject_and_check(it))
+        };
         if let Some(finding) = report.findings().find(remains) {
             let text = format!("{} reports {}", node.name(), crate::report::line(finding));
             let is_logged = finding["evidence"][0]["line"].is_number();
