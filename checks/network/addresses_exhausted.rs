@@ -21,7 +21,7 @@ check! {
     /// Source: swarmkit `manager/allocator`; moby `daemon/cluster/executor/container/executor.go`.
     "network/addresses-exhausted": Error, "an overlay has no free address";
     healthy "every overlay has a free address for each task";
-    needs Networks, Services, Tasks, Nodes;
+    needs Networks, Services, Tasks, Nodes, Info;
     explains FreeAddress;
     for each Host: run
 }

@@ -20,7 +20,7 @@ check! {
     /// Source: swarmkit `manager/allocator/cnmallocator`; Docker docs "Manage swarm service networks".
     "network/addresses-low": Warning, "an overlay has few free addresses";
     healthy "every overlay has enough free addresses";
-    needs Networks, Services, Nodes;
+    needs Networks, Services, Nodes, Info;
     for each Host: run
 }
 

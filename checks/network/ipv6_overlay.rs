@@ -20,7 +20,7 @@ check! {
     /// Source: docker/for-linux#973, moby#48116, moby#52469; moby `daemon/libnetwork/cnmallocator/networkallocator.go`.
     "network/ipv6-overlay": Warning, "an overlay network has IPv6 addresses that the swarm does not assign";
     healthy "no overlay network has an IPv6 subnet";
-    needs Networks, Info;
+    needs Networks, Info, Services;
     for each Cluster: run
 }
 

@@ -22,7 +22,7 @@ check! {
     /// Source: swarmkit `manager/allocator/network.go`.
     "network/subnet-missing": Error, "the swarm assigned no subnet to a network";
     healthy "every overlay has a subnet";
-    needs Networks, Services, EngineLog, Version;
+    needs Networks, Services, EngineLog, Version, Info;
     shows Subnet;
     for each Host: run
 }

@@ -35,7 +35,7 @@ check! {
     /// Source: Docker docs "Use Swarm mode routing mesh" and `docker swarm init --data-path-port`.
     "network/vxlan-blocked": Error, "overlay packets do not pass between nodes";
     healthy "overlay packets pass between nodes";
-    needs Overlays, Probes, SwarmState, Nodes, EngineLog, Info, Interfaces;
+    needs Overlays, Probes, SwarmState, Nodes, EngineLog, Info, Interfaces, Firewall;
     shows Overlay;
     for each Host: run
 }

@@ -35,7 +35,7 @@ pub(crate) fn leave_first(host: &Host) -> Remedy {
     // The engine refuses until it has become a worker, and without `--force` if its swarm component does not run.
     let leave = match swarm.is_some_and(|it| it.state != LocalState::Active) {
         true => "docker swarm leave --force",
-        false if is_manager => "for try in $(seq 30); do docker swarm leave && break; sleep 2; done",
+        false if is_manager => "for _ in $(seq 30); do docker swarm leave && break; sleep 2; done",
         false => "docker swarm leave",
     };
     steps.push(Step::manual(name, "leave, then repeat the command that was refused", [leave.into()]));

@@ -141,7 +141,7 @@ pub(crate) fn remove_old_entry(node: &NodeName, view: &View<'_>) -> Step {
     }
     let id = id.map_or_else(|| "OLD-ID".to_owned(), |id| shell_quote(id.as_str()));
     // The managers take some seconds to notice that it is down.
-    commands.push(format!("for try in $(seq 30); do docker node rm {id} && break; sleep 2; done"));
+    commands.push(format!("for _ in $(seq 30); do docker node rm {id} && break; sleep 2; done"));
     Step::Manual {
         // It comes last, so it must not look like a part of what this manager does first.
         node: Target::AnyManager,

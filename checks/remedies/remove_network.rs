@@ -82,7 +82,7 @@ fn updates(service: &Service, networks: &[Network]) -> Option<(String, String)> 
 
 /// Removes and creates a network. Both are refused for some seconds, until tasks have stopped and the node has let the old one go.
 fn patiently(wanted: &Network) -> [String; 2] {
-    let retried = |command: String| format!("for try in $(seq 45); do {command} && break; sleep 2; done");
+    let retried = |command: String| format!("for _ in $(seq 45); do {command} && break; sleep 2; done");
     // The command asks before it removes the ingress network, and would take the next pasted line as the answer.
     let answer = if wanted.ingress { "echo y | " } else { "" };
     let remove = format!("{answer}docker network rm {}", shell_quote(&wanted.name));

@@ -27,7 +27,7 @@ check! {
     /// Source: swarmkit `node/node.go`, `ca/certificates.go`, `manager/state/raft/storage.go`; moby#34827, swarmkit#2959.
     "swarm/state-damaged": Error, "a state file of the engine is unusable";
     healthy "the state files of the engine are usable";
-    needs Info, EngineProcess, EngineLog, SwarmState, Certificates, Nodes;
+    needs Info, EngineProcess, EngineLog, SwarmState, Certificates, Nodes, Interfaces;
     shows StateFiles;
     for each Host: run
 }

@@ -38,7 +38,7 @@ pub struct Fault {
     pub esp: bool,
     /// Known not to be reported yet, with the reason.
     pub owed: Option<String>,
-    /// Why no printed command can cure it, so that `--as-printed` does not try.
+    /// Why no printed command can fix it, so that `--as-printed` does not try.
     pub person: Option<String>,
     /// Variables with their values; each combination is a separate fault.
     #[serde(default)]

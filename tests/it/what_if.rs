@@ -21,24 +21,23 @@ fn lines(diagnosis: &Diagnosis) -> String {
     diagnosis.all_findings().map(|it| format!("{} {}\n", it.severity.as_str(), it.summary)).collect()
 }
 
-/// The prediction for draining node1, where `api` runs, after a change of that service.
+/// The prediction for draining node1, where `shop_db` runs, after a change of that service.
 fn drained(edit: impl FnOnce(&mut facts::service::Service)) -> Diagnosis {
-    predicted(
-        "client-and-server/node1",
-        &Change { drain: Some("node1".into()), ..Change::default() },
-        |snapshot| {
-            let Fact::Seen(services) = &mut snapshot.services else { panic!("no services") };
-            services.value.iter_mut().for_each(|service| service.placement.constraints.clear());
-            edit(services.value.iter_mut().find(|service| service.name == "api").unwrap());
-        },
-    )
+    predicted("stack-on-29/node1", &Change { drain: Some("node1".into()), ..Change::default() }, |snapshot| {
+        let Fact::Seen(services) = &mut snapshot.services else { panic!("no services") };
+        for service in &mut services.value {
+            service.placement.constraints.clear();
+            service.mounts.clear();
+        }
+        edit(services.value.iter_mut().find(|service| service.name == "shop_db").unwrap());
+    })
 }
 
 #[test]
 fn a_drain_without_an_error_ends_with_its_steps() {
     let diagnosis = drained(|_| ());
     assert!(
-        lines(&diagnosis).contains("warning api would be down until its task has started"),
+        lines(&diagnosis).contains("warning shop_db would be down until its task has started"),
         "{}",
         lines(&diagnosis)
     );
@@ -48,18 +47,19 @@ fn a_drain_without_an_error_ends_with_its_steps() {
 
 #[test]
 fn a_pinned_service_and_a_local_volume_stop_a_drain() {
-    let pinned = drained(|api| api.placement.constraints.push("node.hostname==node1".into()));
+    let pinned = drained(|db| db.placement.constraints.push("node.hostname==node1".into()));
     assert!(
-        lines(&pinned).contains("error without node1, api would run 0 of 1 tasks: no other node satisfies")
+        lines(&pinned)
+            .contains("error without node1, shop_db would run 0 of 1 tasks: no other node satisfies")
     );
     assert!(pinned.next.is_empty());
     let volume = Mount { kind: "volume".into(), source: "data".into(), ..Mount::default() };
     assert!(
-        lines(&drained(|api| api.mounts.push(volume.clone())))
+        lines(&drained(|db| db.mounts.push(volume.clone())))
             .contains("its local volume data would stay on node1")
     );
     let shared = Mount { options: [("device".into(), ":/export".into())].into(), ..volume };
-    assert!(!lines(&drained(|api| api.mounts.push(shared))).contains("volume"));
+    assert!(!lines(&drained(|db| db.mounts.push(shared))).contains("volume"));
 }
 
 #[test]
