@@ -1,5 +1,6 @@
 //! What a check says when something is wrong, and the evidence it has to bring.
 
+use crate::catalogue::{Found, Row};
 use crate::{Condition, Meta, Remedy, Role, Str};
 use facts::host::Protocol;
 use facts::{Gap, NodeName, Seen, Source, Timestamp};
@@ -207,6 +208,8 @@ pub struct Finding {
     pub subject: Subject,
     /// One sentence with the values first-hand, and no advice.
     pub summary: String,
+    /// The id of the row of the catalogue that names its cause.
+    pub known_error: Option<&'static str>,
     /// Never empty: [`Findings::report`] demands the first.
     evidence: Vec<Evidence>,
     /// Where else it is felt.
@@ -287,6 +290,19 @@ impl Finding {
     pub(crate) fn rests_on(&mut self, condition: Condition) -> &mut Self {
         debug_assert!(self.role.may_rest_on.contains(&condition), "{}: {condition:?}", self.check);
         self.rests_on.push(condition);
+        self
+    }
+
+    /// Names the known error that is its cause, if there is one.
+    pub(crate) fn known_error<'f>(&mut self, error: impl Into<Option<&'f Found>>) -> &mut Self {
+        self.known_error = error.into().map(|error| error.row.id.as_str());
+        self
+    }
+
+    /// Says that its evidence points to the conditions of these rows, as far as its check lists them.
+    pub(crate) fn rests_on_those_of(&mut self, rows: impl Iterator<Item = &'static Row>) -> &mut Self {
+        let listed = self.role.may_rest_on;
+        self.rests_on.extend(rows.filter_map(|row| row.condition).filter(|it| listed.contains(it)));
         self
     }
 
@@ -431,6 +447,7 @@ impl<'a> Findings<'a> {
             confidence: Confidence::High,
             subject,
             summary: summary.into(),
+            known_error: None,
             evidence: vec![first],
             felt: Vec::new(),
             remedy: None,

@@ -2,6 +2,7 @@
 
 #[macro_use]
 mod check;
+pub mod catalogue;
 pub mod conditions;
 mod finding;
 mod firewall_change;

@@ -1,6 +1,7 @@
 //! The snapshot, with what checks join on.
 
 use crate::Thresholds;
+use crate::catalogue::KnownErrors;
 use crate::index::Index;
 use facts::link::Peer;
 use facts::swarm::Node;
@@ -14,6 +15,8 @@ pub struct View<'a> {
     pub snapshot: &'a Snapshot,
     /// From where on something is said.
     pub thresholds: Thresholds,
+    /// What texts mean.
+    pub errors: KnownErrors,
     /// Machines by the address that they advertise, where several were looked at.
     pub names: Option<&'a BTreeMap<IpAddr, NodeName>>,
     /// Look-ups in the lists of the snapshot.
@@ -23,7 +26,8 @@ pub struct View<'a> {
 impl<'a> View<'a> {
     /// A view of a snapshot.
     pub fn of(snapshot: &'a Snapshot) -> Self {
-        Self { snapshot, thresholds: Thresholds::default(), names: None, index: Index::default() }
+        let (thresholds, errors) = (Thresholds::default(), KnownErrors::BUILT_IN);
+        Self { snapshot, thresholds, errors, names: None, index: Index::default() }
     }
 
     /// The entry of a host in the node list; `None` where the list has no such entry.

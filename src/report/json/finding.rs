@@ -14,6 +14,8 @@ pub(in crate::report) struct OneFinding<'a> {
     certainty: &'static str,
     subject: JsonSubject<'a>,
     summary: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    known_error: Option<&'a str>,
     evidence: Vec<Proof<'a>>,
     remedy: Option<JsonRemedy<'a>>,
     /// Absent in a consequence.
@@ -83,6 +85,7 @@ fn one(finding: &Finding) -> OneFinding<'_> {
         certainty: certainty(finding.confidence),
         subject: json_subject(&finding.subject),
         summary: &finding.summary,
+        known_error: finding.known_error,
         evidence: finding.evidence().iter().map(proof).collect(),
         remedy: finding.remedy.as_ref().map(json_remedy),
         consequences: None,

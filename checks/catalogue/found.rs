@@ -1,0 +1,115 @@
+//! A row with the values of one text, and the pass that puts them into its templates.
+
+use super::pattern::Text;
+use super::{Kind, Node, Row, When};
+use crate::{Step, Target, shell_quote};
+use std::collections::BTreeMap;
+
+/// A known error in a text.
+#[derive(Clone, Debug)]
+pub struct Found {
+    /// Its row.
+    pub row: &'static Row,
+    text: String,
+    values: BTreeMap<String, String>,
+}
+
+impl Found {
+    /// The row with what its patterns find in the text. The first value of each name counts.
+    pub(crate) fn of(row: &'static Row, text: &str) -> Self {
+        let prepared = Text::of(text);
+        let patterns = row.patterns.iter().chain(&row.also).chain(&row.values).rev();
+        let values = patterns.flat_map(|it| it.values(&prepared));
+        let values = values.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        Self { row, text: text.to_owned(), values }
+    }
+
+    /// What the text means in a circumstance, if that holds.
+    pub(crate) fn when(self, when: When, holds: bool) -> Self {
+        let replaces = |row: &&Row| {
+            row.when == Some(when)
+                && (row.instead_of.is_empty() || row.instead_of.contains(&self.row.id))
+                && row.matches(&Text::of(&self.text))
+        };
+        let rows = self.row.place().filter(|_| holds).map(|place| place.rows()).unwrap_or_default();
+        match rows.iter().find(replaces) {
+            Some(row) => Self { row, ..self },
+            None => self,
+        }
+    }
+
+    /// Adds a value from other facts.
+    pub(crate) fn with(mut self, name: &str, value: impl Into<String>) -> Self {
+        self.values.insert(name.to_owned(), value.into());
+        self
+    }
+
+    /// The value of a placeholder.
+    pub fn value(&self, name: &str) -> Option<&str> {
+        self.values.get(name).map(String::as_str)
+    }
+
+    pub(crate) fn is(&self, kind: Kind) -> bool {
+        self.row.kind == Some(kind)
+    }
+
+    /// The cause, as a clause.
+    pub fn cause(&self) -> String {
+        self.filled(&self.row.cause)
+    }
+
+    /// What to do.
+    pub fn remedy(&self) -> String {
+        self.filled(&self.row.remedy)
+    }
+
+    /// The commands of the remedy.
+    pub fn commands(&self) -> Vec<String> {
+        self.row.commands.iter().map(|command| self.command(command)).collect()
+    }
+
+    /// The node on which the remedy is applied, for an error on this one.
+    pub(crate) fn target(&self, node: impl Into<Target>) -> Target {
+        if self.row.on == Node::Manager { Target::AnyManager } else { node.into() }
+    }
+
+    /// The remedy as a step, for an error on this node.
+    pub(crate) fn step(&self, node: impl Into<Target>) -> Step {
+        Step::Manual { node: self.target(node), text: self.remedy(), commands: self.commands() }
+    }
+
+    pub(crate) fn filled(&self, template: &str) -> String {
+        fill(template, |name, _| self.value(name).map(str::to_owned))
+    }
+
+    /// Each value is one word for the shell. Where the template may have opened quotes, only a value that needs none is safe.
+    pub(crate) fn command(&self, template: &str) -> String {
+        fill(template, |name, before| {
+            let value = self.value(name).filter(|value| !is_cut(value, &self.text))?;
+            let is_open = before.contains(['"', '`', '\\']) || before.matches('\'').count() % 2 == 1;
+            Some(shell_quote(value)).filter(|quoted| !is_open || quoted == value)
+        })
+    }
+}
+
+/// `docker service ps` cuts its columns: a command must not take the beginning of a path for the path.
+fn is_cut(value: &str, text: &str) -> bool {
+    value.contains('…') || text.split_once('…').is_some_and(|(before, _)| before.ends_with(value))
+}
+
+/// Replaces each `{name}` in one pass, by its name in capitals where it has no value. `value` also gets the template before it.
+/// `{{end}}` of Go and `${name}` of a shell stay.
+pub(super) fn fill(template: &str, mut value: impl FnMut(&str, &str) -> Option<String>) -> String {
+    let is_name =
+        |name: &&str| !name.is_empty() && name.chars().all(|it| it.is_ascii_lowercase() || it == '_');
+    let (mut filled, mut done) = (String::new(), 0);
+    for (at, _) in template.match_indices('{') {
+        let (before, rest) = (&template[..at], &template[at + 1..]);
+        let name = rest.split_once('}').map(|(name, _)| name).filter(is_name);
+        let Some(name) = name.filter(|_| !before.ends_with(['{', '$'])) else { continue };
+        filled += &template[done..at];
+        filled += &value(name, before).unwrap_or_else(|| name.to_ascii_uppercase());
+        done = at + name.len() + 2;
+    }
+    filled + &template[done..]
+}

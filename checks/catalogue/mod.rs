@@ -1,0 +1,71 @@
+//! The catalogue of known errors: what a text means and what to do about it, as rows in `errors/*.toml`.
+//! `docs/rules/errors.md` describes the format.
+
+mod found;
+mod pattern;
+mod place;
+mod row;
+mod verify;
+
+pub use found::Found;
+pub use pattern::Pattern;
+pub use place::Place;
+pub use row::{Kind, Node, Row, When};
+
+use pattern::Text;
+use serde::de::DeserializeOwned;
+
+/// The rows of a user, and behind them the built-in ones. The first row that matches a text explains it.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct KnownErrors {
+    /// The rows of the user.
+    pub own: &'static [&'static Row],
+}
+
+impl KnownErrors {
+    /// Without rows of a user.
+    pub const BUILT_IN: Self = Self { own: &[] };
+
+    /// The rows that match a text from this place, in their order.
+    pub fn matching(self, place: Place, text: &str) -> impl Iterator<Item = &'static Row> {
+        let text = Text::of(text);
+        self.rows(place).filter(move |row| row.when.is_none() && row.matches(&text))
+    }
+
+    /// What a text from this place means.
+    pub fn find(self, place: Place, text: &str) -> Option<Found> {
+        self.matching(place, text).next().map(|row| Found::of(row, text))
+    }
+
+    /// The first row that matches any of several texts.
+    pub(crate) fn find_among(self, place: Place, texts: &[&str]) -> Option<Found> {
+        let known: Vec<Found> = texts.iter().filter_map(|text| self.find(place, text)).collect();
+        self.rows(place).find_map(|row| known.iter().find(|found| found.row.id == row.id)).cloned()
+    }
+
+    fn rows(self, place: Place) -> impl Iterator<Item = &'static Row> {
+        // The errors that end a program count wherever those count that it may survive.
+        let before = (place == Place::Program).then_some(Place::ProgramExit);
+        let own = self.own.iter().copied().filter(move |row| [Some(place), before].contains(&row.place()));
+        own.chain(before.into_iter().chain([place]).flat_map(Place::rows))
+    }
+}
+
+/// Whether a text is a sign of this kind.
+pub(crate) fn shows(kind: Kind, text: &str) -> bool {
+    let text = Text::of(text);
+    Place::Sign.rows().iter().any(|row| row.kind == Some(kind) && row.matches(&text))
+}
+
+/// Whether a line of a container's log says that a member has its cluster or lacks it. The collector keeps such lines.
+pub fn is_about_cluster(line: &str) -> bool {
+    let text = Text::of(line);
+    let mut rows = [Place::AppCluster, Place::Nifi].into_iter().flat_map(Place::rows);
+    rows.any(|row| row.matches(&text) || row.over.iter().any(|pattern| pattern.is_in(&text)))
+}
+
+/// The content of a data file that is part of the program.
+#[expect(clippy::panic, reason = "a test reads each of these files")]
+pub(crate) fn embedded<T: DeserializeOwned>(text: &str) -> T {
+    toml::from_str(text).unwrap_or_else(|error| panic!("a file in checks/catalogue is not valid: {error}"))
+}

@@ -1,0 +1,93 @@
+//! The matcher: a regular expression that ignores letter case and line breaks. It is compiled only when a text has its words.
+
+use regex::{Regex, RegexBuilder};
+use regex_syntax::hir::{Hir, HirKind};
+use serde::Deserialize;
+use std::sync::OnceLock;
+
+/// A text, prepared for many patterns: as it is and, if it has several lines, unwrapped; each also in lower case.
+pub(super) struct Text(Vec<(String, String)>);
+
+impl Text {
+    pub(super) fn of(text: &str) -> Self {
+        let unwrapped = text.contains('\n').then(|| text.split_whitespace().collect::<Vec<_>>().join(" "));
+        let forms = std::iter::once(text.to_owned()).chain(unwrapped);
+        Self(forms.map(|form| (form.to_ascii_lowercase(), form)).collect())
+    }
+}
+
+/// A regular expression of a row.
+#[derive(Debug, Deserialize)]
+#[serde(try_from = "String")]
+pub struct Pattern {
+    /// As it is written.
+    pub written: String,
+    /// Each match has one of these, in lower case. Empty where no words are certain.
+    pub phrases: Vec<String>,
+    /// Whether it is nothing but its phrase.
+    is_plain: bool,
+    regex: OnceLock<Result<Regex, regex::Error>>,
+}
+
+impl TryFrom<String> for Pattern {
+    type Error = String;
+
+    fn try_from(written: String) -> Result<Self, String> {
+        let hir = regex_syntax::parse(&written).map_err(|error| match error {
+            regex_syntax::Error::Parse(error) => format!("not a regular expression: {}", error.kind()),
+            other => format!("not a regular expression: {other}"),
+        })?;
+        let phrases = phrases(&hir).unwrap_or_default();
+        let is_plain = hir.properties().is_literal() && !phrases.is_empty() && !written.contains("(?");
+        Ok(Self { written, phrases, is_plain, regex: OnceLock::new() })
+    }
+}
+
+impl Pattern {
+    /// The compiled expression; `None` for plain words.
+    pub(super) fn regex(&self) -> Option<&Result<Regex, regex::Error>> {
+        let compile =
+            || RegexBuilder::new(&self.written).case_insensitive(true).dot_matches_new_line(true).build();
+        (!self.is_plain).then(|| self.regex.get_or_init(compile))
+    }
+
+    /// The form of the text that matches.
+    fn form<'t>(&self, text: &'t Text) -> Option<&'t str> {
+        let matches = |(lower, form): &&(String, String)| {
+            (self.phrases.is_empty() || self.phrases.iter().any(|it| facts::log::has_part(lower, it)))
+                && self.regex().is_none_or(|regex| regex.as_ref().is_ok_and(|regex| regex.is_match(form)))
+        };
+        text.0.iter().find(matches).map(|(_, form)| form.as_str())
+    }
+
+    pub(super) fn is_in(&self, text: &Text) -> bool {
+        self.form(text).is_some()
+    }
+
+    /// What its named groups match in a text.
+    pub(super) fn values<'a>(&'a self, text: &'a Text) -> Vec<(&'a str, &'a str)> {
+        let Some((form, Ok(regex))) = self.form(text).and_then(|form| Some((form, self.regex()?))) else {
+            return Vec::new();
+        };
+        let found = regex.captures(form);
+        let value = |name| Some((name, found.as_ref()?.name(name)?.as_str()));
+        regex.capture_names().flatten().filter_map(value).collect()
+    }
+}
+
+/// Phrases of which each match has one.
+fn phrases(hir: &Hir) -> Option<Vec<String>> {
+    match hir.kind() {
+        // Only ASCII letters are put in lower case.
+        HirKind::Literal(words) if words.0.is_ascii() => {
+            Some(vec![String::from_utf8_lossy(&words.0).to_ascii_lowercase()])
+        }
+        HirKind::Capture(group) => phrases(&group.sub),
+        HirKind::Repetition(repeated) if repeated.min > 0 => phrases(&repeated.sub),
+        HirKind::Concat(parts) => {
+            parts.iter().filter_map(phrases).max_by_key(|all| all.iter().map(String::len).min())
+        }
+        HirKind::Alternation(cases) => Some(cases.iter().map(phrases).collect::<Option<Vec<_>>>()?.concat()),
+        _ => None,
+    }
+}

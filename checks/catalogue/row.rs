@@ -1,0 +1,158 @@
+//! One known error. `docs/rules/errors.md` describes its fields.
+
+use super::pattern::Text;
+use super::{Pattern, Place};
+use crate::Condition;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
+
+/// A known error.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Row {
+    /// The name of its place, a slash, and its own name.
+    pub id: String,
+    /// One of these has to match.
+    pub patterns: Vec<Pattern>,
+    /// All of these have to match, too.
+    pub also: Vec<Pattern>,
+    /// None of these may match.
+    pub unless: Vec<Pattern>,
+    /// These only fill placeholders.
+    pub values: Vec<Pattern>,
+    /// It counts only in this circumstance.
+    pub when: Option<When>,
+    /// The rows that it replaces then; empty for any.
+    pub instead_of: Vec<String>,
+    /// The programs that write it, by [`facts::app::Program::name`].
+    pub programs: Vec<String>,
+    /// A later line that matches one of these ends it.
+    pub over: Vec<Pattern>,
+    /// What checks do with it, besides showing it.
+    pub kind: Option<Kind>,
+    /// The check that judges the text.
+    pub check: Option<String>,
+    /// The condition that it shows broken.
+    #[serde(deserialize_with = "condition")]
+    pub condition: Option<Condition>,
+    /// Other causes have the same words.
+    pub ambiguous: bool,
+    /// The cause, as a clause.
+    pub cause: String,
+    /// The title of the remedy.
+    pub title: String,
+    /// What to do.
+    pub remedy: String,
+    /// Where to do it.
+    pub on: Node,
+    /// The commands for it.
+    pub commands: Vec<String>,
+    /// Where its words are from.
+    pub source: String,
+    /// Texts that select it.
+    pub samples: Vec<String>,
+    /// Similar texts that do not.
+    pub counter_samples: Vec<String>,
+}
+
+/// Where a remedy is applied.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Node {
+    /// On the node with the error.
+    #[default]
+    Node,
+    /// On a manager.
+    Manager,
+}
+
+/// A circumstance that a check knows from other facts, and in which a text means something else.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum When {
+    /// The same task runs on another node.
+    RunsElsewhere,
+    /// The engine is a snap.
+    Snap,
+    /// The name of the image has neither a registry nor an owner.
+    OfficialName,
+    /// The image names a registry on localhost.
+    LocalRegistry,
+    /// The address in the text is a public one.
+    PublicAddress,
+    /// The manager has the address of the VM of Docker Desktop.
+    DockerDesktop,
+    /// dockerd reaches the manager through a proxy.
+    Proxy,
+}
+
+/// What checks do with an error, besides showing it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Kind {
+    /// The host `name` does not resolve.
+    Unresolved,
+    /// A program needs another one, and does not say at which host.
+    WithoutHost,
+    /// Another program holds the lock on its data.
+    DataInUse,
+    /// The remedy returns to the image before the last update, else to the version `name`.
+    EarlierImage,
+    /// The remedy gives the mount with the path `name` to the user of the container.
+    OwnMount,
+    /// The remedy mounts the secret `name` so that the user may read it.
+    ReadableSecret,
+    /// A health check calls a `program` that the image does not have.
+    MissingProgram,
+    /// A database file of bbolt is damaged.
+    DamagedDatabase,
+    /// A node lacks the image of a task.
+    MissingImage,
+    /// A connection could not be made or ended early.
+    Connection,
+    /// A warning reports a failure, not a fallback.
+    Failure,
+    /// Healthy engines write it while services, tasks and networks change.
+    Routine,
+    /// The same, unless it is repeated over a minute.
+    RoutineUnlessRepeated,
+    /// The engine refused a request, and its client has the reason.
+    Refusal,
+    /// The request was to create a swarm, or to join one.
+    Enter,
+    /// The request was to demote a manager.
+    Demote,
+    /// The request was to remove a node.
+    Remove,
+    /// The request was to leave the swarm.
+    Leave,
+    /// The request was to unlock a manager.
+    Unlock,
+}
+
+impl Row {
+    /// Where its text occurs; `None` where its id names no place.
+    pub fn place(&self) -> Option<Place> {
+        let (name, _) = self.id.split_once('/')?;
+        Place::ALL.iter().copied().find(|place| place.name() == name)
+    }
+
+    pub(super) fn matches(&self, text: &Text) -> bool {
+        let is_in = |pattern: &Pattern| pattern.is_in(text);
+        (self.patterns.is_empty() || self.patterns.iter().any(is_in))
+            && self.also.iter().all(is_in)
+            && !self.unless.iter().any(is_in)
+    }
+
+    /// Whether a later line shows that the error is over.
+    pub(crate) fn is_ended_by(&self, line: &str) -> bool {
+        let text = Text::of(line);
+        self.over.iter().any(|pattern| pattern.is_in(&text))
+    }
+}
+
+fn condition<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Condition>, D::Error> {
+    let name = String::deserialize(deserializer)?;
+    let named = Condition::ALL.iter().copied().find(|condition| format!("{condition:?}") == name);
+    named.map(Some).ok_or_else(|| D::Error::custom(format!("there is no condition {name:?}")))
+}
