@@ -1,5 +1,6 @@
 //! Where in dockerd or containerd a Go panic happened.
 
+use crate::catalogue::{Kind, shows};
 use facts::log::Line;
 
 /// The most lines after a panic in which its goroutine is looked for.
@@ -18,24 +19,11 @@ pub(super) fn package<'a>(lines: &'a [Line], panic: &Line) -> Option<&'a str> {
     frames(lines, panic).into_iter().find_map(package_of_frame)
 }
 
-/// What bbolt panics with when it reads a damaged file (bbolt `internal/common/page.go`, `internal/freelist`, `db.go`).
-const DAMAGED_DATABASE: &[&str] = &[
-    "Page expected to be",
-    "has unexpected type/flags",
-    "invalid page type",
-    "invalid page allocation",
-    "invalid freelist page",
-    "above high water mark",
-    "already freed",
-    "duplicated free page",
-    "freepages: ",
-];
-
 /// Whether a panic is about a damaged database file. Its words count where the log has no goroutine.
 pub(super) fn is_of_database(panic: &Line, package: Option<&str>) -> bool {
     match package {
         Some(package) => package.split('/').any(|part| part.ends_with("bolt")),
-        None => DAMAGED_DATABASE.iter().any(|words| panic.message.contains(words)),
+        None => shows(Kind::DamagedDatabase, &panic.message),
     }
 }
 
