@@ -83,24 +83,19 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         .filter(recent)
         .find(|line| unreachable(&line.message) || unreachable(line.error()));
     if let Some(exit) = containerd_exit(log).filter(|exit| line.is_some() || recent(exit))
-        && let Some(cause) = containerd_cause(&log.lines, exit)
+        && let Some(cause) = containerd_cause(&log.lines, exit, host, view)
     {
-        let (service, config) = (host.engine_service(), host.daemon_json_path());
-        let fill = |text: &str| cause.fill(text, &exit.message, &service, &config);
-        let mut commands = cause.commands(&exit.message, &service, &config);
-        commands.push(service.command("restart"));
-        let summary = format!("dockerd (pid {}) cannot start containers: {}", dockerd.pid, fill(cause.state));
+        let mut commands = cause.commands();
+        commands.push(host.engine_service().command("restart"));
+        let summary = format!("dockerd (pid {}) cannot start containers: {}", dockerd.pid, cause.cause());
         out.report(subject, summary, Evidence::absent(engine, "no process containerd"))
             .with(Evidence::log(log, exit))
+            .known_error(&cause)
             .remedy(Remedy {
-                title: fill(cause.title).into(),
+                title: cause.filled(&cause.row.title).into(),
                 risk: Risk::Manual,
                 impact: "All tasks on this node restart.".into(),
-                steps: vec![Step::Manual {
-                    node: host.name.clone().into(),
-                    text: fill(cause.text),
-                    commands,
-                }],
+                steps: vec![Step::Manual { node: host.name.clone().into(), text: cause.remedy(), commands }],
             });
         return Ok(());
     }

@@ -58,21 +58,21 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let reason = log.lines.iter().rev().filter(beside).find(is_reason);
     let Some(reason) = reason else { return Ok(()) };
     let oom = is_oom_kill(reason);
-    let exhausted = exit_cause(reason.program, &reason.message).filter(|_| is_exhaustion(reason));
+    let exhausted = exit_cause(reason.program, &reason.message, host, view).filter(|_| is_exhaustion(reason));
     let at = last.at.map(|at| at.strftime(" at %Y-%m-%d %H:%M:%S UTC").to_string()).unwrap_or_default();
     let times = if exits.len() == 1 { "once".to_owned() } else { format!("{} times", exits.len()) };
     let version = EngineVersion::of_log(log);
     let package = package(&log.lines, reason);
     let summary = if oom {
         format!("the kernel killed dockerd because memory was exhausted: {times}, last{at}; it was restarted")
-    } else if let Some(cause) = exhausted {
-        format!("dockerd ended {times}, last{at}, and was restarted: {}", cause.state)
+    } else if let Some(cause) = &exhausted {
+        format!("dockerd ended {times}, last{at}, and was restarted: {}", cause.cause())
     } else {
         let place = package.map(|package| format!(" in {package}")).unwrap_or_default();
         format!("dockerd crashed{place}: {times}, last{at}; it was restarted")
     };
     let finding = out.report(Subject::Node(host.name.clone()), summary, Evidence::log(log, reason));
-    finding.with(Evidence::log(log, last)).confidence(Confidence::Medium);
+    finding.with(Evidence::log(log, last)).confidence(Confidence::Medium).known_error(&exhausted);
     let (title, text, commands) = if oom {
         (
             "Free memory for dockerd on this node",
@@ -82,9 +82,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 "docker service update --limit-memory 512M SERVICE".to_owned(),
             ],
         )
-    } else if let Some(cause) = exhausted {
-        let commands = cause.commands(&reason.message, &host.engine_service(), &host.daemon_json_path());
-        ("Find out what exhausts the resources of dockerd", cause.text.to_owned(), commands)
+    } else if let Some(cause) = &exhausted {
+        ("Find out what exhausts the resources of dockerd", cause.remedy(), cause.commands())
     } else {
         let target = match fixed_panic(&frames(&log.lines, reason), version.as_ref()) {
             Some((row, fixed_in)) => format!("upgrade to {fixed_in}, which fixes it ({})", row.source),

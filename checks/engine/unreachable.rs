@@ -4,6 +4,7 @@ use super::exit_reason::{
 };
 use super::lifecycle::{Phase, phase, unfinished_start};
 use super::panic::{frames, is_of_database, package};
+use crate::catalogue::Place;
 use crate::model::copied_log::is_copy;
 use crate::model::engine_version::EngineVersion;
 use crate::model::regressions::fixed_panic;
@@ -32,7 +33,7 @@ check! {
     /// run for more than a minute, a slow start or stop looks like a hang. For a copied log the finding is about the time at
     /// which the log ends.
     ///
-    /// Source: moby `cmd/dockerd/daemon.go`; the rows of `checks/engine/exit_cause.rs`.
+    /// Source: moby `cmd/dockerd/daemon.go`; the rows of `checks/catalogue/errors/engine-exit.toml`.
     "engine/unreachable": Error, "the engine does not answer";
     healthy "the engine answers its API";
     needs Ping, EngineProcess, EngineLog, OsRelease;
@@ -44,7 +45,7 @@ check! {
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let Err(gap) = host.ping.get() else { return Ok(()) };
     if is_copy(host, &gap) {
-        return ended(host, &gap, out);
+        return ended(host, &gap, view, out);
     }
     let engine = host.engine.get();
     let process = engine.as_ref().ok().and_then(|engine| engine.running());
@@ -92,10 +93,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             Ok(engine) if engine.program.is_none() && engine.socket.is_none() => {
                 not_installed(host, &gap, engine, out)
             }
-            Ok(engine) => not_running(host, &gap, Some(*engine), out),
+            Ok(engine) => not_running(host, &gap, Some(*engine), view, out),
             // A container that does not see the processes of its host cannot tell a dead engine from a missing socket.
             Err(Gap { why: Why::Unreachable { .. }, .. }) => return Err(gap),
-            Err(_) => not_running(host, &gap, None, out),
+            Err(_) => not_running(host, &gap, None, view, out),
         },
         Why::Refused { .. } | Why::Undecidable { .. } | Why::Malformed { .. } => {
             let summary = format!("the endpoint of the engine returns an invalid answer: {}", gap.why);
@@ -148,7 +149,7 @@ fn certificate_rejected(
 }
 
 /// Of a copy only the log is known: whether the last start of its engine failed.
-fn ended(host: &Host, gap: &Gap, out: &mut Findings<'_>) -> Judged {
+fn ended(host: &Host, gap: &Gap, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let reason = match exit_reason(log) {
         reason @ (Some(ExitReason::Stopped(_)) | None) => {
@@ -158,7 +159,9 @@ fn ended(host: &Host, gap: &Gap, out: &mut Findings<'_>) -> Judged {
     };
     match reason {
         Some(ExitReason::Panicked(line)) => panicked(host, gap, log, line, out),
-        Some(ExitReason::Failed(line)) => failed(host, gap, log, containerd_exit(log).unwrap_or(line), out),
+        Some(ExitReason::Failed(line)) => {
+            failed(host, gap, log, containerd_exit(log).unwrap_or(line), view, out)
+        }
         Some(ExitReason::Stopped(line)) if stopped_with_containerd(log, line) && left_stopped(log, line) => {
             left_behind(host, gap, log, line, out);
         }
@@ -353,7 +356,13 @@ fn not_installed(host: &Host, gap: &Gap, engine: &Seen<EngineProcess>, out: &mut
         .remedy(manual(host, "Run the doctor where the engine is", "Nothing is changed.", text, &commands));
 }
 
-fn not_running(host: &Host, gap: &Gap, engine: Option<&Seen<EngineProcess>>, out: &mut Findings<'_>) {
+fn not_running(
+    host: &Host,
+    gap: &Gap,
+    engine: Option<&Seen<EngineProcess>>,
+    view: &View<'_>,
+    out: &mut Findings<'_>,
+) {
     let log = host.log.get().ok();
     let no_containerd =
         engine.and_then(|engine| engine.containerd.as_ref()).is_some_and(|found| found.is_empty());
@@ -364,7 +373,7 @@ fn not_running(host: &Host, gap: &Gap, engine: Option<&Seen<EngineProcess>>, out
         engine.and_then(|engine| engine.service.as_ref()).filter(|service| !service.masked.is_empty());
     match (log, reason) {
         (Some(log), Some(ExitReason::Panicked(line))) => panicked(host, gap, log, line, out),
-        (Some(log), Some(ExitReason::Failed(line))) => failed(host, gap, log, line, out),
+        (Some(log), Some(ExitReason::Failed(line))) => failed(host, gap, log, line, view, out),
         _ => {
             let summary = if engine.is_none() {
                 format!("the engine does not answer: {}", gap.why)
@@ -457,7 +466,7 @@ fn reported_by(program: Program) -> &'static str {
 }
 
 /// It exited with an error message, or its containerd or systemd keeps it from starting.
-fn failed(host: &Host, gap: &Gap, log: &Seen<Log>, line: &Line, out: &mut Findings<'_>) {
+fn failed(host: &Host, gap: &Gap, log: &Seen<Log>, line: &Line, view: &View<'_>, out: &mut Findings<'_>) {
     let node = host.name.clone();
     let mut messages = with_continuation(&log.lines, line);
     if line.message.contains("driver not supported")
@@ -465,17 +474,21 @@ fn failed(host: &Host, gap: &Gap, log: &Seen<Log>, line: &Line, out: &mut Findin
     {
         messages = format!("{messages}\n{about}");
     }
-    let config = host.daemon_json_path();
-    let how = service(host);
     let crash = own_containerd_crash(log, line);
     let known = crash
-        .and_then(|crash| containerd_cause(&log.lines, crash))
-        .or_else(|| exit_cause(line.program, &messages))
-        .or_else(|| containerd_cause(&log.lines, line).filter(|_| line.program == Program::Containerd));
-    let summary = match known {
+        .and_then(|crash| containerd_cause(&log.lines, crash, host, view))
+        .or_else(|| exit_cause(line.program, &messages, host, view))
+        .or_else(|| {
+            containerd_cause(&log.lines, line, host, view).filter(|_| line.program == Program::Containerd)
+        });
+    let summary = match &known {
         Some(cause) => {
-            let state = cause.fill(cause.state, &messages, &how, &config);
-            format!("dockerd is not running: {state}; {}: {}", reported_by(line.program), line.message)
+            format!(
+                "dockerd is not running: {}; {}: {}",
+                cause.cause(),
+                reported_by(line.program),
+                line.message
+            )
         }
         None if line.program == Program::Engine => {
             format!("dockerd is not running: it exited with: {}", line.message)
@@ -494,19 +507,11 @@ fn failed(host: &Host, gap: &Gap, log: &Seen<Log>, line: &Line, out: &mut Findin
     if of_module && host.os.get().is_ok_and(|os| os.kernel_replaced == Some(true)) {
         finding.rests_on(Condition::Modules);
     }
-    // Old engines exit when their swarm component fails.
-    if messages.contains("swarm component could not be started") {
-        finding.rests_on(Condition::Component);
-    }
-    if messages.contains("swarm-node.crt") && messages.contains("certificate has expired") {
-        finding.rests_on(Condition::Identity);
-    }
+    finding.known_error(&known).rests_on_those_of(view.errors.matching(Place::EngineExit, &messages));
     let mut steps = Vec::new();
-    match known {
+    match &known {
         Some(cause) => {
-            let text = cause.fill(cause.text, &messages, &how, &config);
-            let commands = cause.commands(&messages, &how, &config);
-            steps.push(Step::Manual { node: node.clone().into(), text, commands });
+            steps.push(cause.step(&node));
             steps.extend(reset(host, log));
             steps.push(Step::StartEngine { node: node.into() });
         }
@@ -515,11 +520,11 @@ fn failed(host: &Host, gap: &Gap, log: &Seen<Log>, line: &Line, out: &mut Findin
             node: node.into(),
             text: "correct what the message names, start the engine, and read its log if it exits again"
                 .into(),
-            commands: vec![how.command("start"), "journalctl -u docker -n 50 --no-pager".into()],
+            commands: vec![service(host).command("start"), "journalctl -u docker -n 50 --no-pager".into()],
         }),
     }
     let title = match known {
-        Some(cause) => cause.fill(cause.title, &messages, &how, &config),
+        Some(cause) => cause.filled(&cause.row.title),
         None => "Correct what the last message names and start the engine".to_owned(),
     };
     finding.remedy(Remedy {
