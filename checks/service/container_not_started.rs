@@ -1,5 +1,5 @@
-use super::pull_error::{PullError, UNEXPLAINED};
-use super::start_error::{Place, start_failure};
+use super::start_error::start_step;
+use crate::catalogue::{Found, Place};
 use crate::model::missing_image::is_missing_image;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::Host;
@@ -42,6 +42,7 @@ struct Failure {
     /// The state, as it follows "node2 cannot start web: ".
     state: String,
     step: Step,
+    known: Option<Found>,
 }
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
@@ -61,7 +62,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if starts(line) {
             continue;
         }
-        let Some(failure) = failure(line, host) else { continue };
+        let Some(failure) = failure(line, host, view) else { continue };
         let (_, count, last) = by_state.entry(failure.state.clone()).or_insert((failure, 0, line));
         *count += line.repeated;
         *last = line;
@@ -69,14 +70,14 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let lasting = by_state.into_values().filter(|(_, count, last)| {
         *count >= OFTEN && age(last).is_some_and(|age| age.as_secs() <= PRESENT_SECONDS)
     });
-    for (Failure { state, step }, _, last) in lasting {
+    for (Failure { state, step, known }, _, last) in lasting {
         let service = match service_of(last, host) {
             id if last.fields.get("service.id") == Some(&id) => format!("the service with ID {id}"),
             name => name,
         };
         let summary = format!("{} cannot start {service}: {state}", host.name);
         let finding = out.report(Subject::Node(host.name.clone()), summary, Evidence::log(log, last));
-        finding.remedy(Remedy {
+        finding.known_error(&known).remedy(Remedy {
             title: format!("Fix the reason why {service} cannot start on {}", host.name).into(),
             risk: Risk::Manual,
             impact: "Running tasks are not affected. The next attempt, some seconds later, starts the task."
@@ -107,29 +108,28 @@ fn services_without_image(lines: &[Line]) -> BTreeSet<Option<&String>> {
 }
 
 /// The failure that the line reports, if it is one to start the container of a task.
-fn failure(line: &Line, host: &Host) -> Option<Failure> {
+fn failure(line: &Line, host: &Host, view: &View<'_>) -> Option<Failure> {
     let error = line.error();
     let node = || Target::from(&host.name);
     match line.message.as_str() {
         "pulling image failed" => {
-            let reason = PullError::of(error);
-            Some(Failure {
-                state: format!("its image cannot be pulled: {}", reason.map_or(error, |it| it.text)),
-                step: Step::Manual {
-                    node: node(),
-                    text: reason.map_or(UNEXPLAINED, |it| it.advice).into(),
-                    commands: vec!["docker pull IMAGE".into()],
-                },
-            })
+            let known = view.errors.find(Place::Pull, error);
+            let (why, text) = match &known {
+                Some(known) => (known.cause(), known.remedy()),
+                None => (error.to_owned(), "fix what the error names, and pull the image by hand".to_owned()),
+            };
+            let step = Step::Manual { node: node(), text, commands: vec!["docker pull IMAGE".into()] };
+            Some(Failure { state: format!("its image cannot be pulled: {why}"), step, known })
         }
         "fatal task error" if !is_end_of_program(error) => {
-            let failure = start_failure(error)?;
+            let known = view.errors.find(Place::TaskStart, error)?;
             let service =
                 Service { name: service_of(line, host), image: "IMAGE".into(), ..Service::default() };
-            let node = if failure.row.place == Place::Manager { Target::AnyManager } else { node() };
-            let step =
-                Step::Manual { node, text: failure.row.text.into(), commands: failure.commands(&service) };
-            Some(Failure { state: failure.state(), step })
+            Some(Failure {
+                state: known.cause(),
+                step: start_step(&known, &service, node()),
+                known: Some(known),
+            })
         }
         _ => None,
     }

@@ -1,4 +1,4 @@
-use super::pull_error::{OWN_REGISTRY, PullError, UNKNOWN};
+use crate::catalogue::{Found, Place, When};
 use crate::model::task_slots::{lacks_image, listed, nodes_of, slots};
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
@@ -31,6 +31,9 @@ check! {
     for each Cluster: run
 }
 
+/// What to do where the engine logged no error about the registry.
+const UNKNOWN: &str = "correct the image name, or send the registry login to the nodes with the update";
+
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
     let tasks = view.snapshot.tasks.get()?;
@@ -51,14 +54,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let log = pull_errors(&refused, view);
         let texts =
             refused.iter().map(|task| task.error.as_str()).chain(log.iter().map(|(_, error)| error.as_str()));
-        let reason = PullError::most_telling(texts.clone()).map(|reason| reason.for_image(short, texts));
-        let reason = if is_on_each_node(short) && reason.is_none_or(PullError::is_unreachable) {
-            Some(&OWN_REGISTRY)
-        } else {
-            reason
-        };
+        let reason = reason(short, &texts.collect::<Vec<_>>(), view);
         let verb = if nodes.len() == 1 { "does" } else { "do" };
-        let why = reason.map(|reason| format!(": {}", reason.text)).unwrap_or_default();
+        let why = reason.as_ref().map(|reason| format!(": {}", reason.cause())).unwrap_or_default();
         let stalled = refused.iter().any(|task| is_stalled(task));
         let stall =
             if stalled { "; the task stays preparing, and the engine does not pull again" } else { "" };
@@ -70,7 +68,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let shown = format!("task {}: {}: {}", first.id, first.state, first.error);
         let finding =
             out.report(Subject::Service(service.name.clone()), summary, Evidence::value(tasks, shown));
-        finding.on_nodes(nodes.clone());
+        finding.on_nodes(nodes.clone()).known_error(&reason);
         for (evidence, _) in log {
             finding.with(evidence);
         }
@@ -103,7 +101,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 },
                 Step::Manual {
                     node: Target::AnyManager,
-                    text: reason.map_or(UNKNOWN, |it| it.advice).into(),
+                    text: reason.as_ref().map_or_else(|| UNKNOWN.to_owned(), Found::remedy),
                     commands: vec![format!(
                         "docker service update {}--with-registry-auth --image {} {}",
                         if stalled { "--force " } else { "" },
@@ -115,6 +113,19 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         });
     }
     Ok(())
+}
+
+/// The reason that says most about the errors of an image.
+fn reason(image: &str, errors: &[&str], view: &View<'_>) -> Option<Found> {
+    let Some(known) = view.errors.find_among(Place::Pull, errors) else {
+        let row = Place::Pull.rows().iter().find(|row| row.when == Some(When::LocalRegistry))?;
+        return is_on_each_node(image).then(|| Found::of(row, ""));
+    };
+    Some(
+        known
+            .when(When::OfficialName, !image.contains('/'))
+            .when(When::LocalRegistry, is_on_each_node(image)),
+    )
 }
 
 /// Whether the task waits for an image that is not pulled again: swarmkit retries after a temporary error, and the engine

@@ -1,7 +1,8 @@
 use super::port_holder::Holder;
-use super::start_error::{Place, StartFailure, start_failure};
+use super::start_error::start_step;
+use crate::catalogue::{Found, Place, When};
 use crate::model::task_slots::{lacks_image, listed, nodes_of, slots};
-use crate::{Condition, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
+use crate::{Evidence, Findings, Judged, Remedy, Risk, Subject, Target, View};
 use facts::service::{Service, Task};
 use facts::{Seen, TaskState};
 use std::collections::BTreeMap;
@@ -29,15 +30,6 @@ check! {
     for each Cluster: run
 }
 
-/// Errors of the engine that point to a condition of the rejecting node.
-const OF_NODE: [(&str, Condition); 5] = [
-    ("no space left on device", Condition::DiskSpace),
-    ("vxlan interface: operation not supported", Condition::Vxlan),
-    ("vxlan interface: file exists", Condition::Network),
-    ("Pool overlaps with other one", Condition::Network),
-    ("iptables", Condition::Chains),
-];
-
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
     let tasks = view.snapshot.tasks.get()?;
@@ -45,14 +37,14 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     for service in services.iter() {
         let slots = slots(service, view);
         let refused = slots.iter().flat_map(|slot| slot.refused(view)).filter(|task| !lacks_image(task));
-        let mut by_state: BTreeMap<String, (StartFailure<'_>, Vec<&Task>)> = BTreeMap::new();
+        let mut by_state: BTreeMap<String, (Found, Vec<&Task>)> = BTreeMap::new();
         for task in refused {
-            let Some(failure) = start_failure(&task.error) else { continue };
+            let Some(failure) = view.errors.find(Place::TaskStart, &task.error) else { continue };
             // A mount may be what has the program on the other nodes.
             let is_local = service.mounts.is_empty() && runs_elsewhere(task, tasks);
-            let failure = if is_local { failure.on_this_node_only() } else { failure };
-            let failure = if is_on_snap(task, view) { failure.in_snap() } else { failure };
-            by_state.entry(failure.state()).or_insert_with(|| (failure, Vec::new())).1.push(task);
+            let failure =
+                failure.when(When::RunsElsewhere, is_local).when(When::Snap, is_on_snap(task, view));
+            by_state.entry(failure.cause()).or_insert_with(|| (failure, Vec::new())).1.push(task);
         }
         // The most frequent reason makes the summary; the others are evidence.
         let Some((state, (failure, most))) = by_state.iter().max_by_key(|(_, (_, tasks))| tasks.len()) else {
@@ -83,7 +75,7 @@ fn runs_elsewhere(task: &Task, tasks: &[Task]) -> bool {
 
 fn report<'a>(
     service: &Service,
-    failure: &StartFailure<'_>,
+    failure: &Found,
     refused: &[&Task],
     others: impl Iterator<Item = &'a Task>,
     tasks: &Seen<Vec<Task>>,
@@ -92,8 +84,8 @@ fn report<'a>(
 ) {
     let nodes = nodes_of(refused.iter().copied(), view);
     let place = if nodes.is_empty() { "the nodes".to_owned() } else { listed(&nodes) };
-    let holder = failure.port().and_then(|port| Holder::of(port, &nodes, view));
-    let state = holder.as_ref().map_or_else(|| failure.state(), Holder::state);
+    let holder = failure.value("port").and_then(|port| Holder::of(port.parse().ok()?, &nodes, view));
+    let state = holder.as_ref().map_or_else(|| failure.cause(), Holder::state);
     let summary = format!("{place} cannot start {}: {state}", service.name);
     let shown = |task: &Task| {
         Evidence::value(
@@ -106,10 +98,9 @@ fn report<'a>(
     for other in others {
         finding.with(shown(other));
     }
-    finding.on_nodes(nodes.iter().cloned());
-    if let Some((_, condition)) = OF_NODE.iter().find(|(words, _)| first.error.contains(words)) {
-        finding.rests_on(*condition);
-    }
+    finding.on_nodes(nodes.iter().cloned()).known_error(failure);
+    let of_node = view.errors.matching(Place::TaskStart, &first.error).filter(|row| row.condition.is_some());
+    finding.rests_on_those_of(of_node.take(1));
     let node = nodes.into_iter().next().map_or(Target::AnyManager, Target::Node);
     match holder {
         Some(holder) => finding.with(holder.evidence()).remedy(holder.remedy(service)),
@@ -117,14 +108,12 @@ fn report<'a>(
     };
 }
 
-fn remedy(failure: &StartFailure<'_>, service: &Service, node: Target) -> Remedy {
-    let node = if failure.row.place == Place::Manager { Target::AnyManager } else { node };
-    let step = Step::Manual { node, text: failure.row.text.to_owned(), commands: failure.commands(service) };
+fn remedy(failure: &Found, service: &Service, node: Target) -> Remedy {
     Remedy {
         title: format!("Fix the reason why {} cannot start", service.name).into(),
         risk: Risk::Manual,
         impact: "Running tasks are not affected. The next attempt, some seconds later, starts the task."
             .into(),
-        steps: vec![step],
+        steps: vec![start_step(failure, service, node)],
     }
 }
