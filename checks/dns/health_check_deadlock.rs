@@ -1,6 +1,6 @@
 use crate::model::configured_hosts::{configured_hosts, contains_host, has_host_entry};
 use crate::model::health_output::Cause;
-use crate::model::last_words::{exited, unresolved_host};
+use crate::model::last_words::{exited, is_unresolved_in};
 use crate::model::task_slots::listed;
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
@@ -122,7 +122,7 @@ impl<'a> Waiting<'a> {
     /// The line in which the program reports that this name does not resolve.
     fn failed_lookup(&self, name: &str) -> Option<Evidence> {
         let (apps, lines) = self.output?;
-        let line = lines.iter().find(|line| unresolved_host(line) == Some(name))?;
+        let line = lines.iter().find(|line| is_unresolved_in(line, name))?;
         Some(Evidence::value(apps, format!("{}: {line}", self.service.name)))
     }
 

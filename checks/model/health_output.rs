@@ -1,5 +1,6 @@
 //! Why a health check fails, by its output.
 
+use crate::catalogue::{Found, Kind, KnownErrors, Place};
 use crate::remedy::shell_quote;
 use crate::{Evidence, Remedy, Step, Target, View};
 use facts::Seen;
@@ -17,9 +18,9 @@ pub(crate) struct HealthOutput {
 /// Why it failed.
 pub(crate) enum Cause {
     /// It calls a program that the image does not have.
-    Missing(String),
+    Missing(Found),
     /// Nothing listens where it connects to.
-    Refused,
+    Refused(Found),
 }
 
 /// The output of the newest health check that killed one of the tasks: from its container, else from the engine's log, which
@@ -54,55 +55,36 @@ pub(crate) fn health_output(
 impl Cause {
     /// The cause that the output names.
     pub(crate) fn of(output: &str) -> Option<Self> {
-        let not_found = |line: &str| {
-            // `exec: "curl": executable file not found in $PATH`, `/bin/sh: 1: curl: not found`.
-            let before = line
-                .split_once("\": executable file not found")
-                .or_else(|| line.split_once(": command not found"))
-                .or_else(|| line.split_once(": not found"))?
-                .0;
-            let name = before.rsplit([' ', '"']).next()?;
-            Some(name.to_owned()).filter(|name| !name.is_empty())
-        };
-        let missing = output.lines().find_map(not_found).map(Self::Missing);
-        // `Connection refused`, which newer versions of curl call `Could not connect to server`.
-        let output = output.to_lowercase();
-        let refused = ["connection refused", "could not connect to server", "couldn't connect to server"];
-        missing.or_else(|| refused.iter().any(|words| output.contains(words)).then_some(Self::Refused))
+        let error = KnownErrors::BUILT_IN.find(Place::Health, output)?;
+        Some(if error.is(Kind::MissingProgram) { Self::Missing(error) } else { Self::Refused(error) })
+    }
+
+    pub(crate) fn error(&self) -> &Found {
+        let (Self::Missing(error) | Self::Refused(error)) = self;
+        error
     }
 
     /// The cause as it follows the state of the task.
     pub(crate) fn state(&self) -> String {
-        match self {
-            Self::Missing(program) => format!("it calls {program}, which is not in the image"),
-            Self::Refused => "nothing listens where it connects to".to_owned(),
-        }
+        self.error().cause()
     }
 
     /// Corrects the health check of a service. `test` is `CMD` or `CMD-SHELL`, and the command.
     pub(crate) fn remedy(&self, service: &str, test: &[String]) -> Remedy {
-        let quoted = shell_quote(service);
-        let update = |option: String| format!("docker service update {option} {quoted}");
-        let line = command_line(test);
-        let (text, command) = match self {
-            Self::Missing(program) => match without(program, &line) {
-                Some(other) => (
-                    format!("use what the image has instead of {program}, in the stack file too"),
-                    update(format!("--health-cmd {}", shell_quote(&other))),
-                ),
-                None => (
-                    format!("add {program} to the image, or call a program that it has; until then run without the check"),
-                    update("--no-healthcheck".to_owned()),
-                ),
+        let error = self.error().clone().with("service", service);
+        let other = error.value("program").and_then(|it| Some((it, without(it, &command_line(test))?)));
+        let step = match other {
+            Some((program, other)) => Step::Manual {
+                node: Target::AnyManager,
+                text: format!("use what the image has instead of {program}, in the stack file too"),
+                commands: vec![format!(
+                    "docker service update --health-cmd {} {}",
+                    shell_quote(&other),
+                    shell_quote(service)
+                )],
             },
-            Self::Refused => (
-                "let the health check connect to 127.0.0.1 and the port on which the program listens; localhost may stand for \
-                 ::1. On a node with a task, this shows its sockets"
-                    .to_owned(),
-                format!("swarm-doctor why {quoted}"),
-            ),
+            None => error.step(Target::AnyManager),
         };
-        let step = Step::Manual { node: Target::AnyManager, text, commands: vec![command] };
         Remedy::restarting_tasks(format!("Correct the health check of {service}"), vec![step])
     }
 }
@@ -140,21 +122,6 @@ fn without(missing: &str, line: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::Cause;
-
-    #[test]
-    fn names_the_program_that_is_missing() {
-        for text in [
-            "Health check for container 0 error: OCI runtime exec failed: exec failed: unable to start container process: exec: \
-             \"curl\": executable file not found in $PATH: unknown",
-            "/bin/sh: curl: not found\n",
-            "/bin/sh: 1: curl: not found",
-            "bash: line 1: curl: command not found",
-        ] {
-            assert!(matches!(Cause::of(text), Some(Cause::Missing(name)) if name == "curl"), "{text}");
-        }
-    }
-
     #[test]
     fn the_request_of_a_missing_program_is_made_with_another() {
         assert_eq!(
@@ -162,16 +129,5 @@ mod tests {
             r#"if command -v wget; then wget -q -O /dev/null "http://127.0.0.1:8080/up?a&b"; else bash -c ": </dev/tcp/127.0.0.1/8080"; fi"#
         );
         assert_eq!(super::without("pg_isready", "pg_isready -h localhost"), None);
-    }
-
-    #[test]
-    fn old_and_new_curl_are_refused_alike() {
-        for text in [
-            "curl: (7) Failed to connect to localhost port 80: Connection refused",
-            "curl: (7) Failed to connect to localhost port 3000 after 0 ms: Could not connect to server",
-            "wget: can't connect to remote host (127.0.0.1): Connection refused",
-        ] {
-            assert!(matches!(Cause::of(text), Some(Cause::Refused)), "{text}");
-        }
     }
 }

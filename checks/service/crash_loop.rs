@@ -1,4 +1,5 @@
 use super::needed_service::{Needed, needed};
+use crate::catalogue::Kind;
 use crate::model::health_output::{Cause, health_output};
 use crate::model::last_words::{
     Explained, exited as exited_container, explained, is_killed, last_error, last_lines, unhealthy,
@@ -63,13 +64,15 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let health = (unhealthy(last) || stopped).then(|| health_output(worst, crashed, view)).flatten();
         let failing = health.as_ref().and_then(|health| Cause::of(&health.text));
         // A program that waits for a name does not listen yet.
-        let waits = |cause: &Explained<'_>| matches!(failing, Some(Cause::Refused)) && cause.is_unresolved();
-        let cause = crashed.and_then(|(_, exited)| explained(&exited.lines));
+        let waits = |cause: &Explained<'_>| {
+            matches!(failing, Some(Cause::Refused(_))) && cause.error.is(Kind::Unresolved)
+        };
+        let cause = crashed.and_then(|(_, exited)| explained(&exited.lines, view.errors));
         let cause = cause.filter(|cause| !is_killed(last) || waits(cause));
         let needed = cause.as_ref().and_then(|cause| needed(cause, service, view));
         let of_needed = needed.as_ref().and_then(Needed::state);
         let because = of_needed.map(|state| format!(", because {state}")).unwrap_or_default();
-        let why = cause.as_ref().map(|cause| cause.state() + &because);
+        let why = cause.as_ref().map(|cause| cause.error.cause() + &because);
         let why = why.or_else(|| failing.as_ref().map(Cause::state));
         let quoted = crashed.filter(|_| why.is_none() && !is_killed(last));
         let quoted = quoted.and_then(|(_, exited)| last_error(&exited.lines));
@@ -115,11 +118,14 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             finding.needs_service(&needed.service.name).with(needed.evidence());
         }
         let node = nodes.first().cloned().map_or(Target::AnyManager, Target::Node);
-        finding.on_nodes(nodes);
+        let known = cause.as_ref().map(|cause| &cause.error).or(failing.as_ref().map(Cause::error));
+        finding.on_nodes(nodes).known_error(known);
         let start = needed.as_ref().and_then(Needed::remedy);
         finding.remedy(match (start, cause, failing) {
             (Some(start), _, _) => start,
-            (None, Some(cause), _) => remedy_of(service, &cause, node),
+            (None, Some(cause), _) => {
+                cause.remedy(format!("Fix the exit of {}", service.name), &service.name, Some(service), node)
+            }
             (None, None, Some(failing)) => failing.remedy(&service.name, &service.health_test),
             (None, None, None) => remedy(service, last),
         });
@@ -183,16 +189,6 @@ fn how(service: &Service, task: &Task) -> String {
         }
         Some(code) => format!("exit code {code}"),
         None => task.error.clone(),
-    }
-}
-
-/// The remedy for a cause that the program itself wrote.
-fn remedy_of(service: &Service, cause: &Explained<'_>, node: Target) -> Remedy {
-    Remedy {
-        title: format!("Fix the exit of {}", service.name).into(),
-        risk: Risk::Manual,
-        impact: "An update restarts the tasks of the service.".into(),
-        steps: vec![cause.step(&service.name, Some(service), node)],
     }
 }
 

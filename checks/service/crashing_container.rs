@@ -1,4 +1,4 @@
-use crate::model::last_words::{Explained, exited, explained, last_error, last_lines};
+use crate::model::last_words::{exited, explained, last_error, last_lines};
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
 use facts::Host;
@@ -53,15 +53,17 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let container = exited(view, |exited| exited.service.as_str() == id);
         let killed = last.error().contains("unhealthy container") || last.error().contains("(137)");
-        let cause = container.filter(|_| !killed).and_then(|(_, exited)| explained(&exited.lines));
+        let cause =
+            container.filter(|_| !killed).and_then(|(_, exited)| explained(&exited.lines, view.errors));
         let service = name_of(id, host, container.map(|(_, exited)| exited.name.as_str()));
         let quoted = container.filter(|_| !killed).and_then(|(_, exited)| last_error(&exited.lines));
         let quoted = quoted.map(|line| format!("; its last error: {line}")).unwrap_or_default();
-        let why = cause.as_ref().map(|cause| format!(": {}", cause.state())).unwrap_or(quoted);
+        let why = cause.as_ref().map(|cause| format!(": {}", cause.error.cause())).unwrap_or(quoted);
         let how = last.error().trim_start_matches("task: ");
         let summary = format!("{service} exited {count} times in 10 minutes on {}: {how}{why}", host.name);
         let finding = out.report(Subject::Node(host.name.clone()), summary, Evidence::log(log, last));
         finding.confidence(Confidence::Medium).also_affects(Subject::Service(service.clone()));
+        finding.known_error(cause.as_ref().map(|cause| &cause.error));
         for line in last_lines(container, cause.as_ref()) {
             finding.with(line);
         }
@@ -72,9 +74,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             impact: "Reading logs changes nothing. An update restarts the tasks of the service.".into(),
             steps: vec![Step::Manual {
                 node: host.name.clone().into(),
-                text: cause
-                    .as_ref()
-                    .map_or_else(|| "read the last lines that the program wrote".to_owned(), Explained::text),
+                text: cause.as_ref().map_or_else(
+                    || "read the last lines that the program wrote".to_owned(),
+                    |it| it.error.clone().with("service", &service).remedy(),
+                ),
                 commands: vec![
                     format!("docker ps --all --filter {filter}"),
                     "docker logs --tail 50 CONTAINER".to_owned(),

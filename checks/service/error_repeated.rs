@@ -1,6 +1,6 @@
 use crate::model::last_words::explained;
 use crate::model::workload::is_stateful;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Subject, View};
+use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
 use facts::Host;
 
 check! {
@@ -26,7 +26,7 @@ check! {
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let clients = host.clients.get()?;
     for client in clients.iter().filter(|client| !client.service.is_empty()) {
-        let Some(cause) = explained(&client.repeated) else { continue };
+        let Some(cause) = explained(&client.repeated, view.errors) else { continue };
         // A database logs the errors of its clients.
         if host.containers.get()?.iter().any(|it| it.id == client.container && is_stateful(&it.image)) {
             continue;
@@ -38,7 +38,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .get()
             .ok()
             .and_then(|_| view.services_called(name).find(|it| it.name == *name));
-        let summary = format!("{name} runs, and keeps failing: {}", cause.state());
+        let summary = format!("{name} runs, and keeps failing: {}", cause.error.cause());
         let shown = format!(
             "{}, three times or more in the last minute: {}",
             client.name,
@@ -46,12 +46,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         );
         out.report(Subject::Service(name.clone()), summary, Evidence::value(clients, shown))
             .confidence(Confidence::Medium)
-            .remedy(Remedy {
-                title: format!("Stop the error of {name}").into(),
-                risk: Risk::Manual,
-                impact: "An update restarts the tasks of the service.".into(),
-                steps: vec![cause.step(name, service, (&host.name).into())],
-            });
+            .known_error(&cause.error)
+            .remedy(cause.remedy(format!("Stop the error of {name}"), name, service, (&host.name).into()));
     }
     Ok(())
 }

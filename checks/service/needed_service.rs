@@ -1,5 +1,6 @@
 //! The service behind a host that a program reports as unreachable.
 
+use crate::catalogue::Kind;
 use crate::model::configured_hosts::configured_hosts;
 use crate::model::last_words::Explained;
 use crate::remedy::shell_quote;
@@ -19,7 +20,7 @@ pub(super) struct Needed<'a> {
 
 /// The service that a program needs by its last lines. Where they name no host, it is one in its settings of which no task runs.
 pub(super) fn needed<'a>(cause: &Explained<'_>, by: &Service, view: &View<'a>) -> Option<Needed<'a>> {
-    if !cause.lacks_host() {
+    if !cause.error.is(Kind::WithoutHost) {
         return behind(cause.name(), by, view);
     }
     let mut configured = configured_hosts(by).filter_map(|(_, host)| behind(host, by, view));

@@ -1,4 +1,5 @@
-use crate::model::last_words::{Explained, exited, explained, is_killed, last_lines};
+use crate::catalogue::Kind;
+use crate::model::last_words::{exited, explained, is_killed, last_lines};
 use crate::model::task_slots::{seconds_since, slots};
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View};
@@ -52,8 +53,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let container = failed
             .filter(|task| !is_killed(task))
             .and_then(|task| exited(view, |exited| exited.task == task.id));
-        let cause = container.and_then(|(_, exited)| explained(&exited.lines));
-        let state = cause.as_ref().map(|cause| format!(": {}", cause.state())).unwrap_or_default();
+        let cause = container.and_then(|(_, exited)| explained(&exited.lines, view.errors));
+        let state = cause.as_ref().map(|cause| format!(": {}", cause.error.cause())).unwrap_or_default();
         let why = failed.map(|task| format!("; {}{state}", task.error)).unwrap_or_default();
         let summary = format!("the update of {} {what}{why}", service.name);
         let shown = format!("{}: UpdateStatus: {}: {}", service.name, update.state, update.message);
@@ -65,6 +66,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if let Some(task) = failed {
             finding.with(Evidence::value(tasks, format!("task {}: {}: {}", task.id, task.state, task.error)));
         }
+        finding.known_error(cause.as_ref().map(|cause| &cause.error));
         for line in last_lines(container, cause.as_ref()) {
             finding.with(line);
         }
@@ -80,13 +82,13 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         } else {
             ("update again", vec![format!("docker service ps --no-trunc {name}")])
         };
-        let text = match cause.as_ref().map(Explained::text) {
+        let text = match cause.as_ref().map(|it| it.error.clone().with("service", &service.name).remedy()) {
             Some(cause) => format!("{cause}. Then {after}"),
             None => format!("fix the reason why the task failed, and {after}"),
         };
         let general = Step::Manual { node: Target::AnyManager, text, commands };
         let steps = match (&cause, failed.and_then(|task| stop_first(service, task, tasks))) {
-            (Some(cause), Some(order)) if cause.is_data_in_use() => vec![order],
+            (Some(cause), Some(order)) if cause.error.is(Kind::DataInUse) => vec![order],
             (None, Some(order)) => vec![general, order],
             _ => vec![general],
         };

@@ -1,28 +1,11 @@
 //! The command that removes a known cause, with the values of the service.
 
-use super::{Explained, with_name};
+use super::Explained;
+use crate::catalogue::Kind;
 use crate::remedy::shell_quote;
-use crate::{Step, Target};
+use crate::{Remedy, Risk, Step, Target};
 use facts::service::{Mount, Service, name_and_tag};
 use std::path::Path;
-
-/// What a row offers besides its text.
-#[derive(Clone, Copy)]
-pub(super) enum Command {
-    None,
-    /// `SERVICE` is the service, and `NAME` the name in the line.
-    Line(&'static str),
-    /// Returns to the image before the last update, else to the version that the line names.
-    EarlierImage,
-    /// Gives a mounted folder to the user of the container.
-    OwnMount,
-    /// Mounts the secret that the line names so that the user may read it.
-    ReadableSecret,
-}
-
-const INSPECT_MOUNTS: &str =
-    "docker service inspect --format '{{json .Spec.TaskTemplate.ContainerSpec.Mounts}}' SERVICE";
-pub(super) const SHOW_MOUNTS: Command = Command::Line(INSPECT_MOUNTS);
 
 /// Folders of the node whose owner must stay.
 const OF_SYSTEM: &[&str] = &[
@@ -42,30 +25,45 @@ const OF_SYSTEM: &[&str] = &[
 
 impl Explained<'_> {
     /// What to do for the service with this name; `node` ran the task. A worker does not have the specification.
-    pub(crate) fn step(&self, name: &str, service: Option<&Service>, node: Target) -> Step {
+    pub(crate) fn remedy(
+        &self,
+        title: String,
+        name: &str,
+        service: Option<&Service>,
+        node: Target,
+    ) -> Remedy {
         let quoted = shell_quote(name);
+        let error = self.error.clone().with("service", name);
+        let mut impact = "An update restarts the tasks of the service.".to_owned();
         let update =
             |options: String| (Target::AnyManager, format!("docker service update {options} {quoted}"));
-        let line = |template| with_name(template, &shell_quote(self.name)).replace("SERVICE", &quoted);
-        let cure = service.and_then(|service| match self.words.command {
-            Command::EarlierImage => {
+        let cure = service.and_then(|service| match error.row.kind? {
+            Kind::EarlierImage => {
                 self.earlier_image(service).map(|it| update(format!("--image {}", shell_quote(&it))))
             }
-            Command::ReadableSecret => self.readable_secret(service).map(update),
-            Command::OwnMount => {
-                self.denied_mount(service).map(|mount| (node.clone(), chown(mount, service)))
+            Kind::ReadableSecret => self.readable_secret(service).map(update),
+            Kind::OwnMount => {
+                let mount = self.denied_mount(service)?;
+                impact = format!(
+                    "The command changes the owner of all files and folders in {}, and does not save the old owners. Other \
+                     programs that use them may lose access.",
+                    mount.source
+                );
+                Some((node.clone(), chown(mount, service)))
             }
-            Command::None | Command::Line(_) => None,
+            _ => None,
         });
         let (node, commands) = cure.map(|(node, command)| (node, vec![command])).unwrap_or_else(|| {
-            let first = match self.words.command {
-                Command::Line(template) => Some(line(template)),
-                Command::OwnMount => Some(line(INSPECT_MOUNTS)),
-                _ => None,
-            };
-            (node, first.into_iter().chain([format!("docker service logs --tail 50 {quoted}")]).collect())
+            let logs = format!("docker service logs --tail 50 {quoted}");
+            (error.target(node), error.commands().into_iter().chain([logs]).collect())
         });
-        Step::Manual { node, text: self.text(), commands }
+        let steps = vec![Step::Manual { node, text: error.remedy(), commands }];
+        Remedy { title: title.into(), risk: Risk::Manual, impact: impact.into(), steps }
+    }
+
+    /// The host, file or number that the cause names.
+    pub(crate) fn name(&self) -> &str {
+        self.error.value("name").unwrap_or_default()
     }
 
     fn earlier_image(&self, service: &Service) -> Option<String> {
@@ -73,16 +71,16 @@ impl Explained<'_> {
             let (repository, tag) = name_and_tag(&service.image);
             // Alpine and Debian sort text differently, so the variant stays.
             let variant = if tag.is_some_and(|tag| tag.contains("alpine")) { "-alpine" } else { "" };
-            self.name
+            self.name()
                 .starts_with(|char: char| char.is_ascii_digit())
-                .then(|| format!("{repository}:{}{variant}", self.name))
+                .then(|| format!("{repository}:{}{variant}", self.name()))
         };
         service.previous_image.clone().filter(|image| *image != service.image).or_else(of_line)
     }
 
     fn readable_secret(&self, service: &Service) -> Option<String> {
         let (source, file) =
-            service.secrets.iter().find(|(_, file)| file.rsplit('/').next() == Some(self.name))?;
+            service.secrets.iter().find(|(_, file)| file.rsplit('/').next() == Some(self.name()))?;
         let uid = service.user.split(':').next().and_then(|uid| uid.parse::<u32>().ok());
         let rights = uid.map_or_else(|| "mode=0444".to_owned(), |uid| format!("uid={uid},mode=0400"));
         let added = shell_quote(&format!("source={source},target={file},{rights}"));
@@ -101,8 +99,9 @@ impl Explained<'_> {
             }
             _ => false,
         };
-        let mount = if self.name.starts_with('/') {
-            let above = service.mounts.iter().filter(|mount| Path::new(self.name).starts_with(&mount.target));
+        let mount = if self.name().starts_with('/') {
+            let above =
+                service.mounts.iter().filter(|mount| Path::new(self.name()).starts_with(&mount.target));
             above.max_by_key(|mount| mount.target.len())
         } else {
             service.mounts.first().filter(|_| service.mounts.len() == 1)
