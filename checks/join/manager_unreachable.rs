@@ -54,7 +54,8 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     {
         let summary = format!("{port}/tcp is not reachable, and {}", failure.story);
         out.report(super::link(host, join), summary, Evidence::value(join, shown))
-            .remedy(retry_join(host, None, None, failure));
+            .known_error(&failure.error)
+            .remedy(retry_join(host, None, None, &failure));
         return Ok(());
     }
     let answers = matches!(manager.gossip, Outcome::Open | Outcome::Refused { .. });

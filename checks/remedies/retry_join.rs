@@ -1,5 +1,6 @@
 //! The next attempt after a failed join.
 
+use crate::catalogue::Node;
 use crate::model::join_failure::JoinFailure;
 use crate::{Remedy, Risk, Step, Target};
 use facts::Host;
@@ -10,18 +11,18 @@ pub(crate) fn retry_join(
     host: &Host,
     state: Option<&LocalState>,
     manager: Option<&str>,
-    failure: JoinFailure,
+    failure: &JoinFailure,
 ) -> Remedy {
     let node = || host.name.clone();
     let address = manager.map(|addr| addr.rsplit_once(':').map_or(addr, |(addr, _)| addr));
     let mut steps = vec![Step::Manual {
-        node: if failure.on_manager {
+        node: if failure.error.row.on == Node::Manager {
             address.map_or(Target::Described("the manager"), |addr| Target::Peer(addr.to_owned()))
         } else {
             node().into()
         },
-        text: failure.remedy.into(),
-        commands: failure.commands.iter().map(|command| (*command).to_owned()).collect(),
+        text: failure.error.remedy(),
+        commands: failure.error.commands(),
     }];
     let leaves = matches!(state, Some(LocalState::Pending | LocalState::Error));
     if leaves {

@@ -1,4 +1,4 @@
-use super::component_cause::{ComponentCause, place};
+use crate::catalogue::{Found, Place};
 use crate::model::copied_log::{component_error, is_copy, is_locked};
 use crate::model::join_failure::{is_about_raft, join_failure};
 use crate::model::state_files::damaged_file;
@@ -34,7 +34,7 @@ check! {
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let info = match host.info.get() {
-        Err(gap) if is_copy(host, &gap) => return of_copy(host, gap, out),
+        Err(gap) if is_copy(host, &gap) => return of_copy(host, gap, view, out),
         info => info?,
     };
     match info.swarm.state {
@@ -46,14 +46,14 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if is_about_time(error) {
         return started_with_wrong_clock(host, info, view, out);
     }
-    if has_own_check(error, host) {
+    if has_own_check(error, host, view) {
         return Ok(());
     }
     if error.contains("bind: cannot assign requested address") && started_before_address(host, info, out)? {
         return Ok(());
     }
     let shown = format!("LocalNodeState: error; Swarm.Error: {error}");
-    let finding = report(host, error, Evidence::value(info, shown), out);
+    let finding = report(host, error, Evidence::value(info, shown), view, out);
     if let Ok(log) = host.log.get()
         && let Some(line) = log.lines.iter().rev().find(|line| is_exit(line))
     {
@@ -63,46 +63,49 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// Of a copy the error is known only from its log.
-fn of_copy(host: &Host, gap: Gap, out: &mut Findings<'_>) -> Judged {
+fn of_copy(host: &Host, gap: Gap, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let Some((line, error)) = component_error(log) else { return Err(gap) };
-    let joining = JoinProgress::is_requested(log) && join_failure(error).is_some();
+    let joining = JoinProgress::is_requested(log) && join_failure(error, None, view.errors).is_some();
     if !is_about_time(error) && !joining && !is_locked(error) && !is_about_state(error, host) {
-        report(host, error, Evidence::log(log, line), out);
+        report(host, error, Evidence::log(log, line), view, out);
     }
     Ok(())
 }
 
-fn report<'f>(host: &Host, error: &str, first: Evidence, out: &'f mut Findings<'_>) -> &'f mut Finding {
-    let cause = ComponentCause::of(error);
-    let summary = match cause {
-        Some(cause) => format!("the swarm component does not run: {}", cause.state(error)),
+fn report<'f>(
+    host: &Host,
+    error: &str,
+    first: Evidence,
+    view: &View<'_>,
+    out: &'f mut Findings<'_>,
+) -> &'f mut Finding {
+    let cause = view.errors.find(Place::Component, error);
+    let summary = match &cause {
+        Some(cause) => format!("the swarm component does not run: {}", cause.cause()),
         None if error.is_empty() => {
             "the swarm component does not run, and dockerd reports no error for it".to_owned()
         }
         None => format!("the swarm component does not run: {}", innermost(error)),
     };
-    out.report(Subject::Node(host.name.clone()), summary, first).remedy(Remedy {
+    out.report(Subject::Node(host.name.clone()), summary, first).known_error(&cause).remedy(Remedy {
         title: format!("Fix the error, then restart dockerd on {}", host.name).into(),
         risk: Risk::Disruptive,
         impact: format!("All tasks on {} restart.", host.name).into(),
-        steps: vec![first_step(host, cause, error), Step::RestartEngine { node: host.name.clone().into() }],
+        steps: vec![first_step(host, cause), Step::RestartEngine { node: host.name.clone().into() }],
     })
 }
 
 /// What to do before the restart.
-fn first_step(host: &Host, cause: Option<&ComponentCause>, error: &str) -> Step {
-    let (text, commands) = match cause {
-        Some(cause) => (cause.text(), cause.commands(error)),
-        None => (
-            "read the error and the lines before it, and fix the cause",
-            vec![
-                "docker info --format '{{.Swarm.Error}}'".into(),
-                "journalctl -u docker --since -1h | grep -i -e swarm -e cluster -e raft".into(),
-            ],
-        ),
-    };
-    Step::Manual { node: host.name.clone().into(), text: text.into(), commands }
+fn first_step(host: &Host, cause: Option<Found>) -> Step {
+    cause.map(|cause| cause.step(&host.name)).unwrap_or_else(|| Step::Manual {
+        node: host.name.clone().into(),
+        text: "read the error and the lines before it, and fix the cause".into(),
+        commands: vec![
+            "docker info --format '{{.Swarm.Error}}'".into(),
+            "journalctl -u docker --since -1h | grep -i -e swarm -e cluster -e raft".into(),
+        ],
+    })
 }
 
 /// A command such as `docker swarm init --force-new-cluster` first ends the component. If the new one fails, the engine is in no swarm,
@@ -177,7 +180,8 @@ fn started_with_wrong_clock(
 /// The component listens once, when dockerd starts. At boot that may be before DHCP or a VPN gives the host its address.
 fn started_before_address(host: &Host, info: &Seen<Info>, out: &mut Findings<'_>) -> Result<bool, Gap> {
     let error = info.swarm.error.as_str();
-    let listen = place(error).and_then(|place| place.parse::<SocketAddr>().ok());
+    let listen = error.split_once("listen tcp ").and_then(|(_, rest)| rest.split_once(": "));
+    let listen = listen.and_then(|(addr, _)| addr.parse::<SocketAddr>().ok());
     let interfaces = host.interfaces.get()?;
     let holder = listen.and_then(|addr| interfaces.iter().find(|interface| interface.holds(addr.ip())));
     let Some((listen, holder)) = listen.zip(holder) else { return Ok(false) };
@@ -223,11 +227,11 @@ fn start_later(host: &Host, at_boot: &str, commands: [&str; 2]) -> Remedy {
 }
 
 /// Whether another check explains this error.
-fn has_own_check(error: &str, host: &Host) -> bool {
+fn has_own_check(error: &str, host: &Host, view: &View<'_>) -> bool {
     let joining = host.swarm_state.get().ok().and_then(|state| state.value.as_ref());
     let join_in_progress = joining.is_some_and(|state| state.join_in_progress);
     is_about_state(error, host)
-        || ((join_in_progress || is_about_raft(error)) && join_failure(error).is_some())
+        || ((join_in_progress || is_about_raft(error)) && join_failure(error, None, view.errors).is_some())
 }
 
 /// Whether the managers have no leader, or a state file is damaged.

@@ -1,8 +1,8 @@
-use crate::model::join_failure::{JoinFailure, is_about_raft, join_failure_through};
+use crate::model::join_failure::{JoinFailure, is_about_raft, join_failure};
 use crate::model::refused_requests::{request_and_reason, within_minutes};
 use crate::remedies::rejoin::join_target;
 use crate::remedies::retry_join::retry_join;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Subject, View};
 use facts::engine::Info;
 use facts::log::{Line, Log, Program};
 use facts::swarm::LocalState;
@@ -65,12 +65,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     };
     let Some(Attempt { reason, evidence }) = attempt else { return Ok(()) };
     let manager = begun.map(|state| state.remote_addr.clone()).filter(|addr| !addr.is_empty());
-    let Some(failure) = join_failure_through(reason, manager.as_deref()) else { return Ok(()) };
+    let Some(failure) = join_failure(reason, manager.as_deref(), view.errors) else { return Ok(()) };
     let manager = manager.or_else(|| failure.addr.clone());
-    let failure = match uses_proxy(info, manager.as_deref()) {
-        true => proxy_failure(reason).unwrap_or(failure),
-        false => failure,
-    };
+    let failure = if uses_proxy(info, manager.as_deref()) { failure.through_proxy() } else { failure };
     let through = manager.as_ref().map(|addr| format!(" through {addr}")).unwrap_or_default();
     let summary = match state {
         LocalState::Pending => format!("the join{through} does not complete: {}", failure.story),
@@ -85,7 +82,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let shown = format!("JoinInProgress: true, RemoteAddr {}", begun.remote_addr);
         finding.with(Evidence::value(seen, shown));
     }
-    if !failure.certain {
+    finding.known_error(&failure.error);
+    if failure.error.row.ambiguous {
         finding.confidence(Confidence::Medium);
     }
     let again = join_target(&host.name, view).map(|addr| addr.to_string());
@@ -96,8 +94,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     };
     finding.remedy(match state {
         // The component tries again by itself.
-        LocalState::Error if begun.is_none() => promotion_remedy(host, failure),
-        _ => retry_join(host, Some(state), manager.as_deref(), failure),
+        LocalState::Error if begun.is_none() => promotion_remedy(host, &failure),
+        _ => retry_join(host, Some(state), manager.as_deref(), &failure),
     });
     Ok(())
 }
@@ -109,37 +107,6 @@ fn uses_proxy(info: &Info, manager: Option<&str>) -> bool {
     let ip = manager.and_then(|addr| addr.rsplit_once(':')).map(|(ip, _)| ip);
     let bypassed = ip.is_some_and(|ip| proxy.bypass.split(',').any(|entry| entry.trim() == ip));
     set && !bypassed
-}
-
-/// What an error means where dockerd uses a proxy.
-fn proxy_failure(reason: &str) -> Option<JoinFailure> {
-    if reason.contains("wanted to match swarm-manager") {
-        return Some(through_proxy());
-    }
-    // Old engines give no reason (moby#35395, moby#36951). The connection back from the leader does not use this proxy.
-    let unavailable = reason.contains("grpc: the connection is unavailable")
-        && !reason.contains("using its advertised address");
-    unavailable.then(|| JoinFailure {
-        story: "dockerd does not reach the manager, probably because it connects through its proxy; otherwise that manager is \
-                down or 2377/tcp is blocked".into(),
-        certain: false,
-        ..through_proxy()
-    })
-}
-
-fn through_proxy() -> JoinFailure {
-    JoinFailure {
-        story: "dockerd connects to the manager through its proxy, and the proxy answers instead".into(),
-        certain: true,
-        remedy: "add the addresses of all managers and nodes to NO_PROXY of dockerd, and restart it",
-        on_manager: false,
-        commands: &[
-            "systemctl show docker --property Environment",
-            "systemctl edit docker  # [Service] / Environment=\"NO_PROXY=localhost,127.0.0.1,MANAGER\"",
-            "systemctl restart docker",
-        ],
-        addr: None,
-    }
 }
 
 /// The last attempt, unless it is too old or the host joined since.
@@ -180,15 +147,11 @@ fn error_of_join(line: &Line, in_progress: bool) -> Option<&str> {
         .flatten()
 }
 
-fn promotion_remedy(host: &Host, failure: JoinFailure) -> Remedy {
+fn promotion_remedy(host: &Host, failure: &JoinFailure) -> Remedy {
     Remedy {
         title: "Fix the cause of the failed promotion".into(),
         risk: Risk::Manual,
         impact: "dockerd joins raft again every 30 s.".into(),
-        steps: vec![Step::Manual {
-            node: if failure.on_manager { Target::AnyManager } else { host.name.clone().into() },
-            text: failure.remedy.into(),
-            commands: failure.commands.iter().map(|command| (*command).to_owned()).collect(),
-        }],
+        steps: vec![failure.error.step(&host.name)],
     }
 }

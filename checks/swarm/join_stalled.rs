@@ -78,7 +78,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     // `swarm/join-failed` explains this error where it can ask the engine.
     let failure = component_error(log)
         .filter(|(line, _)| copied && join.error == Some(*line))
-        .and_then(|(_, error)| join_failure(error));
+        .and_then(|(_, error)| join_failure(error, None, view.errors));
     let trouble = match &failure {
         Some(failure) => Some(format!(": {}", failure.story)),
         None => join.error.map(|line| format!(": {}", message(line))),
@@ -103,10 +103,11 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if let Some(info) = error {
         finding.with(Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error)));
     }
+    finding.known_error(failure.as_ref().map(|failure| &failure.error));
     finding.confidence(Confidence::Medium).remedy(match failure {
         Some(failure) => {
             let manager = failure.addr.clone().filter(|_| !is_about_raft(&last.message));
-            retry_join(host, None, manager.as_deref(), failure)
+            retry_join(host, None, manager.as_deref(), &failure)
         }
         None => remedy(host, &join, view),
     });

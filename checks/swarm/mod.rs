@@ -8,7 +8,6 @@ mod certificate_overdue;
 mod certificate_rejected;
 mod change_too_large;
 mod clock_skew;
-mod component_cause;
 mod component_failed;
 mod data_path_addr_missing;
 mod different_swarms;
