@@ -1,3 +1,4 @@
+use crate::catalogue::{Found, KnownErrors, Place};
 use crate::model::app_member::{Member, members};
 use crate::{Findings, Judged, Remedy, Risk, Severity, Step, Target, View};
 use facts::app::Reply;
@@ -28,80 +29,26 @@ check! {
 
 const LIST: &str = "/nifi-api/controller/cluster";
 
-/// Why a node is not in its cluster.
-#[derive(Clone, Copy)]
-struct Cause {
-    /// Parts of one line of its log; any one of them is enough.
-    signs: &'static [&'static str],
-    /// The cause as it follows the state.
-    state: &'static str,
-    /// What to do.
-    text: &'static str,
-}
-
-const CAUSES: &[Cause] = &[
-    Cause {
-        signs: &["Have not received a heartbeat from node"],
-        state: "the coordinator received no heartbeat for too long",
-        text: "check the CPU and memory limits of the task, because a long garbage collection delays heartbeats, and the packet \
-               loss between the nodes; then restart the task",
-    },
-    Cause {
-        signs: &["local flow is different than cluster flow", "did not Match Cluster Flow"],
-        state: "its flow differs from the flow of the cluster",
-        text: "stop the task, move its flow.json.gz and flow.xml.gz aside, and start it: it takes the flow of the \
-               cluster. Never do this on all nodes",
-    },
-    Cause {
-        signs: &["missing bundle used by Cluster Flow"],
-        state: "it lacks an extension that the flow of the cluster uses",
-        text: "install the same extensions (NAR files) on every node, then restart the task",
-    },
-    Cause {
-        signs: &["connecting to self is not allowed at this phase"],
-        state: "it was elected coordinator before it joined, and waits for another one",
-        text: "restart this task alone, so that another node is elected; start the nodes one after the other in future",
-    },
-    Cause {
-        signs: &["PKIX path building failed", "No subject alternative"],
-        state: "the nodes do not accept the certificates of one another",
-        text: "give each node a certificate that lists its own address, from a CA that the truststores of all nodes contain",
-    },
-    LOST_ZOOKEEPER,
-];
-
-const LOST_ZOOKEEPER: Cause = Cause {
-    signs: &["Connection State changed to LOST", "Connection State changed to SUSPENDED"],
-    state: "it lost its session with ZooKeeper",
-    text: "check that each server of nifi.zookeeper.connect.string answers from the task; name each server, not a service with \
-           several tasks",
-};
-
-/// The newest cause in the log, with its line. A lost session counts until the next one is there.
-fn cause<'a>(log: impl DoubleEndedIterator<Item = &'a String>) -> Option<(Cause, &'a String)> {
-    let mut connected = false;
-    for line in log.rev() {
-        connected |= line.ends_with("CONNECTED");
-        let is = |cause: &&Cause| cause.signs.iter().any(|sign| line.contains(sign));
-        match CAUSES.iter().find(is) {
-            Some(cause) if connected && cause.state == LOST_ZOOKEEPER.state => {}
-            Some(cause) => return Some((*cause, line)),
-            None => {}
-        }
-    }
-    None
+/// The newest cause in the log that no later line ended, with its line.
+fn cause(log: &[String]) -> Option<(Found, &String)> {
+    log.iter().enumerate().rev().find_map(|(at, line)| {
+        let error = KnownErrors::BUILT_IN.find(Place::Nifi, line)?;
+        let is_over = log.iter().skip(at + 1).any(|later| error.row.is_ended_by(later));
+        (!is_over).then_some((error, line))
+    })
 }
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     for member in &members(view, out) {
         let Some((summary, shown, voting)) = outside(member) else { continue };
-        let log = || member.app.iter().flat_map(|app| &app.log);
-        let cause = cause(log()).filter(|_| !voting);
-        let why = cause.map(|(cause, _)| format!(": {}", cause.state)).unwrap_or_default();
+        let log = member.app.map(|app| app.log.as_slice()).unwrap_or_default();
+        let cause = cause(log).filter(|_| !voting);
+        let why = cause.as_ref().map(|(cause, _)| format!(": {}", cause.cause())).unwrap_or_default();
         let finding = out.report(member.subject(), format!("{summary}{why}"), member.shown(shown));
-        let lines: Vec<&String> = match cause {
-            Some((_, line)) => vec![line],
-            None => log().rev().take(2).collect(),
+        finding.known_error(cause.as_ref().map(|(cause, _)| cause));
+        let lines: Vec<&String> = match &cause {
+            Some((_, line)) => vec![*line],
+            None => log.iter().rev().take(2).collect(),
         };
         for line in lines {
             finding.with(member.shown(format!("its log: {line}")));
@@ -115,7 +62,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let text = match (voting, cause) {
             (true, _) => "start as many nodes as NIFI_ELECTION_MAX_CANDIDATES names, or wait five minutes",
-            (_, Some((cause, _))) => cause.text,
+            (_, Some((cause, _))) => &cause.remedy(),
             _ => {
                 "check that ZooKeeper answers at nifi.zookeeper.connect.string, and why the node was disconnected"
             }

@@ -1,7 +1,6 @@
 //! Applications that form their own cluster: how each is configured, and what it reports.
 
 mod answers;
-mod cluster_log;
 mod config_files;
 mod nifi;
 mod program;
@@ -16,7 +15,6 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 pub use answers::{ClusterNode, Membership};
-pub use cluster_log::CLUSTER_SIGNS;
 pub use program::{
     Addressing, Config, Endpoint, HostCheck, HostSetting, Malformed, PROGRAMS, Program, Requirement,
     SERVICE_NAME, Version, version,

@@ -2,7 +2,7 @@
 
 use super::inspected::Inspected;
 use crate::collect::Session;
-use facts::app::CLUSTER_SIGNS;
+use checks::catalogue::is_about_cluster;
 
 /// How many of the last lines are read.
 const TAIL: u32 = 300;
@@ -38,11 +38,7 @@ const SIGNS: &[&str] = &[
     "-- Node disconnected from cluster",
     "no Cluster Coordinator",
     "Disconnecting node due to",
-    "local flow is different than cluster flow",
-    "connecting to self is not allowed at this phase",
     "Connection State changed to",
-    "PKIX path building failed",
-    "No subject alternative",
     "vm.max_map_count",
 ];
 
@@ -60,7 +56,7 @@ const FAILED: &[&str] = &[
 /// The lines about addresses and limits, the oldest first; none where the log cannot be read back.
 pub(super) async fn lines(session: &Session, inspected: &Inspected) -> Vec<String> {
     let text = text(session, inspected, TAIL).await;
-    let about_address = |line: &str| SIGNS.iter().chain(CLUSTER_SIGNS).any(|sign| line.contains(sign));
+    let about_address = |line: &str| SIGNS.iter().any(|sign| line.contains(sign)) || is_about_cluster(line);
     let about_peer = |line: &str| FAILED.iter().any(|sign| line.contains(sign)) && names_address(line);
     let last_about_peer = text.lines().rev().find(|line| about_peer(line) && !about_address(line));
     let matters = |line: &&str| about_address(line) || last_about_peer == Some(*line);
