@@ -1,5 +1,6 @@
 use super::exit_reason::{is_exit_message, is_ready};
-use super::known_errors::{Known, is_failure, known};
+use super::known_errors::{Known, known};
+use crate::catalogue::{Kind, shows};
 use crate::{Evidence, Finding, Findings, Judged, Remedy, Risk, Severity, Step, Str, Subject, View};
 use facts::log::{Level, Line, Log, Program};
 use facts::{Host, Need, Seen, SignedDuration, Timestamp};
@@ -20,7 +21,7 @@ check! {
     /// ## When it is wrong
     /// When the line has no consequence. Errors of connections and of tasks, errors that healthy engines log now and then, and errors
     /// that were logged once or twice, are left out a minute after the last line. Lines that healthy engines write are left out by the table in
-    /// `checks/engine/known_errors.rs`.
+    /// `checks/catalogue/errors/engine-log.toml`.
     ///
     /// Source: moby and swarmkit at 17.03 to 29 (`Errorf` and `Fatalf` calls).
     "engine/unexplained-errors": Info, "dockerd logged errors that no check explains";
@@ -38,29 +39,6 @@ const EXPLAIN_NOTHING: &[&str] = &[
     "engine/version-skew",
     "engine/api-exposed",
     "engine/api-version-too-old",
-];
-
-/// Parts of the errors of a connection that could not be made or ended early.
-const CONNECTION: &[&str] = &[
-    "i/o timeout",
-    "connection refused",
-    "connection reset by peer",
-    "connection error",
-    "connection timed out",
-    "no route to host",
-    "network is unreachable",
-    "transport is closing",
-    "error reading from server",
-    "error reading server preface",
-    "code = Unavailable",
-    "code = DeadlineExceeded",
-    "context deadline exceeded",
-    "does not have a leader",
-    "no elected cluster leader",
-    "not leader",
-    "leadership lost",
-    // The leader still sends to an earlier manager with the address of this one.
-    "received message intended for raft_id",
 ];
 
 /// How many times a line has to be written within [`OFTEN_WITHIN`] to count as repeated.
@@ -116,7 +94,7 @@ fn run(host: &Host, view: &View<'_>, found: &[Finding], out: &mut Findings<'_>) 
         if (exits_are_judged && is_exit(line)) || is_of_quoted_task(line, &of_tasks) {
             continue;
         }
-        let known = known(&line.message, line.error());
+        let known = known(line, view.errors);
         if matches!(known, Some(Known::Routine | Known::Refusal | Known::JudgedBy(_))) {
             continue;
         }
@@ -139,7 +117,7 @@ fn run(host: &Host, view: &View<'_>, found: &[Finding], out: &mut Findings<'_>) 
     count_recent(log, &mut groups);
     let end = log.now(view.snapshot.taken);
     groups.retain(|_, group| {
-        let routine = known(&group.last.message, group.last.error()) == Some(Known::RoutineUnlessRepeated);
+        let routine = known(group.last, view.errors) == Some(Known::RoutineUnlessRepeated);
         let passing =
             routine || is_of_connection(group.last) || is_of_task(group.last) || group.recent < OFTEN;
         if passing && !group.fatal && group.last.at.is_some_and(|at| end.duration_since(at) > OVER) {
@@ -193,13 +171,12 @@ fn is_of_task(line: &Line) -> bool {
 
 /// Whether an error is about a connection to another node. What a rejected task could not connect to is no node.
 fn is_of_connection(line: &Line) -> bool {
-    !is_of_task(line)
-        && CONNECTION.iter().any(|part| line.message.contains(part) || line.error().contains(part))
+    !is_of_task(line) && shows(Kind::Connection, &line.text())
 }
 
 /// An error of the running or a former dockerd. The message with which it exits is judged by `engine/unreachable`.
 fn is_error(line: &Line) -> bool {
-    let failure = || line.level == Level::Warning && is_failure(&line.message, line.error());
+    let failure = || line.level == Level::Warning && shows(Kind::Failure, &line.text());
     line.program == Program::Engine && (line.level >= Level::Error || failure())
 }
 
