@@ -17,7 +17,7 @@ check! {
     /// ## When it is wrong
     /// Where a distribution applied the fix to its own build of the version.
     ///
-    /// Source: the address in each row of `checks/model/regressions.rs`.
+    /// Source: the address in each row of `checks/catalogue/regressions.toml`.
     "engine/known-regression": Warning, "this engine or kernel version has a known regression";
     healthy "no known regression of this engine and kernel breaks this swarm";
     needs Version, Info, OsRelease, Networks, Nodes;
@@ -30,14 +30,14 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// The checks for known regressions, if one can explain the findings of this check: naming it needs their facts.
 pub fn regressions_behind(check: &str) -> Vec<&'static str> {
-    let explains = REGRESSIONS.iter().any(|row| row.seen_by.contains(&check));
+    let explains = REGRESSIONS.iter().any(|row| row.seen_by.iter().any(|id| id == check));
     if explains { vec![CHECK.meta.id.as_ref(), "posture/known-regression"] } else { Vec::new() }
 }
 
 /// Names the known regressions in the findings that show their effect, and drops the findings that only announce them.
 pub fn name_in_effects(found: &mut Vec<Finding>, snapshot: &Snapshot) {
-    for row in REGRESSIONS.iter().filter(|row| !matches!(row.condition, Condition::Panic(_))) {
-        let is_effect = |finding: &Finding| row.seen_by.contains(&finding.check.as_ref());
+    for row in REGRESSIONS.iter().filter(|row| row.condition != Condition::Panic) {
+        let is_effect = |finding: &Finding| row.seen_by.iter().any(|id| *id == finding.check);
         if !found.iter().any(is_effect) {
             continue;
         }
@@ -52,9 +52,8 @@ pub fn name_in_effects(found: &mut Vec<Finding>, snapshot: &Snapshot) {
                 named = true;
             }
             if named {
-                let summary = concern.summary();
                 found.retain(|one| {
-                    one.check != CHECK.meta.id || one.subject != node || one.summary != summary
+                    one.check != CHECK.meta.id || one.subject != node || one.known_error != Some(&row.id)
                 });
             }
         }

@@ -5,7 +5,8 @@ use facts::log::{Line, Log};
 use std::fmt;
 
 /// The version of an engine: `29.2.1`, `20.10.24+dfsg1`, `17.03.2-ce`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
+#[serde(try_from = "String")]
 pub(crate) struct EngineVersion(pub(crate) u16, pub(crate) u16, pub(crate) u16);
 
 impl EngineVersion {
@@ -30,6 +31,14 @@ impl EngineVersion {
             Self::parse(field)
         };
         log.lines.iter().rev().find_map(version)
+    }
+}
+
+impl TryFrom<String> for EngineVersion {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        Self::parse(&text).ok_or_else(|| format!("{text:?} is not the version of an engine"))
     }
 }
 

@@ -38,15 +38,16 @@ impl Concern {
     }
 
     /// The summary of a finding about nothing but the regression.
-    pub(crate) fn summary(&self) -> String {
+    fn summary(&self) -> String {
         format!("{} has a known regression: {}", self.version, self.row.effect)
     }
 
     /// The evidence for a finding that shows its effect.
     pub(crate) fn as_explanation(&self) -> Evidence {
         let Regression { effect, source, fixed_in, .. } = self.row;
-        let fixed =
-            fixed_in.map_or("no fixed release is known".to_owned(), |version| format!("fixed in {version}"));
+        let fixed = fixed_in
+            .as_ref()
+            .map_or("no fixed release is known".to_owned(), |version| format!("fixed in {version}"));
         let mut evidence = self.evidence.clone();
         if let Evidence::Value { shown, .. } = &mut evidence {
             *shown = format!("{}: known regression, {fixed} ({source}): {effect}", self.version);
@@ -58,8 +59,11 @@ impl Concern {
     pub(crate) fn remedy(&self, host: &Host) -> Remedy {
         let row = self.row;
         Remedy {
-            title: format!("Upgrade to {}", row.fixed_in.unwrap_or("a release whose notes name a fix"))
-                .into(),
+            title: format!(
+                "Upgrade to {}",
+                row.fixed_in.as_deref().unwrap_or("a release whose notes name a fix")
+            )
+            .into(),
             risk: Risk::Disruptive,
             impact: "All tasks on the node restart during its upgrade.".into(),
             steps: vec![Step::Manual {
@@ -92,8 +96,8 @@ pub(crate) fn report_concerns(
         match Concern::of(row, host, snapshot) {
             Ok(None) => {}
             Ok(Some(concern)) => {
-                out.report(subject(), concern.summary(), concern.evidence.clone())
-                    .remedy(concern.remedy(host));
+                let finding = out.report(subject(), concern.summary(), concern.evidence.clone());
+                finding.remedy(concern.remedy(host)).known_error = Some(&row.id);
             }
             Err(gap) => out.inconclusive(subject(), gap),
         }
@@ -111,7 +115,7 @@ fn affected(row: &'static Regression, host: &Host, snapshot: &Snapshot) -> Resul
     if row.condition == Condition::EncryptedOverlayOfMixedVersions {
         return affected_peer(row, host, snapshot);
     }
-    Ok(row.affected.has_kernel(&os.kernel).then(|| Concern::new(row, os, format!("kernel {}", os.kernel))))
+    Ok(row.has_kernel(&os.kernel).then(|| Concern::new(row, os, format!("kernel {}", os.kernel))))
 }
 
 /// The version of another node that has the regression, where this host has an encrypted overlay.
@@ -135,7 +139,7 @@ fn ready(nodes: &[Node]) -> impl Iterator<Item = &Node> {
 }
 
 fn has_engine(row: &Regression, version: &str) -> bool {
-    EngineVersion::parse(version).is_some_and(|version| row.affected.has_engine(version))
+    EngineVersion::parse(version).is_some_and(|version| row.has_engine(version))
 }
 
 /// Whether the condition of a regression holds here.
@@ -192,6 +196,6 @@ fn applies(row: &Regression, host: &Host, info: &Info, snapshot: &Snapshot) -> R
             set && managers.map(|manager| manager.addr.ip().to_string()).any(|addr| !bypassed(&addr))
         }
         // Only a crash shows it.
-        Condition::Panic(_) => false,
+        Condition::Panic => false,
     })
 }

@@ -15,7 +15,7 @@ check! {
     /// ## When it is wrong
     /// Where a distribution applied the fix to its own build of the version.
     ///
-    /// Source: the address in each row of `checks/model/regressions.rs`.
+    /// Source: the address in each row of `checks/catalogue/regressions.toml`.
     "posture/known-regression": Info, "this engine or kernel version has a regression that can hit this swarm";
     healthy "no known regression of this engine and kernel can hit this swarm";
     needs Version, Info, OsRelease, Networks, Services, Swarm;
