@@ -1,4 +1,4 @@
-use super::directives::{NEWEST, closest, directive, equally_close, flattened, known};
+use super::directives::{DIRECTIVES, closest, directive, equally_close, flattened, known};
 use super::exit_reason::exit_message;
 use crate::model::engine_version::EngineVersion;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
@@ -91,11 +91,12 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     for (key, value) in flattened(config) {
         refusals.extend(refusal(key, value, config, version, process));
     }
-    if let Some(newer) = EngineVersion::of_host(host).filter(|version| *version > NEWEST) {
+    let newest = DIRECTIVES.newest;
+    if let Some(newer) = EngineVersion::of_host(host).filter(|version| *version > newest) {
         let is_named = |key: &str| exited.is_some_and(|(_, line)| line.message.contains(key));
         for open in refusals.extract_if(.., |it| it.reason == Reason::Unlisted && !is_named(&it.key)) {
             let what = format!(
-                "\"{}\" is not an option up to engine {NEWEST}, and this engine is {newer}; run dockerd --validate",
+                "\"{}\" is not an option up to engine {newest}, and this engine is {newer}; run dockerd --validate",
                 open.key
             );
             let gap = Gap { source: seen.source.clone(), why: Why::Undecidable { what } };
@@ -210,11 +211,12 @@ fn refusal(
         };
         return refused(what, advice, Reason::Unlisted, edits);
     };
-    if let Some(version) = version.filter(|it| *it < directive.since || directive.is_removed(*it, value)) {
-        let when = if version < directive.since {
-            format!("it was added in {}", directive.since)
-        } else {
-            format!("it was removed in {}", directive.until)
+    if let Some(version) =
+        version.filter(|it| Some(*it) < directive.since || directive.is_removed(*it, value))
+    {
+        let when = match directive.since.filter(|since| version < *since) {
+            Some(since) => format!("it was added in {since}"),
+            None => format!("it was removed in {}", directive.until.unwrap_or_default()),
         };
         let what = format!("dockerd {version} does not have the option \"{key}\": {when}");
         return refused(what, REMOVE.to_owned(), Reason::Invalid, remove());
@@ -226,10 +228,11 @@ fn refusal(
         return refused(what, format!("make it {wanted}"), Reason::Invalid, edits);
     }
     // dockerd merges the runtimes of both places.
-    let flag = process.filter(|_| key != "runtimes").and_then(|process| flag_of(process, directive.flag));
+    let name = directive.flag.as_deref().unwrap_or(key);
+    let flag = process.filter(|_| key != "runtimes").and_then(|process| flag_of(process, name));
     let flag = flag?;
     // With the same value in both places the key in the file is redundant.
-    let same = process.and_then(|process| process.flag(directive.flag)) == Some(flag_value(value).as_str());
+    let same = process.and_then(|process| process.flag(name)) == Some(flag_value(value).as_str());
     let what = format!(
         "\"{key}\" is set in the file and as the flag {flag} of dockerd, which accepts only one of them"
     );
@@ -252,7 +255,9 @@ fn renamed(
     let fits = directive(closest).is_some_and(|directive| {
         directive.kind.rejects(value).is_none()
             && match version {
-                Some(version) => version >= directive.since && version.0 < directive.until,
+                Some(version) => {
+                    Some(version) >= directive.since && directive.until.is_none_or(|it| version.0 < it)
+                }
                 // The version of an engine that does not run is unknown.
                 None => directive.is_in_every_version(),
             }

@@ -1,39 +1,53 @@
-//! The options of daemon.json with the type of each value, as the engines 20.10.5, 20.10.24, 26.1.5 and 28.5.2 accepted or
-//! rejected them; those of the other releases up to 29.7.2 are from their source.
+//! The options of daemon.json, from `catalogue/daemon-json.toml`.
 
+use crate::catalogue::embedded;
 use crate::model::engine_version::EngineVersion;
+use serde::Deserialize;
 use serde_json::Value;
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+#[derive(Deserialize)]
+pub(super) struct Directives {
+    /// The newest release that they were compared with.
+    pub(super) newest: EngineVersion,
+    keys: BTreeMap<String, Directive>,
+}
+
+pub(super) static DIRECTIVES: LazyLock<Directives> =
+    LazyLock::new(|| embedded(include_str!("../catalogue/daemon-json.toml")));
 
 /// A key of daemon.json.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(super) struct Directive {
-    /// Its name.
-    pub(super) key: &'static str,
-    /// The equivalent flag, which usually has the same name.
-    pub(super) flag: &'static str,
+    /// The equivalent flag, where it has another name.
+    pub(super) flag: Option<String>,
     /// The type of its value.
     pub(super) kind: Kind,
     /// The first release with it.
-    pub(super) since: EngineVersion,
+    pub(super) since: Option<EngineVersion>,
     /// The first major version without it.
-    pub(super) until: u16,
+    pub(super) until: Option<u16>,
 }
 
 impl Directive {
     /// Whether every version has it.
     pub(super) fn is_in_every_version(&self) -> bool {
-        self.since == FIRST && self.until == NEVER
+        self.since.is_none() && self.until.is_none()
     }
 
     /// Whether this version rejects the option with this value, because it was removed. The major version that removes an
     /// option still accepts its empty value.
     pub(super) fn is_removed(&self, version: EngineVersion, value: &Value) -> bool {
         let is_empty = value.is_null() || *value == "" || *value == 0;
-        version.0 > self.until || (version.0 == self.until && !is_empty)
+        self.until.is_some_and(|until| version.0 > until || (version.0 == until && !is_empty))
     }
 }
 
 /// The type of a value. `null` leaves an option unset.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy, PartialEq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub(super) enum Kind {
     /// `true` or `false`, without quotes.
     Switch,
@@ -55,176 +69,32 @@ pub(super) enum Kind {
     Any,
 }
 
-/// The newest release that this table was compared with.
-pub(super) const NEWEST: EngineVersion = EngineVersion(29, 7, 2);
-
-/// Every version has had it.
-const FIRST: EngineVersion = EngineVersion(0, 0, 0);
-
-/// No version has removed it.
-const NEVER: u16 = u16::MAX;
-
-const fn one(key: &'static str, kind: Kind) -> Directive {
-    Directive { key, flag: key, kind, since: FIRST, until: NEVER }
+/// Whether the value of a key is an object; any other object is a group of keys.
+fn is_whole(key: &str) -> bool {
+    directive(key).is_some_and(|it| matches!(it.kind, Kind::Object | Kind::TextMap | Kind::Switches))
 }
-
-/// A list: its key is in the plural and its flag in the singular.
-const fn many(key: &'static str, flag: &'static str, kind: Kind) -> Directive {
-    Directive { key, flag, kind, since: FIRST, until: NEVER }
-}
-
-const fn since(major: u16, minor: u16, directive: Directive) -> Directive {
-    Directive { since: EngineVersion(major, minor, 0), ..directive }
-}
-
-const fn until(major: u16, directive: Directive) -> Directive {
-    Directive { until: major, ..directive }
-}
-
-#[rustfmt::skip]
-const DIRECTIVES: &[Directive] = &[
-    many("add-runtime", "add-runtime", Kind::Any),
-    since(28, 2, one("allow-direct-routing", Kind::Switch)),
-    one("allow-nondistributable-artifacts", Kind::Texts),
-    until(28, one("api-cors-header", Kind::Text)),
-    many("authorization-plugins", "authorization-plugin", Kind::Texts),
-    one("bip", Kind::Text),
-    since(28, 0, one("bip6", Kind::Text)),
-    one("bridge", Kind::Text),
-    since(29, 0, one("bridge-accept-fwmark", Kind::Text)),
-    one("builder", Kind::Object),
-    since(25, 0, many("cdi-spec-dirs", "cdi-spec-dir", Kind::Texts)),
-    one("cgroup-parent", Kind::Text),
-    until(23, one("cluster-advertise", Kind::Text)),
-    until(23, one("cluster-store", Kind::Text)),
-    until(23, many("cluster-store-opts", "cluster-store-opt", Kind::TextMap)),
-    one("config-file", Kind::Any),
-    one("containerd", Kind::Text),
-    one("containerd-namespace", Kind::Text),
-    one("containerd-plugins-namespace", Kind::Any),
-    one("cpu-rt-period", Kind::Number),
-    one("cpu-rt-runtime", Kind::Number),
-    one("cri-containerd", Kind::Switch),
-    one("data-root", Kind::Text),
-    one("debug", Kind::Switch),
-    many("default-address-pools", "default-address-pool", Kind::Objects),
-    one("default-cgroupns-mode", Kind::Text),
-    one("default-gateway", Kind::Text),
-    one("default-gateway-v6", Kind::Text),
-    one("default-ipc-mode", Kind::Text),
-    since(24, 0, many("default-network-opts", "default-network-opt", Kind::Object)),
-    one("default-runtime", Kind::Text),
-    one("default-shm-size", Kind::Text),
-    since(29, 7, one("default-stop-timeout", Kind::Number)),
-    many("default-ulimits", "default-ulimit", Kind::Object),
-    one("deprecated-key-path", Kind::Any),
-    one("dns", Kind::Texts),
-    many("dns-opts", "dns-opt", Kind::Texts),
-    one("dns-search", Kind::Texts),
-    many("exec-opts", "exec-opt", Kind::Texts),
-    one("exec-root", Kind::Text),
-    one("experimental", Kind::Switch),
-    many("features", "feature", Kind::Switches),
-    since(29, 0, one("firewall-backend", Kind::Text)),
-    one("fixed-cidr", Kind::Text),
-    one("fixed-cidr-v6", Kind::Text),
-    until(23, one("graph", Kind::Text)),
-    one("group", Kind::Text),
-    one("help", Kind::Any),
-    one("host-gateway-ip", Kind::Text),
-    since(28, 0, many("host-gateway-ips", "host-gateway-ip", Kind::Texts)),
-    many("hosts", "host", Kind::Texts),
-    since(23, 0, one("http-proxy", Kind::Text)),
-    since(23, 0, one("https-proxy", Kind::Text)),
-    one("icc", Kind::Switch),
-    one("init", Kind::Switch),
-    one("init-path", Kind::Text),
-    many("insecure-registries", "insecure-registry", Kind::Texts),
-    one("ip", Kind::Text),
-    one("ip-forward", Kind::Switch),
-    since(28, 0, one("ip-forward-no-drop", Kind::Switch)),
-    one("ip-masq", Kind::Switch),
-    one("ip6tables", Kind::Switch),
-    one("iptables", Kind::Switch),
-    one("ipv6", Kind::Switch),
-    many("labels", "label", Kind::Texts),
-    one("live-restore", Kind::Switch),
-    one("log-driver", Kind::Text),
-    since(25, 0, one("log-format", Kind::Text)),
-    one("log-level", Kind::Text),
-    many("log-opts", "log-opt", Kind::TextMap),
-    one("max-concurrent-downloads", Kind::Number),
-    one("max-concurrent-uploads", Kind::Number),
-    one("max-download-attempts", Kind::Number),
-    one("metrics-addr", Kind::Text),
-    since(29, 0, one("min-api-version", Kind::Text)),
-    one("mtu", Kind::Number),
-    one("network-control-plane-mtu", Kind::Number),
-    one("network-diagnostic-port", Kind::Number),
-    one("no-new-privileges", Kind::Switch),
-    since(23, 0, one("no-proxy", Kind::Text)),
-    many("node-generic-resources", "node-generic-resource", Kind::Texts),
-    since(29, 2, one("nri-opts", Kind::Object)),
-    until(25, one("oom-score-adjust", Kind::Number)),
-    one("pidfile", Kind::Text),
-    one("raw-logs", Kind::Switch),
-    many("registry-mirrors", "registry-mirror", Kind::Texts),
-    one("restart", Kind::Any),
-    one("rootless", Kind::Any),
-    many("runtimes", "add-runtime", Kind::Object),
-    one("seccomp-profile", Kind::Text),
-    one("selinux-enabled", Kind::Switch),
-    one("shutdown-timeout", Kind::Number),
-    one("storage-driver", Kind::Text),
-    many("storage-opts", "storage-opt", Kind::Texts),
-    one("swarm-default-advertise-addr", Kind::Text),
-    one("swarm-raft-election-tick", Kind::Number),
-    one("swarm-raft-heartbeat-tick", Kind::Number),
-    one("tls", Kind::Switch),
-    one("tlscacert", Kind::Text),
-    one("tlscert", Kind::Text),
-    one("tlskey", Kind::Text),
-    one("tlsverify", Kind::Switch),
-    one("userland-proxy", Kind::Switch),
-    one("userland-proxy-path", Kind::Text),
-    one("userns-remap", Kind::Text),
-    since(23, 0, one("validate", Kind::Any)),
-    one("version", Kind::Any),
-];
-
-/// Keys whose value is an object; any other object is a group of keys.
-const WHOLE: &[&str] = &[
-    "builder",
-    "cluster-store-opts",
-    "default-network-opts",
-    "default-ulimits",
-    "features",
-    "log-opts",
-    "nri-opts",
-    "runtimes",
-];
 
 /// The option with this key.
 pub(super) fn directive(key: &str) -> Option<&'static Directive> {
-    DIRECTIVES.iter().find(|directive| directive.key == key)
+    DIRECTIVES.keys.get(key)
 }
 
 /// Whether dockerd accepts a key: an option, or the name of a flag, which it then ignores.
-pub(super) fn known(key: &str) -> bool {
-    DIRECTIVES.iter().any(|directive| directive.key == key || directive.flag == key)
+pub fn known(key: &str) -> bool {
+    directive(key).is_some() || DIRECTIVES.keys.values().any(|it| it.flag.as_deref() == Some(key))
 }
 
 /// The closest option, if it differs by at most two letters.
 pub(super) fn closest(key: &str) -> Option<&'static str> {
-    let near = |directive: &Directive| distance(&key.replace('_', "-").to_ascii_lowercase(), directive.key);
-    let best = DIRECTIVES.iter().min_by_key(|directive| near(directive))?;
-    (near(best) <= 2 && key.len() > 3).then_some(best.key)
+    let near = |option: &str| distance(&key.replace('_', "-").to_ascii_lowercase(), option);
+    let best = DIRECTIVES.keys.keys().min_by_key(|option| near(option))?;
+    (near(best) <= 2 && key.len() > 3).then_some(best)
 }
 
 /// How many options are equally close to a key.
 pub(super) fn equally_close(key: &str) -> usize {
     let key = key.replace('_', "-").to_ascii_lowercase();
-    let far: Vec<_> = DIRECTIVES.iter().map(|directive| distance(&key, directive.key)).collect();
+    let far: Vec<_> = DIRECTIVES.keys.keys().map(|option| distance(&key, option)).collect();
     let least = far.iter().min().copied();
     far.into_iter().filter(|far| Some(*far) == least).count()
 }
@@ -234,7 +104,7 @@ pub(super) fn flattened(map: &serde_json::Map<String, Value>) -> Vec<(&str, &Val
     let mut keys = Vec::new();
     for (key, value) in map {
         match value {
-            Value::Object(group) if !WHOLE.contains(&key.as_str()) && !is_misspelt(key, group) => {
+            Value::Object(group) if !is_whole(key) && !is_misspelt(key, group) => {
                 keys.extend(group.iter().map(|(key, value)| (key.as_str(), value)));
             }
             _ => keys.push((key.as_str(), value)),
@@ -245,9 +115,7 @@ pub(super) fn flattened(map: &serde_json::Map<String, Value>) -> Vec<(&str, &Val
 
 /// Whether dockerd takes an option with a wrong name for a group. It then rejects the keys in it, which are right.
 fn is_misspelt(key: &str, group: &serde_json::Map<String, Value>) -> bool {
-    !known(key)
-        && closest(key).is_some_and(|option| WHOLE.contains(&option))
-        && !group.keys().all(|key| known(key))
+    !known(key) && closest(key).is_some_and(is_whole) && !group.keys().all(|key| known(key))
 }
 
 impl Kind {

@@ -27,6 +27,7 @@ mod version_skew;
 
 use crate::BuiltIn;
 
+pub use directives::known as is_daemon_option;
 pub use known_errors::{Known, known_line};
 pub use known_regression::{name_in_effects, regressions_behind};
 
