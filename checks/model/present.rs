@@ -1,8 +1,9 @@
 //! What is seen to hold now. A log line that says otherwise is history.
 
+use super::missing_image::is_missing_image;
 use crate::View;
 use facts::Host;
-use facts::log::Line;
+use facts::log::{Line, Log};
 
 /// Swarm tries a rejected task again within seconds, and the node logs each attempt. After this many it has stopped trying.
 const RETRIED_WITHIN: i64 = 60;
@@ -20,4 +21,12 @@ pub(crate) fn starts_tasks_again(host: &Host, error: &Line, view: &View<'_>) -> 
     is_old
         && view.snapshot.tasks.get().is_ok()
         && !super::task_slots::slots(service, view).iter().any(is_empty)
+}
+
+/// Whether a later task of the same service failed for its image. The engine checks the mounts of a task and creates its networks
+/// before it pulls, so such an error is over.
+pub(crate) fn got_to_its_image(log: &Log, error: &Line) -> bool {
+    let Some(service) = error.fields.get("service.id") else { return false };
+    let mut later = log.lines.iter().rev().take_while(|line| *line != error);
+    later.any(|line| line.fields.get("service.id") == Some(service) && is_missing_image(line.error()))
 }

@@ -149,6 +149,12 @@ pub(crate) fn lacks_image(task: &Task) -> bool {
     is_missing_image(&task.error)
 }
 
+/// Whether a rejection is over, because a newer task lacks its image: the same node got that far, or the service was changed.
+pub(crate) fn is_superseded(task: &Task, refused: &[&Task]) -> bool {
+    let replaces = |other: &Task| other.node == task.node || other.template != task.template;
+    refused.iter().any(|other| other.created > task.created && replaces(other) && lacks_image(other))
+}
+
 /// Seconds from a time to now; 0 where the time is not known.
 pub(crate) fn seconds_since(at: Option<Timestamp>, view: &View<'_>) -> i64 {
     at.map_or(0, |at| view.snapshot.taken.as_second() - at.as_second())

@@ -1,5 +1,5 @@
 use crate::model::free_subnet::free_subnet;
-use crate::model::present::starts_tasks_again;
+use crate::model::present::{got_to_its_image, starts_tasks_again};
 use crate::remedies::remove_network::{create_with_subnet, save_and_remove};
 use crate::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::host::{Address, Route};
@@ -58,6 +58,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let proof = Evidence::log(log, last);
     if has_started_since(last, host) || starts_tasks_again(host, last, view) {
+        return Ok(());
+    }
+    // docker_gwbridge is created only when a container starts.
+    if !no_pool(last) && got_to_its_image(log, last) {
         return Ok(());
     }
     let finding = if no_pool(last) {

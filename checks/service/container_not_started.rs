@@ -1,6 +1,7 @@
 use super::start_error::start_step;
 use crate::catalogue::{Found, Place};
 use crate::model::missing_image::is_missing_image;
+use crate::model::present::got_to_its_image;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::Host;
 use facts::log::Line;
@@ -68,7 +69,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         *last = line;
     }
     let lasting = by_state.into_values().filter(|(_, count, last)| {
-        *count >= OFTEN && age(last).is_some_and(|age| age.as_secs() <= PRESENT_SECONDS)
+        let is_over = last.message == "fatal task error" && got_to_its_image(log, last);
+        *count >= OFTEN && age(last).is_some_and(|age| age.as_secs() <= PRESENT_SECONDS) && !is_over
     });
     for (Failure { state, step, known }, _, last) in lasting {
         let service = match service_of(last, host) {

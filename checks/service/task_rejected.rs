@@ -1,7 +1,7 @@
 use super::port_holder::Holder;
 use super::start_error::start_step;
 use crate::catalogue::{Found, Place, When};
-use crate::model::task_slots::{lacks_image, listed, nodes_of, slots};
+use crate::model::task_slots::{is_superseded, lacks_image, listed, nodes_of, slots};
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Subject, Target, View};
 use facts::service::{Service, Task};
 use facts::{Seen, TaskState};
@@ -36,7 +36,10 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     view.snapshot.nodes.get()?;
     for service in services.iter() {
         let slots = slots(service, view);
-        let refused = slots.iter().flat_map(|slot| slot.refused(view)).filter(|task| !lacks_image(task));
+        let refused = slots.iter().flat_map(|slot| {
+            let all = slot.refused(view);
+            all.clone().into_iter().filter(move |task| !lacks_image(task) && !is_superseded(task, &all))
+        });
         let mut by_state: BTreeMap<String, (Found, Vec<&Task>)> = BTreeMap::new();
         for task in refused {
             let Some(failure) = view.errors.find(Place::TaskStart, &task.error) else { continue };
