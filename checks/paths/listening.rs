@@ -91,10 +91,19 @@ pub(crate) fn owner(listeners: &[Listener], port: u16) -> &str {
     named.unwrap_or_default()
 }
 
-/// Whether the process or program is Node.js or a server on it. Next.js and others bind the address in `HOSTNAME`, which the
-/// engine sets to the hostname of the container.
-pub(crate) fn binds_hostname(program: &str) -> bool {
-    ["node", "next-", "bun"].iter().any(|name| program.starts_with(name))
+/// Whether the server is Next.js, by its process, or by a word in the image, the command or the variables of a service that runs
+/// Node.js. It binds the address in `HOSTNAME`, which the engine sets to the hostname of the container; other servers ignore that.
+fn is_next_js(program: &str, service: Option<&Service>) -> bool {
+    let names_it = |service: &Service| {
+        let texts = std::iter::once(&service.image)
+            .chain(&service.command)
+            .chain(&service.args)
+            .chain(service.env.keys());
+        let mut words = texts.flat_map(|text| text.split(|char: char| !char.is_ascii_alphanumeric()));
+        words.any(|word| ["next", "nextjs", "nextauth"].iter().any(|name| word.eq_ignore_ascii_case(name)))
+    };
+    program.starts_with("next-")
+        || (["node", "bun"].iter().any(|name| program.starts_with(name)) && service.is_some_and(names_it))
 }
 
 /// Makes a service listen on all addresses, with a command where its specification has the address.
@@ -104,9 +113,13 @@ pub(crate) fn listen_everywhere(name: &str, service: Option<&Service>, program: 
         let words: Vec<String> = service.command.iter().chain(&service.args).cloned().collect();
         Some(loopback_server(&words, service.env.keys().map(String::as_str))?.fix)
     });
+    let of_node = program.starts_with("node") && !is_next_js(program, service);
+    let by_command =
+        by_command.or(of_node.then_some("listen(PORT, '0.0.0.0'); for Next.js set HOSTNAME=0.0.0.0"));
     let setting = setting.or(by_command).map(|it| format!(" ({})", it.replace("PORT", &port.to_string())));
     let option = service.and_then(|service| unbound(service, port));
-    let option = option.or_else(|| binds_hostname(program).then(|| "--env-add HOSTNAME=0.0.0.0".to_owned()));
+    let option =
+        option.or_else(|| is_next_js(program, service).then(|| "--env-add HOSTNAME=0.0.0.0".to_owned()));
     Remedy::restarting_tasks(
         format!("Make {name} listen on 0.0.0.0:{port}"),
         vec![Step::Manual {

@@ -1,6 +1,6 @@
 use crate::model::health_output::{Cause, command_line};
 use crate::model::last_words::unhealthy;
-use crate::paths::listening::{self, Deaf, binds_hostname, deaf};
+use crate::paths::listening::{self, Deaf, deaf};
 use crate::remedy::shell_quote;
 use crate::{
     Confidence, Evidence, Finding, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View,
@@ -179,8 +179,13 @@ fn judge(failing: &Failing<'_>, view: &View<'_>, out: &mut Findings<'_>) -> bool
         // From the second kill on, `service/crash-loop` has the same output and the history.
         _ if killed > 1 => return false,
         (Some((host, port)), _, _) if refused && streak.is_none() => {
-            let program =
-                failing.test.get(1).map(String::as_str).filter(|it| binds_hostname(it)).unwrap_or_default();
+            // A check that Node.js runs is that of a server on Node.js.
+            let program = failing
+                .test
+                .get(1)
+                .map(String::as_str)
+                .filter(|it| ["node", "bun"].contains(it))
+                .unwrap_or_default();
             let state = format!("nothing accepts its connection to {host}:{port}");
             (state, listening::listen_everywhere(name, *service, program, port))
         }
