@@ -176,7 +176,7 @@ pub fn judge<'a>(
     manifest: &Manifest,
     policy: &Policy,
 ) -> Diagnosis {
-    let view = View { thresholds: policy.thresholds, ..View::of(snapshot) };
+    let view = View { thresholds: policy.thresholds, errors: policy.catalogue.errors, ..View::of(snapshot) };
     let checks: Vec<&dyn Check> =
         checks.into_iter().filter(|check| policy.selection.judges(check.meta())).collect();
     concluded(

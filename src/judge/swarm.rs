@@ -180,6 +180,7 @@ impl<'a, 'p> Judging<'a, 'p> {
         let view = View {
             names: Some(&self.gathered.names),
             thresholds: self.policy.thresholds,
+            errors: self.policy.catalogue.errors,
             ..View::of(&snapshot)
         };
         let mut outs: Vec<Option<(Findings<'_>, Duration)>> = self.checks.iter().map(|_| None).collect();
@@ -226,7 +227,12 @@ impl<'a, 'p> Judging<'a, 'p> {
             places.push((place, unexplained));
         }
         let Gathered { hosts, notes, names, .. } = self.gathered;
-        let view = View { names: Some(&names), thresholds: self.policy.thresholds, ..View::of(&whole) };
+        let view = View {
+            names: Some(&names),
+            thresholds: self.policy.thresholds,
+            errors: self.policy.catalogue.errors,
+            ..View::of(&whole)
+        };
         for out in outs.iter_mut().filter(|out| !out.check.each_host()) {
             let began = Instant::now();
             let mut judged = looked(out.check, &view, &[]);
@@ -283,7 +289,12 @@ fn explain_remaining(
         whole.hosts.push(host);
         for out in outs.iter_mut().filter(|out| *unexplained && out.check.meta().remaining) {
             let began = Instant::now();
-            let view = View { names: Some(names), thresholds: policy.thresholds, ..View::of(whole) };
+            let view = View {
+                names: Some(names),
+                thresholds: policy.thresholds,
+                errors: policy.catalogue.errors,
+                ..View::of(whole)
+            };
             let mut judged = looked(out.check, &view, &found);
             locate_on(&mut judged, whole.hosts.first());
             out.found.retain(|(of, _)| of != place);

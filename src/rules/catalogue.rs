@@ -4,6 +4,7 @@ use super::broken::Broken;
 use super::file::{self, Declared, Fault};
 use super::program::ProgramCheck;
 use crate::error::ExpectedError;
+use checks::catalogue::KnownErrors;
 use checks::{Check, Meta, built_in};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -22,6 +23,8 @@ pub struct Catalogue {
     rules: Vec<&'static dyn Check>,
     /// Those of them that run a program.
     programs: Vec<&'static ProgramCheck>,
+    /// What texts mean, with the rows of the user.
+    pub errors: KnownErrors,
     /// What is wrong with the files of the rules that are broken.
     pub faults: Vec<Fault>,
 }
@@ -64,13 +67,18 @@ impl Catalogue {
     }
 
     fn add(&mut self, path: &Path) {
-        let taken = |id: &str| self.metas().any(|meta| meta.id == id);
+        let taken = |id: &str| {
+            self.metas().any(|meta| meta.id == id) || self.errors.own.iter().any(|row| row.id == id)
+        };
         match file::read(path, &taken) {
             Ok(Declared::Rule(rule)) => self.rules.push(Box::leak(Box::new(rule))),
             Ok(Declared::Program(check)) => {
                 let check: &'static ProgramCheck = Box::leak(Box::new(check));
                 self.rules.push(check);
                 self.programs.push(check);
+            }
+            Ok(Declared::Errors(rows)) => {
+                self.errors.own = self.errors.own.iter().copied().chain(rows).collect::<Vec<_>>().leak();
             }
             Err(faults) => {
                 if let Some(broken) = Broken::of(path, &faults) {

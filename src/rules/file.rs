@@ -110,6 +110,8 @@ pub enum Declared {
     Rule(Rule),
     /// With a program.
     Program(ProgramCheck),
+    /// No check, but known errors for the built-in ones.
+    Errors(&'static [checks::catalogue::Row]),
 }
 
 /// Reads the check in a file; `taken` is whether another check has an id.
@@ -119,6 +121,9 @@ pub fn read(path: &Path, taken: &dyn Fn(&str) -> bool) -> Result<Declared, Vec<F
         vec![Fault { file: path.display().to_string(), line: 0, column: 0, what, id: None }]
     })?;
     let file = path.display().to_string();
+    if super::errors::has_errors(&text) {
+        return super::errors::read(&text, &file, taken).map(Declared::Errors);
+    }
     match names_program(&text) {
         true => checked(&text, &file, |reading, written| reading.program(written, path, taken))
             .map(Declared::Program),

@@ -4,6 +4,7 @@ mod answer;
 mod broken;
 mod budget;
 mod catalogue;
+mod errors;
 mod expression;
 mod facts;
 mod file;

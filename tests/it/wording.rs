@@ -99,6 +99,9 @@ fn no_text_for_users_has_a_banned_word() {
         let place = file.strip_prefix(root()).unwrap().display().to_string();
         texts.iter().for_each(|text| complaints(&place, text, &banned, &mut wrong));
     }
+    for row in checks::catalogue::Place::ALL.iter().flat_map(|place| place.rows()) {
+        complaints(&row.id, &[&*row.cause, &row.title, &row.remedy].join("\n"), &banned, &mut wrong);
+    }
     let mut cli = Cli::command();
     cli.build();
     complaints("help", &cli.render_long_help().to_string(), &banned, &mut wrong);
@@ -108,8 +111,10 @@ fn no_text_for_users_has_a_banned_word() {
     }
     let pages = |path: &Path| {
         let written = path.extension().is_some_and(|kind| kind == "md" || kind == "txt" || kind == "json");
-        // Pages of checks come from the explanations; the glossary names the words.
-        written && !path.starts_with(root().join("docs/checks")) && !path.ends_with("docs/glossary.md")
+        // Pages of checks and errors come from texts that were read above; the glossary names the words.
+        let generated =
+            path.starts_with(root().join("docs/checks")) || *path == root().join("docs/errors.md");
+        written && !generated && !path.ends_with("docs/glossary.md")
     };
     let top =
         ["README.md", "CONTRIBUTING.md", "CHANGELOG.md", "fixtures/README.md"].map(|name| root().join(name));

@@ -44,6 +44,11 @@ fn test_one(file: &Path) -> Vec<Trial> {
     if !catalogue.faults.is_empty() {
         return catalogue.faults.iter().map(|fault| trial("", Err(fault.to_string()))).collect();
     }
+    // Known errors were run on their samples when the file was read.
+    if catalogue.rules().next().is_none() {
+        let passed = |id: &String| Trial { rule: id.clone(), bundle: String::new(), outcome: Ok(()) };
+        return catalogue.errors.own.iter().map(|row| passed(&row.id)).collect();
+    }
     let policy = match Selection::of(std::slice::from_ref(&rule), "rules test", &catalogue) {
         Ok(selection) => Policy::of_checks(catalogue, selection),
         Err(why) => return vec![trial("", Err(why))],
