@@ -52,6 +52,7 @@ fn pages() -> anyhow::Result<BTreeMap<PathBuf, String>> {
         pages.insert(PathBuf::from(format!("docs/checks/{}.md", meta.id)), page);
     }
     pages.insert("docs/checks/README.md".into(), index);
+    pages.insert("docs/errors.md".into(), crate::errors_page::page());
     pages.insert("README.md".into(), readme()?);
     pages.insert("docs/help.txt".into(), swarm_doctor::cli::help_pages());
     pages.insert("docs/report.schema.json".into(), swarm_doctor::report::SCHEMA.to_owned());

@@ -5,6 +5,7 @@
 mod consumers;
 mod deny;
 mod dist;
+mod errors_page;
 mod faults;
 mod fuzz;
 mod generate;
@@ -17,6 +18,7 @@ mod skips;
 mod steady;
 mod test;
 mod upgrade;
+mod upstream;
 mod vm;
 
 use clap::Parser;
@@ -81,6 +83,12 @@ enum Xtask {
         #[arg(required = true, value_name = "PATH")]
         paths: Vec<PathBuf>,
     },
+    /// Compare the known errors and the keys of daemon.json with a checkout of moby
+    Upstream {
+        /// The checkout, with its vendor folder
+        #[arg(value_name = "DIR")]
+        checkout: PathBuf,
+    },
     /// Give damaged input to whatever reads input: logs, certificates, answers of the engine, bundles
     Fuzz {
         /// Beginning of the name of the targets, such as logs [default: all]
@@ -111,6 +119,7 @@ fn main() -> ExitCode {
             record_release::record_release(&name, &binary).map(|()| ExitCode::SUCCESS)
         }
         Xtask::UpgradeBundle { paths } => upgrade::upgrade_all(&paths).map(|()| ExitCode::SUCCESS),
+        Xtask::Upstream { checkout } => upstream::upstream(&checkout),
         Xtask::Fuzz { target, seconds } => fuzz::fuzz(target.as_deref(), seconds).map(|()| ExitCode::SUCCESS),
         Xtask::Faults(faults) => faults.run(),
         Xtask::Lab(command) => command.run(),

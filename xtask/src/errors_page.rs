@@ -1,0 +1,37 @@
+//! The page of the known errors, from the rows of the catalogue.
+
+use checks::catalogue::{KnownErrors, Place, Row};
+
+/// `docs/errors.md`. Each row is shown with the values of its first sample.
+pub(crate) fn page() -> String {
+    let places = || Place::ALL.iter().filter(|place| place.rows().iter().any(|row| !row.cause.is_empty()));
+    let mut page = String::from(
+        "# Known errors\n\nGenerated from `checks/catalogue/errors` by `cargo xtask generate`. A finding names its row in the JSON key \
+         `known_error`. Words in capitals stand for your own values. Rows of your own: [rules](rules/errors.md).\n\n",
+    );
+    for place in places() {
+        page += &format!("- [{0}](#{0}): {1} ({2})\n", place.name(), place.text(), place.rows().len());
+    }
+    for place in places() {
+        page += &format!("\n## {}\n\n{}.\n", place.name(), place.text());
+        page.extend(place.rows().iter().filter_map(entry));
+    }
+    page
+}
+
+fn entry(row: &Row) -> Option<String> {
+    let sample = row.samples.first()?;
+    let found = KnownErrors::BUILT_IN.selected(row, sample).ok()?;
+    let commands = match found.commands().as_slice() {
+        [] => String::new(),
+        commands => format!("\n```sh\n{}\n```\n", commands.join("\n")),
+    };
+    let prose = |text: String| text.replace('<', "\\<").replace('*', "\\*").replace('\n', " ");
+    Some(format!(
+        "\n### {}\n\n```text\n{sample}\n```\n\n- Cause: {}.\n- Remedy: {}.\n- Source of the words: {}.\n{commands}",
+        row.id,
+        prose(found.cause()),
+        prose(found.remedy()),
+        row.source
+    ))
+}
