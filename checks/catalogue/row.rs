@@ -96,6 +96,8 @@ pub enum Kind {
     WithoutHost,
     /// Another program holds the lock on its data.
     DataInUse,
+    /// The container itself lacks something, so no client is to blame.
+    OwnResource,
     /// The remedy returns to the image before the last update, else to the version `name`.
     EarlierImage,
     /// The remedy gives the mount with the path `name` to the user of the container.
@@ -110,6 +112,8 @@ pub enum Kind {
     MissingImage,
     /// A connection could not be made or ended early.
     Connection,
+    /// A firewall may block the port of the manager; the remedy opens it.
+    BlockedPort,
     /// A warning reports a failure, not a fallback.
     Failure,
     /// Healthy engines write it while services, tasks and networks change.

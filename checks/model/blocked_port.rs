@@ -1,7 +1,7 @@
 //! A blocked TCP port: on one node, or on every node that was probed.
 
 use super::reachability::{Reach, describe_outcome};
-use crate::remedies::open_port::{Direction, open_on_the_way, open_port};
+use crate::model::open_port::{Direction, open_on_the_way, open_port};
 use crate::{Confidence, Evidence, Findings, Flow, Subject, View};
 use facts::link::{Outcome, Probe};
 use facts::{Host, Seen};

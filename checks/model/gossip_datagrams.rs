@@ -1,7 +1,7 @@
 //! Gossip over UDP: the complaints in the engine's log, and the captured datagrams.
 
 use super::reachability::by_peer;
-use crate::remedies::open_port::{Direction, open_port};
+use crate::model::open_port::{Direction, open_port};
 use crate::{Confidence, Evidence, Findings, Flow, Subject, View};
 use facts::gossip_capture::{Gossip, GossipCapture, PeerCapture};
 use facts::join_progress::since_gossip_start;

@@ -85,7 +85,14 @@ impl Cause {
             },
             None => error.step(Target::AnyManager),
         };
-        Remedy::restarting_tasks(format!("Correct the health check of {service}"), vec![step])
+        // A program that is seen to listen elsewhere has a separate finding.
+        let wait = matches!(self, Self::Refused(_)).then(|| {
+            let text = "the program may need longer to start than the check allows: give it time, in the stack file too";
+            let command = format!("docker service update --health-start-period 5m {}", shell_quote(service));
+            Step::manual(Target::AnyManager, text, [command])
+        });
+        let steps = wait.map_or_else(|| vec![step.clone()], |wait| vec![wait, step.clone().instead()]);
+        Remedy::restarting_tasks(format!("Correct the health check of {service}"), steps)
     }
 }
 

@@ -26,6 +26,7 @@ pub(crate) mod moved_manager;
 pub(crate) mod moved_worker;
 pub(crate) mod network_names;
 pub(crate) mod node_entries;
+pub(crate) mod open_port;
 pub(crate) mod overlay_echo;
 pub(crate) mod present;
 pub(crate) mod reachability;

@@ -28,5 +28,7 @@ pub(crate) fn starts_tasks_again(host: &Host, error: &Line, view: &View<'_>) -> 
 pub(crate) fn got_to_its_image(log: &Log, error: &Line) -> bool {
     let Some(service) = error.fields.get("service.id") else { return false };
     let mut later = log.lines.iter().rev().take_while(|line| *line != error);
-    later.any(|line| line.fields.get("service.id") == Some(service) && is_missing_image(line.error()))
+    // A pull also fails for an image that the node has, and the task goes on.
+    let lacks_image = |line: &Line| line.message == "fatal task error" && is_missing_image(line.error());
+    later.any(|line| line.fields.get("service.id") == Some(service) && lacks_image(line))
 }

@@ -1,6 +1,6 @@
+use crate::model::open_port::run_on_peer;
 use crate::model::overlay_echo::{NodeEchoes, by_node};
 use crate::model::reachability::{Reach, by_peer};
-use crate::remedies::open_port::run_on_peer;
 use crate::{Evidence, Finding, Findings, Judged, Remedy, Risk, Step, Subject, View};
 use facts::gossip_capture::{Gossip, GossipCapture, PeerCapture};
 use facts::overlay::EchoPath;

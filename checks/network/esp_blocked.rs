@@ -1,6 +1,6 @@
+use crate::model::open_port::{open_on_the_way, run_on_peer};
 use crate::model::overlay_echo::{Joins, NodeEchoes, OverlayEcho, by_node, gaps, is_up, too_early};
 use crate::model::reachability::by_peer;
-use crate::remedies::open_port::{open_on_the_way, run_on_peer};
 use crate::{Confidence, Evidence, Finding, Findings, Flow, Judged, Remedy, Risk, Step, Subject, View};
 use facts::log::{Line, Log};
 use facts::overlay::EchoPath;

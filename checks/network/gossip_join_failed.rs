@@ -1,7 +1,7 @@
 use crate::model::gossip_keys::undecrypted;
 use crate::model::gossip_members::{event, joined_addr};
+use crate::model::open_port::{Direction, allow, open_port, run_on_peer};
 use crate::model::reachability::by_peer;
-use crate::remedies::open_port::{Direction, allow, open_port, run_on_peer};
 use crate::{Confidence, Evidence, Findings, Flow, Judged, Remedy, Risk, Step, Subject, View};
 use facts::join_progress::since_gossip_start;
 use facts::log::{Line, Log};

@@ -1,6 +1,6 @@
 use crate::model::engine_version::EngineVersion;
 use crate::model::gossip_members::addresses;
-use crate::remedies::open_port::{Direction, open_port};
+use crate::model::open_port::{Direction, open_port};
 use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
 use facts::join_progress::since_start;
 use facts::log::{BULK_SYNC, Line, Program};

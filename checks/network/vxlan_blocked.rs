@@ -1,9 +1,9 @@
+use crate::model::open_port::{Direction, open_on_the_way, open_port};
 use crate::model::overlay_echo::{
     Joins, NodeEchoes, OverlayEcho, by_node, data_path_addr, gaps, is_on_underlay, is_up, too_early, underlay,
 };
 use crate::model::reachability::{Reach, by_peer};
 use crate::remedies::forget_flows::forget_flows;
-use crate::remedies::open_port::{Direction, open_on_the_way, open_port};
 use crate::{
     Confidence, Evidence, Finding, Findings, Flow, Judged, Remedy, Risk, Step, Subject, Target, View,
 };

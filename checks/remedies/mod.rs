@@ -9,7 +9,6 @@ pub(crate) mod init_flags;
 pub(crate) mod join_token;
 pub(crate) mod larger_subnet;
 pub(crate) mod leave_swarm;
-pub(crate) mod open_port;
 pub(crate) mod rejoin;
 pub(crate) mod remove_network;
 pub(crate) mod remove_node;

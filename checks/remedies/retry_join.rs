@@ -1,7 +1,9 @@
 //! The next attempt after a failed join.
 
-use crate::catalogue::Node;
+use super::rejoin::join_command;
+use crate::catalogue::{Kind, Node};
 use crate::model::join_failure::JoinFailure;
+use crate::model::open_port::allow;
 use crate::{Remedy, Risk, Step, Target};
 use facts::Host;
 use facts::swarm::LocalState;
@@ -24,22 +26,24 @@ pub(crate) fn retry_join(
         text: failure.error.remedy(),
         commands: failure.error.commands(),
     }];
+    if failure.error.is(Kind::BlockedPort) {
+        let port = manager.and_then(|addr| addr.rsplit_once(':')).map_or("2377", |(_, port)| port);
+        let port = format!("{}/tcp", crate::shell_quote(port));
+        steps = vec![Step::manual(steps[0].target().clone(), failure.error.remedy(), [allow(&port, host)])];
+    }
     let leaves = matches!(state, Some(LocalState::Pending | LocalState::Error));
     if leaves {
         steps.push(Step::Manual {
             node: node().into(),
-            text: "end the failed join; if this node was a manager, back up <data-root>/swarm first".into(),
+            text: "end the failed join; if this node was a manager, run `swarm-doctor backup` first".into(),
             commands: vec!["docker swarm leave --force".into()],
         });
     }
-    let target = crate::shell_quote(manager.unwrap_or("MANAGER"));
-    steps.push(Step::Manual {
-        node: node().into(),
-        text: "check whether a join would succeed now, with the token that `docker swarm join-token -q worker` prints on a \
-               manager"
-            .into(),
-        commands: vec![format!("swarm-doctor preflight --join {target} --token TOKEN")],
-    });
+    // With another error the address that was dialled may be the mistake.
+    let through = manager.filter(|_| failure.error.is(Kind::BlockedPort)).and_then(|addr| addr.parse().ok());
+    let text =
+        "join with the token and the address that `docker swarm join-token worker` prints on a manager";
+    steps.push(Step::manual(node(), text, [join_command(None, through)]));
     let (risk, impact) = match leaves {
         true => (Risk::Disruptive, "Leaving stops the tasks of this node and deletes its swarm state."),
         false => (Risk::Safe, "Running tasks are not affected."),

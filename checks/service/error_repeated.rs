@@ -1,3 +1,4 @@
+use crate::catalogue::Kind;
 use crate::model::last_words::explained;
 use crate::model::workload::is_stateful;
 use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
@@ -28,7 +29,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     for client in clients.iter().filter(|client| !client.service.is_empty()) {
         let Some(cause) = explained(&client.repeated, view.errors) else { continue };
         // A database logs the errors of its clients.
-        if host.containers.get()?.iter().any(|it| it.id == client.container && is_stateful(&it.image)) {
+        if host.containers.get()?.iter().any(|it| it.id == client.container && is_stateful(&it.image))
+            && !cause.error.is(Kind::OwnResource)
+        {
             continue;
         }
         let name = &client.service;

@@ -185,7 +185,7 @@ fn leads(node: &Node) -> bool {
     node.shell("timeout 5 docker node ls", &[]).is_ok()
 }
 
-/// Fills in the join token, which the step tells its reader to copy from a manager.
+/// Fills in the join token and the address, which the step tells its reader to copy from a manager.
 fn with_token(script: &str, text: &str, lab: &Lab, joining: &[&Node]) -> Result<String> {
     if !script.contains("--token TOKEN") {
         return Ok(script.to_owned());
@@ -194,7 +194,9 @@ fn with_token(script: &str, text: &str, lab: &Lab, joining: &[&Node]) -> Result<
     let others = lab.nodes().iter().filter(|node| joining.iter().all(|it| it.name() != node.name()));
     let manager = others.into_iter().find(|node| leads(node)).context("no manager prints a token")?;
     let token = manager.docker(&["swarm", "join-token", "-q", role])?;
-    Ok(script.replace("--token TOKEN", &format!("--token {token}")))
+    Ok(script
+        .replace("--token TOKEN", &format!("--token {token}"))
+        .replace("MANAGER:", &format!("{}:", manager.address())))
 }
 
 /// What Docker or the doctor still finds.

@@ -1,5 +1,7 @@
 //! `preflight --drain`, `--reboot` and `--upgrade` on recorded swarms.
 
+#![expect(clippy::unwrap_used, clippy::panic, reason = "a wrong fixture must fail the test")]
+
 use facts::service::Mount;
 use facts::{Fact, Snapshot};
 use std::path::Path;

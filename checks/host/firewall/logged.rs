@@ -2,7 +2,7 @@
 
 use crate::model::gossip_members::joined_addr;
 use crate::model::local_addresses::is_private;
-use crate::remedies::open_port::{Direction, open_port};
+use crate::model::open_port::{Direction, open_port};
 use crate::{Confidence, Evidence, Findings, Flow, Subject, View};
 use facts::host::{Address, Protocol};
 use facts::log::{Line, Log, Program};

@@ -53,11 +53,20 @@ impl Explained<'_> {
             }
             _ => None,
         });
-        let (node, commands) = cure.map(|(node, command)| (node, vec![command])).unwrap_or_else(|| {
-            let logs = format!("docker service logs --tail 50 {quoted}");
-            (error.target(node), error.commands().into_iter().chain([logs]).collect())
-        });
-        let steps = vec![Step::Manual { node, text: error.remedy(), commands }];
+        let logs = format!("docker service logs --tail 50 {quoted}");
+        let steps = match (cure, error.target(node)) {
+            (Some((node, command)), _) => vec![Step::manual(node, error.remedy(), [command])],
+            (None, Target::AnyManager) => {
+                vec![Step::manual(
+                    Target::AnyManager,
+                    error.remedy(),
+                    error.commands().into_iter().chain([logs]),
+                )]
+            }
+            // That node may be a worker, which refuses commands about services.
+            (None, node) if !error.commands().is_empty() => vec![error.step(node)],
+            (None, _) => vec![Step::manual(Target::AnyManager, error.remedy(), [logs])],
+        };
         Remedy { title: title.into(), risk: Risk::Manual, impact: impact.into(), steps }
     }
 
