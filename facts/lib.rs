@@ -9,6 +9,7 @@ pub mod connection;
 pub mod container;
 pub mod engine;
 pub mod errno;
+pub mod events;
 mod fact;
 pub mod gossip_capture;
 pub mod host;

@@ -5,6 +5,7 @@ use crate::bundle::{Artifact, Bundle};
 use crate::connection::Client;
 use crate::container::{Container, HostsFile, ResolvConf};
 use crate::engine::{DaemonJson, EngineProcess, EngineService, Info, Ping, ServiceManager, Version};
+use crate::events::Events;
 use crate::gossip_capture::GossipCapture;
 use crate::host::{
     Clock, Disk, Interface, KernelStats, Listener, Memory, Modules, Neighbour, OsRelease, PolicyRule, Route,
@@ -257,6 +258,8 @@ declare! {
         firewall: Ruleset = Firewall(Firewall, "host/firewall.json", Stored::json);
         /// The log of its engine.
         log: Log = EngineLog(EngineLog, "log", parse::engine_log::engine_log);
+        /// The past events of its engine, which add to the history of tasks. Absent in bundles of older versions.
+        events: Events = Events(Tasks, "events.json", Stored::json);
         /// The addresses that completed a connection to its 7946/tcp within the last two minutes.
         gossip_clients: BTreeSet<IpAddr> = GossipClients(Conntrack, "host/gossip-clients.json", Stored::json);
         /// The swarm that it would join, for `preflight --join`.

@@ -441,6 +441,7 @@ async fn collect(id: Id, session: &Session) -> Vec<Artifact> {
         Id::Nodes => engine_api::nodes(session).await,
         Id::Services => engine_api::services(session).await,
         Id::Tasks => engine_api::tasks(session).await,
+        Id::Events => engine_api::events(session).await,
         Id::Networks => engine_api::networks(session).await,
         Id::Containers => engine_api::containers(session).await,
         Id::DaemonJson => files::daemon_json(session).await,

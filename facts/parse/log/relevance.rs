@@ -58,6 +58,8 @@ pub(super) const WORDS: [&[&str]; 4] = [
 
 /// Kernel messages that matter to a swarm. Wordings vary: older kernels have `ip_conntrack` and "neighbour".
 const KERNEL: &[&str] = &[
+    // The first line of a boot.
+    "Linux version ",
     "IPVS:",
     "vxlan",
     "conntrack: table full",

@@ -80,10 +80,15 @@ impl Engine {
 
     /// The JSON answer to a GET, unchanged.
     pub(super) async fn json(&self, path: &str) -> Result<Vec<u8>, Why> {
-        let answer = within(self.deadline, get(&self.transport, &prefix(self.version), path)).await?;
-        let body = answer.good()?;
+        let body = self.body(path).await?;
         serde_json::from_slice::<IgnoredAny>(&body).map_err(|error| malformed(&error))?;
-        Ok(body.to_vec())
+        Ok(body)
+    }
+
+    /// The answer to a GET, whatever it is.
+    pub(super) async fn body(&self, path: &str) -> Result<Vec<u8>, Why> {
+        let answer = within(self.deadline, get(&self.transport, &prefix(self.version), path)).await?;
+        Ok(answer.good()?.to_vec())
     }
 
     /// The answer to a GET, read with a type that has only the fields in use.

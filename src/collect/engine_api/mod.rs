@@ -1,6 +1,7 @@
 //! Answers of the Docker Engine API, saved unchanged.
 
 mod engine;
+mod events;
 mod transport;
 
 #[cfg(test)]
@@ -18,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 
 pub(crate) use engine::Engine;
+pub(super) use events::events;
 
 /// Maximum number of inspected networks.
 const MAX_NETWORKS: usize = 64;

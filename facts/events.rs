@@ -1,0 +1,32 @@
+//! Events of the engine. It keeps the last 256, in memory only.
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// How many events an engine keeps (moby `daemon/events/events.go`).
+pub const KEPT: usize = 256;
+
+/// The events that tell of the past of a swarm.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Events {
+    /// The time of the oldest event, where the engine has dropped older ones.
+    pub from: Option<Timestamp>,
+    /// The oldest first.
+    pub events: Vec<Event>,
+}
+
+/// One event. It has IDs, and neither names nor labels.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Event {
+    /// When it happened, by the clock of this host.
+    pub at: Timestamp,
+    /// `node`, `service` or `container`.
+    pub kind: String,
+    /// Such as `update` or `oom`.
+    pub action: String,
+    /// The node or the service; for a container its task.
+    pub id: String,
+    /// What changed, such as `availability.new`.
+    pub changes: BTreeMap<String, String>,
+}
