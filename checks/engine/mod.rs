@@ -22,6 +22,7 @@ mod second_engine;
 mod stop_signal_denied;
 mod task_database_large;
 mod unexplained_errors;
+mod unjudged_lines;
 mod unreachable;
 mod version_skew;
 

@@ -135,6 +135,7 @@ fn run(host: &Host, view: &View<'_>, found: &[Finding], out: &mut Findings<'_>) 
         report(host, view, log, connections, of_connections, out);
         report(host, view, log, others, of_others, out);
     }
+    super::unjudged_lines::report(host, log, found, out);
     Log::gap_since(log, None)
 }
 

@@ -1,0 +1,46 @@
+//! Error lines in a copied log whose check needs an engine to ask. On a running host that check decides; here the line is all
+//! that there is.
+
+use super::{Known, known_line};
+use crate::{
+    Confidence, Evidence, Finding, Findings, Remedy, Risk, Severity, Step, Subject, Target, built_in,
+};
+use facts::log::{Level, Log, Program};
+use facts::{Host, Need, Seen};
+use std::collections::BTreeMap;
+
+/// The age in seconds, at the end of the log, up to which a line counts.
+const RECENT: i64 = 600;
+
+/// Reports the last line for each such check.
+pub(super) fn report(host: &Host, log: &Seen<Log>, found: &[Finding], out: &mut Findings<'_>) {
+    let Some(end) = log.ends else { return };
+    let errors =
+        log.lines.iter().filter(|line| line.program == Program::Engine && line.level >= Level::Error);
+    let judged = errors.filter(|line| line.age(end) <= RECENT).filter_map(|line| match known_line(line)? {
+        Known::JudgedBy(check) => Some((check, line)),
+        _ => None,
+    });
+    for (check, line) in judged.collect::<BTreeMap<_, _>>() {
+        let Some(meta) = built_in().map(|it| &it.meta).find(|meta| meta.id == check) else { continue };
+        let evidence = Evidence::log(log, line);
+        // A check that only shows a failure has other checks that read the log for it.
+        let is_left = !meta.needs.contains(&Need::EngineLog) && !meta.role.explains.is_empty();
+        if !is_left || found.iter().any(|other| other.check == check || other.evidence().contains(&evidence))
+        {
+            continue;
+        }
+        let summary = format!("the log shows that {}: {}", meta.title, line.text());
+        let finding = out.report(Subject::Node(host.name.clone()), summary, evidence);
+        finding.severity(Severity::Warning).confidence(Confidence::Medium).remedy(Remedy {
+            title: format!("Run {check} on the swarm").into(),
+            risk: Risk::Manual,
+            impact: "Nothing is changed.".into(),
+            steps: vec![Step::Manual {
+                node: Target::AnyManager,
+                text: "a copied log does not name what is affected; this check does, with the remedy".into(),
+                commands: vec![format!("swarm-doctor run {check}")],
+            }],
+        });
+    }
+}
