@@ -1,7 +1,7 @@
 //! Files that the user names. Each kind has a limit, which docs/limits.md states.
 
 use std::fs::File;
-use std::io::{self, Read as _};
+use std::io::{self, Read};
 use std::path::Path;
 
 /// The most bytes of one kind of file.
@@ -11,6 +11,7 @@ pub(crate) struct Limit(u64);
 pub(crate) const BASELINE: Limit = Limit(64 << 20);
 pub(crate) const CONFIGURATION: Limit = Limit(1 << 20);
 pub(crate) const HOSTS: Limit = Limit(1 << 20);
+pub(crate) const PASTE: Limit = Limit(16 << 20);
 pub(crate) const RULE: Limit = Limit(64 << 10);
 pub(crate) const STACK: Limit = Limit(1 << 20);
 pub(crate) const TOKEN: Limit = Limit(64 << 10);
@@ -18,8 +19,13 @@ pub(crate) const TOKEN: Limit = Limit(64 << 10);
 impl Limit {
     /// The whole content of a file, or an error where it is larger. A pipe has no size, so the bytes are counted.
     pub(crate) fn bytes(self, path: &Path) -> io::Result<Vec<u8>> {
+        self.read(File::open(path)?)
+    }
+
+    /// The same of a stream.
+    pub(crate) fn read(self, from: impl Read) -> io::Result<Vec<u8>> {
         let mut content = Vec::new();
-        File::open(path)?.take(self.0 + 1).read_to_end(&mut content)?;
+        from.take(self.0 + 1).read_to_end(&mut content)?;
         match self.0 >> 20 {
             _ if content.len() as u64 <= self.0 => Ok(content),
             0 => Err(io::Error::other(format!("larger than {} KiB", self.0 >> 10))),

@@ -15,6 +15,7 @@ pub mod diff;
 pub mod error;
 pub mod examine;
 pub mod exit;
+pub mod explain;
 pub mod fix;
 pub mod fleet;
 mod input;

@@ -159,13 +159,16 @@ pub enum Command {
         #[command(flatten)]
         rules: RuleFolders,
     },
-    /// Explain a check: why it matters, and how to fix it
+    /// Explain a check, an error message or a log
+    ///
+    /// For a check: why it matters, and how to fix it. For a text: its root cause, and what to do. Examples: `explain lost-quorum`,
+    /// `explain 'no suitable node'`, `explain 137`, `explain docker.log`, `journalctl -u docker | swarm-doctor explain`.
     Explain {
-        /// Id of the check, or an unambiguous part of it
-        #[arg(required_unless_present = "log")]
+        /// Id of a check, a text, a file, or - for standard input
+        #[arg(value_name = "WHAT", allow_hyphen_values = true)]
         check: Option<String>,
-        /// Explain a line of a log or an error message instead
-        #[arg(long, value_name = "LINE", conflicts_with = "check")]
+        /// A text, a file or -, even if a check has that name
+        #[arg(long, value_name = "TEXT", conflicts_with = "check", allow_hyphen_values = true)]
         log: Option<String>,
         /// Where rules are.
         #[command(flatten)]

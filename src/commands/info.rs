@@ -1,6 +1,6 @@
 //! Commands that describe the program: list, explain, init, man.
 
-use super::{log_line, print};
+use super::print;
 use crate::cli::{Cli, When};
 use crate::error::{ExpectedError, notice};
 use crate::exit::ExitCode;
@@ -8,8 +8,6 @@ use crate::report;
 use crate::rules::Catalogue;
 use crate::terminal::{Printable, Terminal};
 use crate::{check_id, pager, policy};
-use checks::built_in;
-use checks::engine::Known;
 use clap::CommandFactory as _;
 use std::path::{Path, PathBuf};
 
@@ -33,41 +31,6 @@ pub(super) fn explain(text: &str, folders: &[PathBuf]) -> Result<ExitCode, Expec
     let shown = report::explain(found.meta, Terminal::stdout(When::Auto), &mut text)
         .and_then(|()| pager::show(&text));
     print(|_| shown)
-}
-
-/// Names the checks that know a line of a log, and what to do.
-pub(super) fn explain_log(line: &str) -> Result<ExitCode, ExpectedError> {
-    let explained = log_line::explained(line)?;
-    let terminal = Terminal::stdout(When::Auto);
-    print(|out| match (explained.findings.first(), explained.known) {
-        (Some(first), _) => {
-            writeln!(out, "With this line {}, run reports:", explained.place)?;
-            report::log_line(&explained.findings, terminal, out)?;
-            writeln!(out, "More: swarm-doctor explain {}", first.check)
-        }
-        (None, Some(Known::Routine)) => {
-            writeln!(out, "Healthy nodes log this line, too. By itself it is no sign of a problem.")
-        }
-        (None, Some(Known::RoutineUnlessRepeated)) => writeln!(
-            out,
-            "Healthy nodes log this line now and then. Where it is repeated over a minute, run lists it under \
-             engine/unexplained-errors."
-        ),
-        (None, Some(Known::JudgedBy(check))) => {
-            writeln!(
-                out,
-                "{check} judges this line together with other facts: run swarm-doctor on the node.\n"
-            )?;
-            match built_in().find(|known| known.meta.id == check) {
-                Some(known) => report::explain(&known.meta, terminal, out),
-                None => Ok(()),
-            }
-        }
-        (None, Some(Known::Refusal) | None) => writeln!(
-            out,
-            "No check reports this line by itself. run lists errors like it under engine/unexplained-errors."
-        ),
-    })
 }
 
 /// All checks; what is wrong with a rule goes to standard error.

@@ -2,8 +2,8 @@
 
 mod bundles;
 mod complete;
+mod explain;
 mod info;
-mod log_line;
 mod output;
 mod report;
 mod rules;
@@ -48,10 +48,9 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
         Command::Collect(collect) => bundles::collect(&collect),
         Command::Diff(diff) => interruptible(async { bundles::diff(&diff) }),
         Command::List { verbose, json, rules: folders } => info::list(verbose, json, &folders.rules),
-        Command::Explain { check: Some(check), log: None, rules: folders } => {
-            info::explain(&check, &folders.rules)
+        Command::Explain { check, log, rules: folders } => {
+            explain::explain(check.as_deref(), log.as_deref(), &folders.rules)
         }
-        Command::Explain { log, .. } => info::explain_log(&log.unwrap_or_default()),
         Command::Rules(command) => rules::execute(&command),
         Command::Init { file, force } => info::init(&file, force),
         Command::Schema { of } => {

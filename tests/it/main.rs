@@ -6,6 +6,7 @@ mod catalogue;
 mod contract;
 mod coverage;
 mod damaged;
+mod explain;
 mod field;
 mod formats;
 mod imports;

@@ -1,0 +1,57 @@
+//! The order of the answers: the root cause of the whole paste first.
+
+use super::Answer;
+use checks::conditions::Layer;
+use checks::{Condition, Severity};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+/// An answer with all conditions that its own ones need. A run stops at a condition that it sees hold; a paste shows none.
+struct Placed {
+    answer: Answer,
+    below: BTreeSet<Condition>,
+}
+
+/// Sorts the answers, and marks those that may follow from the first.
+pub(super) fn ordered(answers: Vec<Answer>) -> Vec<Answer> {
+    let all: Vec<_> = answers.into_iter().map(Placed::of).collect();
+    let rank = |placed: &Placed| {
+        let Placed { answer, .. } = placed;
+        let follows = all.iter().any(|other| other.leads_to(placed));
+        let effects = all.iter().filter(|other| placed.leads_to(other));
+        let severity = effects.map(|other| other.answer.severity).fold(answer.severity, Severity::max);
+        let layer = answer.check.role.layer().unwrap_or(Layer::Task);
+        (Reverse(severity), follows, answer.is_vague, Reverse(answer.severity), layer, answer.line)
+    };
+    let ranks: Vec<_> = all.iter().map(rank).collect();
+    let mut ranked: Vec<_> = ranks.into_iter().zip(all).collect();
+    ranked.sort_by_key(|(rank, _)| *rank);
+    if let Some(((_, first), others)) = ranked.split_first_mut() {
+        others.iter_mut().for_each(|(_, other)| other.answer.follows = first.leads_to(other));
+    }
+    ranked.into_iter().map(|(_, placed)| placed.answer).collect()
+}
+
+impl Placed {
+    fn of(answer: Answer) -> Self {
+        let (mut below, mut next) = (BTreeSet::new(), answer.check.role.shows.to_vec());
+        while let Some(condition) = next.pop() {
+            next.extend(condition.needs().iter().filter(|need| below.insert(**need)));
+        }
+        Self { answer, below }
+    }
+
+    /// Whether it needs a condition that the other one breaks.
+    fn needs(&self, other: &Self) -> bool {
+        let (own, role) = (self.answer.check.role, other.answer.check.role);
+        role.broken().any(|it| self.below.contains(&it))
+            || role.explains.iter().any(|it| own.shows.contains(it))
+    }
+
+    fn leads_to(&self, other: &Self) -> bool {
+        let (cause, effect) = (&self.answer, &other.answer);
+        // A symptom with many causes does not explain a message that names its own.
+        let is_enough = effect.is_vague || !cause.is_vague && cause.severity >= effect.severity;
+        cause.severity > Severity::Info && is_enough && other.needs(self) && !self.needs(other)
+    }
+}

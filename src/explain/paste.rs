@@ -1,0 +1,207 @@
+//! A text as people bring it, read into its messages.
+
+use super::journal::join_records;
+use facts::Timestamp;
+use facts::log::{Level, Line};
+use facts::parse::log::{Reading, read};
+use regex::Regex;
+use std::collections::HashMap;
+use std::rc::Rc;
+use std::sync::LazyLock;
+
+/// The name of the paste in evidence.
+pub(super) const ORIGIN: &str = "the text";
+/// The most bytes of a line that are read, also after its wrapped parts are joined.
+const LONGEST: usize = 16 << 10;
+
+/// The lines of a paste.
+pub(super) struct Paste {
+    /// The lines in the forms that the reader of logs knows, each under its number in the input.
+    pub(super) log: String,
+    /// Its different messages, in the order in which they first occur.
+    pub(super) entries: Vec<Entry>,
+    /// The last time that the engine wrote, which has a year and a zone.
+    pub(super) end: Option<Timestamp>,
+}
+
+/// One message.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Entry {
+    /// The numbers of the lines that have it, from 1.
+    pub(super) numbers: Vec<u32>,
+    /// The message with its error, without stamp and columns.
+    pub(super) text: String,
+    /// Its first line, if it is one of the engine, of systemd or of the kernel.
+    pub(super) logged: Option<Line>,
+    /// The command after the last prompt.
+    pub(super) command: Rc<str>,
+    /// The service, if it is the error of a task in `docker service ps`.
+    pub(super) service: Option<String>,
+}
+
+impl Entry {
+    /// Its level; a text without one may be an error.
+    pub(super) fn level(&self) -> Level {
+        self.logged.as_ref().map(|line| line.level).filter(|it| *it != Level::Unknown).unwrap_or(Level::Error)
+    }
+}
+
+/// What surrounds messages.
+struct Shapes {
+    colour: Regex,
+    prompt: Regex,
+    /// `journalctl -o short-monotonic`, which looks like `dmesg`.
+    monotonic: Regex,
+    /// A line of logrus behind something unknown.
+    logrus: Regex,
+    /// A row of `docker service ps` with an error.
+    task: Regex,
+    /// What `docker service logs` and the progress of `docker service create` put before a line.
+    lead: Regex,
+    /// What differs between repetitions of a message: times, IDs and long numbers.
+    varying: Regex,
+}
+
+impl Shapes {
+    fn new() -> Result<Self, regex::Error> {
+        Ok(Self {
+            colour: Regex::new(r"\x1b\[[0-9;]*[A-Za-z]")?,
+            prompt: Regex::new(
+                r"^(?:\[?[\w.-]+@[\w.-]+[^$#|]*[$#]|PS [^>]+>|[A-Z]:\\[^>]*>|[~/]?[\w/.-]* ?[$#%❯➜]) *(?:sudo +)?((?:docker|journalctl|systemctl|service|cat|tail|grep|dmesg|curl|ping|telnet|nc)\b.*)?$",
+            )?,
+            monotonic: Regex::new(
+                r"^\[[ \d.<>*]+\] \S+ (?:kernel: |((?:dockerd|containerd|systemd)\[\d+\]: ))",
+            )?,
+            logrus: Regex::new(r#"(?:time="[^"]+" )?level=\w+ msg="#)?,
+            task: Regex::new(
+                r#"(?:^|\s)([\w-]+)\.\w+(?:\.\w+)?\s.*\b[A-Z][a-z]+ [\w ]+ ago +"(.*?)"?(?: +\S+->\S+)?$"#,
+            )?,
+            lead: Regex::new(r"^(?:[\w.-]+@[\w.-]+ +\| ?|\d+/\d+: )")?,
+            varying: Regex::new(r"\d\d:\d\d:\d\d[.,\d]*|[0-9a-f]{12,}|[0-9a-z]{25}|\d{5,}")?,
+        })
+    }
+
+    /// A line without colours, quote marks of Markdown and the framing of JSON streams.
+    fn bare(&self, line: &str) -> String {
+        let end = (0..=LONGEST.min(line.len())).rfind(|at| line.is_char_boundary(*at)).unwrap_or(0);
+        let line = self.colour.replace_all(&line[..end], "");
+        let line = line.trim_start_matches(['>', ' ', '\x1e', '\u{feff}']).trim_matches('`');
+        let line =
+            line.strip_prefix("data: ").unwrap_or(line).replace(['“', '”'], "\"").replace('\u{a0}', " ");
+        let Some(found) = self.monotonic.captures(&line) else { return line };
+        format!("{}{}", found.get(1).map_or("[0.0] ", |tag| tag.as_str()), &line[found[0].len()..])
+    }
+
+    /// The line as one of a log. Where the reader does not know its beginning, that is removed.
+    fn logged(&self, text: &mut String) -> Option<Line> {
+        if let Some(line) = parsed(text) {
+            return Some(line);
+        }
+        let known = match text.split_once("kernel: ") {
+            Some((_, message)) => format!("[0.0] {message}"),
+            None if self.lead.is_match(text) => return None,
+            None => text[self.logrus.find(text)?.start()..].to_owned(),
+        };
+        let line = parsed(&known)?;
+        *text = known;
+        Some(line)
+    }
+}
+
+/// One line of a log. Only a time that the engine wrote is kept.
+pub(super) fn parsed(text: &str) -> Option<Line> {
+    let reading = Reading { written: Timestamp::UNIX_EPOCH, offset_seconds: 0, since: None };
+    let mut line = read(ORIGIN, text, &reading).lines.pop()?;
+    line.at = line.at.filter(|at| at.as_second() > 366 * 86_400);
+    Some(line)
+}
+
+impl Paste {
+    pub(super) fn read(bytes: &[u8]) -> Result<Self, &'static regex::Error> {
+        static SHAPES: LazyLock<Result<Shapes, regex::Error>> = LazyLock::new(Shapes::new);
+        let shapes = SHAPES.as_ref()?;
+        let text = decoded(bytes).replace("\r\n", "\n");
+        let text = redaction::redact_output(&text);
+        let mut lines: Vec<String> = text.split(['\n', '\r']).map(|line| shapes.bare(line)).collect();
+        join_records(&mut lines);
+        join_wrapped(&mut lines, shapes);
+        let (mut entries, mut end) = (Vec::<Entry>::new(), None);
+        let mut positions: HashMap<String, usize> = HashMap::new();
+        let mut command: Rc<str> = "".into();
+        for (line, number) in lines.iter_mut().zip(1..) {
+            if let Some(prompt) = shapes.prompt.captures(line.trim_end()) {
+                command = prompt.get(1).map_or("", |it| it.as_str()).into();
+                line.clear();
+            }
+            if line.trim().is_empty() || line.starts_with("-- ") {
+                continue;
+            }
+            let mut entry =
+                Entry { logged: shapes.logged(line), command: command.clone(), ..Entry::default() };
+            if let Some(logged) = &entry.logged {
+                end = end.max(logged.at);
+                entry.text = logged.text();
+            } else if let Some(row) = shapes.task.captures(line.trim_end()) {
+                entry.service = Some(row[1].to_owned());
+                entry.text = row[2].replace("\\\"", "\"");
+            } else {
+                entry.text = unquoted(shapes.lead.replace(line, "").trim()).to_owned();
+            }
+            let shape = shapes.varying.replace_all(&entry.text, "").into_owned();
+            let at = *positions.entry(shape).or_insert(entries.len());
+            if at == entries.len() {
+                entries.push(entry);
+            }
+            entries[at].numbers.push(number);
+        }
+        Ok(Self { log: lines.join("\n"), entries, end })
+    }
+}
+
+fn unquoted(text: &str) -> &str {
+    text.strip_prefix('"').and_then(|text| text.strip_suffix('"')).unwrap_or(text)
+}
+
+/// Joins the lines of the engine that a terminal wrapped: such a line ends within quotes, or before its message.
+fn join_wrapped(lines: &mut [String], shapes: &Shapes) {
+    let is_open = |line: &str| {
+        let quotes = line.matches('"').count() - line.matches("\\\"").count();
+        let is_cut = line.ends_with(['>', '$', '…']) || line.ends_with("...");
+        (line.contains("time=\"") || line.contains("level="))
+            && !is_cut
+            && (quotes % 2 == 1 || !line.contains("msg="))
+    };
+    let mut open: Option<usize> = None;
+    for at in 0..lines.len() {
+        let line = &lines[at];
+        let begins = || {
+            shapes.prompt.is_match(line)
+                || line.contains("time=\"")
+                || parsed(line).is_some_and(|it| it.pid.is_some())
+        };
+        let is_field = || line.starts_with("error=\"") || line.starts_with("msg=\"");
+        let joins = |first: &usize| {
+            !line.is_empty()
+                && lines[*first].len() < LONGEST
+                && (is_field() || is_open(&lines[*first]) && !begins())
+        };
+        match open.filter(joins) {
+            Some(first) => {
+                let space = if is_field() { " " } else { "" };
+                let rest = std::mem::take(&mut lines[at]);
+                lines[first].extend([space, &rest]);
+            }
+            None => open = Some(at),
+        }
+    }
+}
+
+/// The text of UTF-8, or of the UTF-16 that PowerShell writes, with or without a byte order mark.
+fn decoded(bytes: &[u8]) -> String {
+    let unit: fn([u8; 2]) -> u16 = match bytes {
+        [0xff, 0xfe, ..] | [1..=255, 0, 1..=255, 0, ..] => u16::from_le_bytes,
+        [0xfe, 0xff, ..] | [0, 1..=255, 0, 1..=255, ..] => u16::from_be_bytes,
+        _ => return String::from_utf8_lossy(bytes).into_owned(),
+    };
+    String::from_utf16_lossy(&bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect::<Vec<_>>())
+}

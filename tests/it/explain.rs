@@ -1,0 +1,193 @@
+//! `explain` for texts: each form of input, the order of causes, and nothing that the text does not say.
+
+#![expect(clippy::unwrap_used, reason = "a text that is refused has to stop the test")]
+
+use crate::isolated::doctor;
+use std::io::Write as _;
+use std::process::Stdio;
+use swarm_doctor::explain::{explain, is_destructive, messages};
+use swarm_doctor::report::{self, Terminal};
+
+const IPVS: &str = r#"time="2026-04-02T10:00:01.000000000Z" level=error msg="Could not get ipvs family information from the kernel. It is possible that ipvs is not enabled in your kernel. Native loadbalancing will not work until this is fixed.""#;
+
+fn checks_of(text: impl AsRef<[u8]>) -> Vec<String> {
+    explain(text.as_ref()).unwrap().answers.iter().map(|answer| answer.check.id.to_string()).collect()
+}
+
+/// The answer as it is printed, in one line.
+fn printed(text: &str) -> String {
+    let mut out = Vec::new();
+    report::paste(&explain(text.as_bytes()).unwrap(), Terminal::PLAIN, &mut out).unwrap();
+    String::from_utf8(out).unwrap().split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn each_sample_selects_its_row_and_gets_no_destructive_step() {
+    for row in messages().unwrap() {
+        let answers = explain(row.sample.as_bytes()).unwrap().answers;
+        let first = answers.first().unwrap_or_else(|| panic!("{}: no answer", row.id));
+        assert_eq!(
+            (first.row.as_ref(), first.check.id.as_ref()),
+            (Some(&row.id), row.check.as_str()),
+            "{}",
+            first.summary
+        );
+        assert!(first.meanings.is_empty() != first.advice.is_empty(), "{}: meanings or a fix", row.id);
+        assert!(!is_destructive(&format!("{:?} {:?}", first.meanings, first.advice)), "{}", row.id);
+    }
+}
+
+#[test]
+fn each_format_of_the_journal_is_read() {
+    let json = serde_json::to_string(IPVS).unwrap();
+    let (head, tail) = IPVS.split_at(90);
+    for text in [
+        format!(
+            "[root@alpha ~]# journalctl -u docker\r\n-- Logs begin at Thu --\r\nApr 02 10:00:01 alpha dockerd[9]: {IPVS}\r\n$"
+        ),
+        format!("Thu 2026-04-02 10:00:01 UTC alpha docker.service[9]: {IPVS}"),
+        format!("[   12.345678] alpha dockerd[9]: {IPVS}"),
+        format!("> `{IPVS}`"),
+        format!("Apr 02 10:00:01 alpha dockerd[9]: {head}\n{tail}"),
+        format!("data: {{\"SYSLOG_IDENTIFIER\":\"dockerd\",\"MESSAGE\":{json}}}\n"),
+        format!("{{\n\t\"MESSAGE\" : {json},\n\t\"SYSLOG_IDENTIFIER\" : \"dockerd\"\n}}\n"),
+        format!(
+            "__CURSOR=s=1\nMESSAGE={IPVS}\nSYSLOG_IDENTIFIER=dockerd\n\n__CURSOR=s=2\nMESSAGE=x\nSYSLOG_IDENTIFIER=sshd\n"
+        ),
+        format!("Thu 2026-04-02 10:00:01.000000 UTC [s=1;i=2]\n    _COMM=dockerd\n    MESSAGE={IPVS}\n"),
+    ] {
+        assert_eq!(checks_of(&text), ["host/ipvs-missing"], "{text}");
+    }
+    let utf16: Vec<u8> = format!("\u{feff}{IPVS}\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert_eq!(checks_of(utf16), ["host/ipvs-missing"]);
+}
+
+#[test]
+fn an_error_without_its_log_line_is_known_by_the_checks() {
+    for (text, wanted) in [
+        (
+            "invalid mount config for type \"bind\": bind source path does not exist: /srv/data",
+            "service/container-not-started",
+        ),
+        ("toomanyrequests: You have reached your pull rate limit.", "service/container-not-started"),
+        (
+            "web.1.x1@n | nginx: [emerg] host not found in upstream \"api\" in /etc/nginx/nginx.conf:12",
+            "service/crashing-container",
+        ),
+        ("Error response from daemon: only updates to Labels are allowed", "service/change-refused"),
+        (
+            "Error response from daemon: remote CA does not match fingerprint. Expected: 57oalkpf",
+            "swarm/join-failed",
+        ),
+        (
+            "failed to start daemon: Error initializing network controller: networks have overlapping IPv4",
+            "engine/unreachable",
+        ),
+        ("kernel: Out of memory: Killed process 812 (dockerd)", "host/out-of-memory"),
+        (
+            "kernel: unregister_netdevice: waiting for lo to become free. Usage count = 1",
+            "host/unregister-netdevice",
+        ),
+    ] {
+        assert_eq!(checks_of(text).first().map(String::as_str), Some(wanted), "{text}");
+        let said = printed(text);
+        let invented =
+            ["2023", "2025", " times", "exit (", "node1", "192.0.2"].iter().find(|it| said.contains(**it));
+        assert_eq!(invented, None, "{said}");
+        assert!(!is_destructive(&said), "{said}");
+    }
+}
+
+#[test]
+fn a_service_or_a_join_is_named_only_if_the_text_has_one() {
+    let port = "docker: Error response from daemon: driver failed programming external connectivity on endpoint web (e8f6): \
+                Error starting userland proxy: listen tcp 0.0.0.0:22: bind: address already in use.";
+    assert!(printed(port).contains("the engine reports an error: another program holds host port 22"));
+    let refused = "Error response from daemon: rpc error: code = 13 desc = transport: remote error: tls: bad certificate";
+    assert!(printed(refused).contains("if this is the answer to docker swarm join: "));
+    assert!(printed(&format!("$ docker swarm join 192.0.2.1:2376\n{refused}")).contains("the join failed: "));
+}
+
+#[test]
+fn tables_give_their_errors_and_the_name_of_the_service() {
+    let said = printed(
+        "ID    NAME          IMAGE   NODE  DESIRED STATE  CURRENT STATE           ERROR                              PORTS\n\
+         x1    shop_db.1     db:16         Running        Pending 2 minutes ago   \"no suitable node (insufficien…\"",
+    );
+    assert!(
+        said.contains("unreserved CPU") && said.contains("why shop_db") && said.contains("--no-trunc"),
+        "{said}"
+    );
+    let info = "Server:\n Swarm: pending\n  NodeID: x\n  Error: rpc error: code = Unknown desc = The swarm does not have a leader.";
+    assert_eq!(checks_of(info), ["swarm/lost-quorum", "swarm/component-failed"]);
+}
+
+#[test]
+fn the_root_cause_comes_first_wherever_it_stands() {
+    let paste = "# docker swarm leave\nError response from daemon: context deadline exceeded\n\
+                 # docker node ls\nError response from daemon: rpc error: code = 2 desc = raft: no elected cluster leader";
+    let answers = explain(paste.as_bytes()).unwrap().answers;
+    assert_eq!((answers[0].check.id.as_ref(), answers[0].line), ("swarm/lost-quorum", 4));
+    let paste = "Cannot connect to the Docker daemon at unix:///var/run/docker.sock. Is the docker daemon running?\n\
+                 Apr 02 10:00:01 alpha dockerd[9]: --live-restore daemon configuration is incompatible with swarm mode";
+    let answers = explain(paste.as_bytes()).unwrap().answers;
+    assert_eq!((answers[0].check.id.as_ref(), answers[1].follows), ("engine/live-restore", true));
+}
+
+#[test]
+fn routine_lines_and_unknown_errors_are_no_cause() {
+    assert!(
+        printed("level=error msg=\"Not continuing with pull after error: context canceled\"")
+            .starts_with("Healthy nodes")
+    );
+    assert!(
+        printed("level=error msg=\"the moon is in the way\"")
+            .contains("does not know: the moon is in the way")
+    );
+    assert!(checks_of("level=info msg=\"Loading containers: start.\"").is_empty());
+    assert!(explain(b" \n").is_err());
+}
+
+#[test]
+fn the_command_takes_a_check_a_text_a_file_and_standard_input() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, IPVS).unwrap();
+    let path = file.path().to_str().unwrap();
+    let journal = format!("-- Logs begin at Thu --\n{IPVS}");
+    for (arguments, code, begins) in [
+        (&["lost-quorum"][..], 0, "swarm/lost-quorum"),
+        (&["502"], 0, "service/dependency-unreachable"),
+        (&[path], 0, "host/ipvs-missing"),
+        (&["--log", &journal], 0, "host/ipvs-missing"),
+        (&["--log", "-"], 0, "host/ipvs-missing"),
+        (&["lost-qorum"], 2, ""),
+        (&["--log", "missing.log"], 2, ""),
+    ] {
+        let mut child = doctor()
+            .arg("explain")
+            .args(arguments)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        // A command that does not read it may have ended.
+        drop(child.stdin.take().unwrap().write_all(IPVS.as_bytes()));
+        let output = child.wait_with_output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{arguments:?}");
+        assert!(output.stdout.starts_with(begins.as_bytes()), "{arguments:?}");
+    }
+}
+
+#[test]
+fn a_copied_log_names_a_cause_whose_check_needs_an_engine() {
+    let root = tempfile::tempdir().unwrap();
+    std::fs::create_dir_all(root.path().join("var/log")).unwrap();
+    let line = r#"Apr  2 10:00:01 alpha dockerd[900]: time="2026-04-02T10:00:01Z" level=error msg="Failed allocation for service a" error="could not find an available IP while allocating VIP""#;
+    std::fs::write(root.path().join("var/log/messages"), format!("{line}\n")).unwrap();
+    let output = doctor().args(["run", "-o", "json", "--root"]).arg(root.path()).output().unwrap();
+    assert!(
+        String::from_utf8(output.stdout)
+            .unwrap()
+            .contains("the log shows that an overlay has no free address")
+    );
+}
