@@ -6,6 +6,7 @@ use crate::fleet::{self, Login};
 use crate::judge::{Diagnosis, Member, Profile, judge, judge_each, judge_swarm};
 use crate::matrix::Matrix;
 use crate::policy::Policy;
+use crate::timeline::Timeline;
 use facts::Snapshot;
 use facts::bundle::{Bundle, Manifest};
 use std::panic::resume_unwind;
@@ -35,7 +36,8 @@ pub async fn examine(
         return all_nodes(gather(run).await?, policy);
     }
     let Member { snapshot, manifest } = live(&run.source, run.save.as_deref(), policy, asked).await?;
-    let diagnosis = judged(&snapshot, &manifest, policy);
+    let diagnosis =
+        Diagnosis { timeline: Timeline::recent(&[&snapshot]), ..judged(&snapshot, &manifest, policy) };
     Ok((snapshot, diagnosis))
 }
 
@@ -121,12 +123,15 @@ pub(crate) fn all_nodes(
 
 /// Judges nodes together; `None` where there are none.
 pub fn together(mut members: Vec<Member>, policy: &Policy) -> Option<(Snapshot, Diagnosis)> {
-    if members.len() == 1 {
+    let timeline = Timeline::recent(&members.iter().map(|member| &member.snapshot).collect::<Vec<_>>());
+    let (snapshot, diagnosis) = if members.len() == 1 {
         let Member { snapshot, manifest } = members.pop()?;
         let diagnosis = judged(&snapshot, &manifest, policy);
-        return Some((snapshot, diagnosis));
-    }
-    judge_swarm(policy.catalogue.checks(), members, policy)
+        (snapshot, diagnosis)
+    } else {
+        judge_swarm(policy.catalogue.checks(), members, policy)?
+    };
+    Some((snapshot, Diagnosis { timeline, ..diagnosis }))
 }
 
 /// The nodes in these bundles. The bytes of each are dropped before the next is read, to bound the memory.

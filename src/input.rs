@@ -15,6 +15,7 @@ pub(crate) const PASTE: Limit = Limit(16 << 20);
 pub(crate) const RULE: Limit = Limit(64 << 10);
 pub(crate) const STACK: Limit = Limit(1 << 20);
 pub(crate) const TOKEN: Limit = Limit(64 << 10);
+pub(crate) const ZONE: Limit = Limit(1 << 20);
 
 impl Limit {
     /// The whole content of a file, or an error where it is larger. A pipe has no size, so the bytes are counted.

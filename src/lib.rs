@@ -33,6 +33,7 @@ pub mod serve;
 mod sha256;
 mod spelling;
 pub mod terminal;
+pub mod timeline;
 mod toml_place;
 mod version;
 pub mod watch;

@@ -5,12 +5,14 @@ mod change;
 mod fixing;
 mod fleet;
 mod gate;
+mod moment;
 mod order;
 mod output;
 mod plugin;
 mod relay;
 mod run;
 mod source;
+mod timeline;
 mod values;
 mod why;
 
@@ -22,12 +24,15 @@ pub use change::Change;
 pub use fixing::{Confirmation, Fix, Fixing, Level, Receipts};
 pub use fleet::{Fleet, SshArguments, Via};
 pub use gate::Gate;
+pub(crate) use moment::local_zone;
+pub use moment::{Day, Moment};
 pub use order::ordered;
 pub use output::{Format, Layout, Output, TableOutput, Wanted, When};
 pub use plugin::{Invocation, invocation};
 pub use relay::Relay;
 pub use run::{Chosen, Collect, Diff, Join, Matrix, Merge, Preflight, Run, Serve, Stack};
 pub use source::{App, Source};
+pub use timeline::Timeline;
 pub(crate) use values::duration;
 pub use why::Why;
 
@@ -95,6 +100,11 @@ pub enum Command {
     /// `why shop_web db:5432`, `why :443`, `why https://shop.example.com/api`. Exits with 0 if all holds, 1 if not, 3 if that is
     /// unknown.
     Why(Box<Why>),
+    /// Show what happened: outages, elections, updates
+    ///
+    /// Each episode with its start, end, cause and effect, from the logs, the history of tasks and the events of the engine.
+    /// Example: `timeline --since 02:30 --until 03:30 --all-nodes`. Exits with 3 if a log could not be read.
+    Timeline(Box<Timeline>),
     /// Apply the remedy of one check
     ///
     /// Like `run --fix` for a single check.
@@ -236,6 +246,7 @@ impl Command {
             Self::Run(chosen) if chosen.run.bundle.is_empty() => &chosen.run.source,
             Self::Matrix(matrix) if matrix.bundle.is_empty() => &matrix.source,
             Self::Why(why) if why.bundle.is_empty() => &why.source,
+            Self::Timeline(timeline) if timeline.bundle.is_empty() => &timeline.source,
             Self::Fix(fix) => &fix.source,
             Self::Undo { source, .. } => source,
             Self::Backup(backup) => &backup.source,

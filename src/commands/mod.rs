@@ -7,6 +7,7 @@ mod info;
 mod output;
 mod report;
 mod rules;
+mod timeline;
 mod version;
 mod why;
 
@@ -33,6 +34,7 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
     match command {
         Command::Run(chosen) => report::run(&chosen.run, &chosen.checks, began),
         Command::Why(question) => why::why(&question),
+        Command::Timeline(asked) => timeline::timeline(&asked),
         Command::Fix(fix) => report::fix(fix, began),
         Command::Undo { receipt, source, receipts, confirmation } => {
             report::undo(receipt.as_deref(), &source, &receipts, &confirmation)

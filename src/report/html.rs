@@ -4,6 +4,7 @@
 mod layout;
 mod picture;
 mod sections;
+mod timeline;
 
 use super::headline::{Headline, headline};
 use super::tally::Tally;
@@ -66,6 +67,7 @@ impl Format for Html {
         swarm(diagnosis, out)?;
         sections::findings(diagnosis, out)?;
         sections::next(diagnosis, out)?;
+        timeline::write(diagnosis.timeline.as_ref(), out)?;
         sections::paths(diagnosis, out)?;
         sections::ignored(diagnosis, out)?;
         sections::checks(diagnosis, out)?;

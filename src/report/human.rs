@@ -41,6 +41,7 @@ impl Format for Human {
             verdicts::quiet(&mut writer, diagnosis)?;
         }
         ignored::write(&mut writer, diagnosis)?;
+        super::timeline::mention(&mut writer, diagnosis.timeline.as_ref())?;
         if !diagnosis.next.is_empty() {
             writer.blank()?;
             writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "No obstacle found. Next:")])?;

@@ -31,6 +31,7 @@ mod short;
 mod stats;
 mod summary;
 mod tally;
+mod timeline;
 mod verdicts;
 mod why;
 
@@ -61,6 +62,7 @@ pub use prometheus::Prometheus;
 pub use sarif::Sarif;
 pub use short::Short;
 pub use stats::stats;
+pub use timeline::{json as timeline_json, text as timeline};
 pub use why::{json as why_json, text as why};
 
 /// The JSON Schema of what [`Json`] writes.

@@ -22,6 +22,7 @@ mod rules;
 mod scale;
 mod side_effects;
 mod support;
+mod timeline;
 mod what_if;
 mod withheld;
 mod wording;

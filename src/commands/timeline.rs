@@ -1,0 +1,89 @@
+//! The command `timeline`.
+
+use super::{interruptible, print};
+use crate::cli::{self, Layout, Source};
+use crate::error::ExpectedError;
+use crate::exit::ExitCode;
+use crate::judge::Member;
+use crate::policy::Policy;
+use crate::request::Asked;
+use crate::terminal::Terminal;
+use crate::timeline::{self, Hole, Timeline, Window};
+use crate::{examine, fleet, report};
+use facts::{SignedDuration, Timestamp};
+use jiff::tz::{Offset, TimeZone};
+use std::path::Path;
+
+const DAY: SignedDuration = SignedDuration::from_hours(24);
+/// How much more of the log is read, for the beginning of an episode that reaches into the window.
+const BEFORE: SignedDuration = SignedDuration::from_hours(1);
+
+pub(super) fn timeline(asked: &cli::Timeline) -> Result<ExitCode, ExpectedError> {
+    interruptible(async {
+        let (members, missing) = examined(asked).await?;
+        let snapshots: Vec<_> = members.iter().map(|member| &member.snapshot).collect();
+        let now =
+            timeline::end_of(&snapshots).ok_or_else(|| ExpectedError::usage("no node could be examined"))?;
+        // A bundle and a copy have the present and the zone of their host.
+        let recorded = members.first().filter(|it| !asked.bundle.is_empty() || it.manifest.root.is_some());
+        let offset = recorded.and_then(|it| Offset::from_seconds(it.manifest.utc_offset_seconds).ok());
+        let zone = offset.map_or_else(cli::local_zone, TimeZone::fixed);
+        let mut timeline = Timeline::of(&snapshots, window(asked, now, &zone)?);
+        timeline.holes.extend(missing.iter().map(|it| Hole {
+            node: None,
+            at: None,
+            what: format!("not examined: {it}"),
+        }));
+        print(|out| match asked.output.format {
+            Layout::Json => report::timeline_json(&timeline, out),
+            Layout::Table => {
+                report::timeline(&timeline, &zone, asked.verbose, Terminal::stdout(asked.output.color), out)
+            }
+        })?;
+        let is_blind = members.iter().any(has_no_log) || !missing.is_empty();
+        Ok(if is_blind { ExitCode::Unknown } else { ExitCode::Healthy })
+    })
+}
+
+fn has_no_log(member: &Member) -> bool {
+    member.snapshot.hosts.iter().any(|host| host.log.get().is_err())
+}
+
+async fn examined(asked: &cli::Timeline) -> Result<(Vec<Member>, Vec<fleet::Missing>), ExpectedError> {
+    if !asked.bundle.is_empty() {
+        return Ok((examine::members(&asked.bundle)?, Vec::new()));
+    }
+    let now = Timestamp::now();
+    // The present of a copy is not known yet, and neither is the day of its 03:00.
+    let margin = if asked.source.root == Path::new("/") { BEFORE } else { DAY * 2 };
+    let back = now.duration_since(window(asked, now, &cli::local_zone())?.since) + margin;
+    let source = Source { since: back.unsigned_abs(), ..asked.source.clone() };
+    let save = asked.save.as_deref();
+    if asked.fleet.all_nodes {
+        let wanted = fleet::Wanted {
+            save,
+            progress: asked.output.format == Layout::Table,
+            ..fleet::Wanted::default()
+        };
+        let gathered =
+            fleet::gather(&source, &asked.fleet, Asked { clocks: true, ..Asked::default() }, wanted).await?;
+        return Ok((gathered.members, gathered.missing));
+    }
+    Ok((vec![examine::live(&source, save, &Policy::default(), Asked::default()).await?], Vec::new()))
+}
+
+fn window(asked: &cli::Timeline, now: Timestamp, zone: &TimeZone) -> Result<Window, ExpectedError> {
+    let beyond = || ExpectedError::usage("--since or --until is outside the range of dates");
+    let since = asked.from.map(|it| it.resolve(now, zone, None).ok_or_else(beyond)).transpose()?;
+    let until = asked.until.map_or(Ok(now), |it| it.resolve(now, zone, since).ok_or_else(beyond))?.min(now);
+    let since = since.or(until.checked_sub(DAY).ok()).ok_or_else(beyond)?;
+    if since >= until {
+        let shown = |at: Timestamp| zone.to_datetime(at).strftime("%Y-%m-%d %H:%M:%S");
+        return Err(ExpectedError::usage(format!(
+            "--since ({}) is not before the end ({})",
+            shown(since),
+            shown(until)
+        )));
+    }
+    Ok(Window { since, until })
+}

@@ -1,0 +1,183 @@
+//! `timeline`: what happened, as episodes with a start, an end, a cause and effects.
+//!
+//! `records` puts the logs, the events and the history of tasks on one clock, and `signs` picks the lines that matter. `absences`
+//! and `outages` tell of nodes, `elections` of the leader, `changes` of updates, `tasks` of what became of tasks.
+
+mod absences;
+mod changes;
+mod elections;
+mod holes;
+mod outages;
+mod period;
+mod records;
+mod signs;
+mod tasks;
+
+use facts::{Snapshot, Timestamp};
+use period::Period;
+use records::Records;
+use serde::Serialize;
+
+/// The most lines of evidence of an episode.
+const PROOFS: usize = 6;
+
+/// The time that is asked about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Window {
+    /// Its start.
+    pub since: Timestamp,
+    /// Its end.
+    pub until: Timestamp,
+}
+
+/// What happened in a window.
+#[derive(Clone, Debug, Serialize)]
+pub struct Timeline {
+    /// The time that it covers.
+    #[serde(flatten)]
+    pub window: Window,
+    /// The nodes whose logs were read.
+    pub nodes: Vec<String>,
+    /// In the order of their starts.
+    pub episodes: Vec<Episode>,
+    /// What it cannot show.
+    pub holes: Vec<Hole>,
+}
+
+/// One thing that happened.
+#[derive(Clone, Debug, Serialize)]
+pub struct Episode {
+    /// Its kind.
+    pub kind: Kind,
+    /// The node or the service; empty for an election.
+    pub subject: String,
+    /// When it began.
+    pub start: Timestamp,
+    /// When it ended; `None` if no end was seen.
+    pub end: Option<Timestamp>,
+    /// What happened.
+    pub what: String,
+    /// Why, where that is known.
+    pub cause: Option<String>,
+    /// What followed from it.
+    pub effects: Vec<String>,
+    /// The first records of it.
+    pub evidence: Vec<Proof>,
+}
+
+/// The kinds of episodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Kind {
+    /// A host booted.
+    Reboot,
+    /// dockerd was down.
+    Engine,
+    /// A node had no contact with the managers.
+    Heartbeat,
+    /// Gossip lost a node.
+    Gossip,
+    /// The managers had no leader.
+    Election,
+    /// Tasks failed.
+    Task,
+    /// An update was rolled back or paused.
+    Rollback,
+    /// A service was updated.
+    Update,
+    /// A service was scaled.
+    Scale,
+    /// A node was drained.
+    Drain,
+}
+
+/// A record of an episode.
+#[derive(Clone, Debug, Serialize)]
+pub struct Proof {
+    /// Its time.
+    pub at: Timestamp,
+    /// Where it stands.
+    pub source: String,
+    /// What it says.
+    pub text: String,
+}
+
+/// Something that the timeline cannot show.
+#[derive(Clone, Debug, Serialize)]
+pub struct Hole {
+    /// The node that it is about.
+    pub node: Option<String>,
+    /// What is missing. The time, if there is one, completes the sentence.
+    pub what: String,
+    /// The edge of the hole.
+    pub at: Option<Timestamp>,
+}
+
+impl Kind {
+    /// Whether it is a failure, and not something that was asked for.
+    pub fn is_failure(self) -> bool {
+        !matches!(self, Self::Update | Self::Scale | Self::Drain)
+    }
+
+    fn is_of_node(self) -> bool {
+        matches!(self, Self::Reboot | Self::Engine | Self::Heartbeat | Self::Gossip | Self::Drain)
+    }
+}
+
+impl Episode {
+    fn new(kind: Kind, subject: &str, Period { start, end }: Period, what: String) -> Self {
+        Self {
+            kind,
+            subject: subject.to_owned(),
+            start,
+            end,
+            what,
+            cause: None,
+            effects: Vec::new(),
+            evidence: Vec::new(),
+        }
+    }
+
+    fn with(mut self, proof: Proof) -> Self {
+        self.evidence.push(proof);
+        self
+    }
+
+    fn period(&self) -> Period {
+        Period { start: self.start, end: self.end }
+    }
+}
+
+/// The time up to which these nodes are known: when the last was examined, or where a copied log ends.
+pub fn end_of(snapshots: &[&Snapshot]) -> Option<Timestamp> {
+    let hosts = snapshots.iter().flat_map(|snapshot| &snapshot.hosts);
+    hosts.map(|host| host.log.get().map_or(host.taken, |log| log.now(host.taken))).max()
+}
+
+impl Timeline {
+    /// The episodes of these nodes that touch the window.
+    pub fn of(snapshots: &[&Snapshot], window: Window) -> Self {
+        let records = Records::of(snapshots);
+        let absences = absences::of(&records);
+        let mut episodes = outages::of(&absences, &records);
+        episodes.extend(elections::of(&records, &episodes));
+        episodes.extend(outages::of_sessions(&absences, &episodes, &records));
+        episodes.extend(changes::of(&records));
+        tasks::add(&mut episodes, &records);
+        episodes.retain(|it| it.period().overlaps(Period { start: window.since, end: Some(window.until) }));
+        episodes.sort_by_key(|it| it.start);
+        for episode in &mut episodes {
+            episode.evidence.sort_by_key(|proof| proof.at);
+            episode.evidence.truncate(PROOFS);
+        }
+        let read = records.witnesses.iter().filter(|it| it.host.log.get().is_ok());
+        let nodes = read.map(|it| it.name.clone()).collect();
+        Self { window, nodes, episodes, holes: holes::of(&records, window) }
+    }
+
+    /// The last 24 hours, for the report of a run.
+    pub fn recent(snapshots: &[&Snapshot]) -> Option<Self> {
+        let until = end_of(snapshots)?;
+        Some(Self::of(snapshots, Window { since: period::after(until, -86_400), until }))
+    }
+}
