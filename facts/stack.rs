@@ -3,7 +3,7 @@
 use crate::engine::Fault;
 use crate::host::Protocol;
 use crate::service::Resources;
-use crate::{Fact, Seen, Text};
+use crate::{Fact, Seen, Source, Text};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,6 +12,10 @@ use std::fmt;
 pub const SURROUNDINGS: &str = "stack/surroundings.json";
 /// The folder of the artifacts that hold the files that a stack mounts.
 pub const MOUNTED_FILES: &str = "stack/files/";
+/// The folder of the artifacts that hold the second and later files of a stack.
+pub const OVERRIDES: &str = "stack/overrides/";
+/// The origin of a file that was piped in.
+pub const STANDARD_INPUT: &str = "standard input";
 /// The files that are read in a mounted folder. Others there may hold keys.
 pub const IN_FOLDERS: [&str; 5] =
     ["prometheus.yml", "prometheus.yaml", "haproxy.cfg", "nginx.conf", "default.conf"];
@@ -21,8 +25,10 @@ pub const IN_FOLDERS: [&str; 5] =
 pub struct Stack {
     /// The name of the stack, where it was given.
     pub name: Option<String>,
-    /// Its file.
+    /// Its files, one after the other. Each line number of a stack counts in this text; [`Self::locate`] finds the file.
     pub text: Text,
+    /// Its files in the order of the command line, each with the number of lines before it.
+    pub parts: Vec<Seen<u32>>,
     /// The content of the file, or why it cannot be parsed.
     pub parsed: Result<Compose, Fault>,
     /// What was collected for it.
@@ -32,6 +38,12 @@ pub struct Stack {
 }
 
 impl Stack {
+    /// The file that has a line of [`Self::text`], and the number of the line in that file.
+    pub fn locate(&self, line: u32) -> Option<(&Source, u32)> {
+        let part = self.parts.iter().rfind(|part| part.value < line).or(self.parts.first())?;
+        Some((&part.source, line.saturating_sub(part.value)))
+    }
+
     /// Where a path of the file leads on this node: what is relative begins beside the file.
     pub fn path(&self, source: &str) -> String {
         let directory = match &self.surroundings {
@@ -125,10 +137,18 @@ pub struct Surroundings {
     /// Whether this host resolves the NFS and CIFS servers of the volumes; absent where it was not tried.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub servers: BTreeMap<String, bool>,
+    /// The variables that this shell lacks and a `.env` file beside the stack has; docker does not read that file.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub in_dotenv: Vec<String>,
+    /// Whether the files are checked alone, away from the host that deploys them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub offline: bool,
 }
 
 /// The variable that stands in a redacted file for a password hash with single dollars, which docker reads as variables.
 pub const SINGLE_DOLLAR_HASH: &str = "SINGLE_DOLLAR_HASH";
+/// Likewise for the part of another secret that follows a `$` and names no variable of the shell.
+pub const SINGLE_DOLLAR_SECRET: &str = "SINGLE_DOLLAR_SECRET";
 
 /// A value and the line it stands on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -173,8 +193,8 @@ pub enum Ignored {
         /// The port or range.
         port: String,
     },
-    /// The options of a volume, with an SELinux label among them (`z`, `Z`).
-    Label(String),
+    /// An SELinux label among the options of a volume (`z`, `Z`).
+    Label,
     /// An option that docker passes over before a major version.
     Before {
         /// The version that uses it.
@@ -188,10 +208,10 @@ impl fmt::Display for Ignored {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Key(key) => f.write_str(key),
-            Self::SharedNetworkMode => f.write_str("a shared network_mode"),
+            Self::SharedNetworkMode => f.write_str("the shared network_mode"),
             Self::FixedAddress(address) => write!(f, "the address {address}"),
             Self::HostAddress { address, port } => write!(f, "the host address {address} of port {port}"),
-            Self::Label(options) => write!(f, ":{options} of a volume"),
+            Self::Label => f.write_str("SELinux labels (:z, :Z)"),
             Self::Before { option, .. } => f.write_str(option),
         }
     }
@@ -233,6 +253,17 @@ pub struct Variable {
     pub has_default: bool,
     /// Whether the deployment stops where it is not set.
     pub required: bool,
+    /// Whether an empty value counts as none (`:-`, `:?`).
+    pub empty_is_unset: bool,
+    /// Whether its value begins with it and goes on, as in `${PREFIX}data`.
+    pub is_prefix: bool,
+}
+
+impl Variable {
+    /// Whether it stands for a part of a secret that was redacted.
+    pub fn is_part_of_secret(&self) -> bool {
+        [SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET].contains(&self.name.as_str())
+    }
 }
 
 /// The kind of a resource.

@@ -18,6 +18,11 @@ pub(crate) const TOKEN: Limit = Limit(64 << 10);
 pub(crate) const ZONE: Limit = Limit(1 << 20);
 
 impl Limit {
+    /// Whether so many bytes are within it.
+    pub(crate) fn allows(self, bytes: usize) -> bool {
+        bytes as u64 <= self.0
+    }
+
     /// The whole content of a file, or an error where it is larger. A pipe has no size, so the bytes are counted.
     pub(crate) fn bytes(self, path: &Path) -> io::Result<Vec<u8>> {
         self.read(File::open(path)?)

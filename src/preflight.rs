@@ -7,14 +7,21 @@ use crate::examine::{judged, live, offline};
 use crate::input;
 use crate::judge::{Diagnosis, Member};
 use crate::policy::Policy;
-use crate::request::Asked;
+use crate::request::{self, Asked};
 use checks::{Severity, Step, shell_quote};
 use facts::join::Found;
 use facts::swarm::LocalState;
-use facts::{Host, Snapshot};
+use facts::{Host, Need, Snapshot, Why};
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 /// What is printed in place of a token.
 const MASKED: &str = "SWMTKN-1-***";
+
+/// The most files of one stack.
+const MAX_STACK_FILES: usize = 32;
 
 /// Examines this host, or bundles, for a join or a deployment.
 pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnosis, ExpectedError> {
@@ -24,9 +31,11 @@ pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnos
     let join = target(&preflight.join)?;
     let stack = stack(&preflight.stack)?;
     let deploy = stack.as_ref().map(deploying);
+    // Files alone do not show that a deployment would work.
+    let is_whole = !preflight.stack.offline;
     let asked = Asked { join: join.clone(), stack, clocks: false };
     let (snapshot, mut diagnosis) = examine(preflight, policy, asked).await?;
-    if diagnosis.all_findings().all(|finding| finding.severity < Severity::Error) {
+    if is_whole && diagnosis.all_findings().all(|finding| finding.severity < Severity::Error) {
         let token = join.and_then(|join| join.token).filter(|_| preflight.join.show_token);
         let token = token.as_ref().map_or(MASKED, |token| token.0.trim());
         diagnosis.next = deploy.map_or_else(|| next(&snapshot, token), |step| vec![step]);
@@ -42,23 +51,50 @@ async fn examine(
     if !preflight.bundle.is_empty() {
         return offline(&preflight.bundle, policy);
     }
-    let is_for_stack = asked.stack.is_some();
+    let (is_for_stack, is_offline) = (asked.stack.is_some(), asked.is_offline());
     let save = preflight.save.as_deref();
-    let Member { snapshot, manifest } = live(&preflight.source, save, policy, asked).await?;
-    let diagnosis = if is_for_stack && snapshot.hosts.iter().all(is_in_no_swarm) {
-        let of_file = policy.clone().asking_only("stack", "preflight, because this host is in no swarm")?;
-        judged(&snapshot, &manifest, &of_file)
-    } else {
-        judged(&snapshot, &manifest, policy)
+    let Member { snapshot, manifest } = match is_offline {
+        true => files_alone(preflight, policy, asked).await?,
+        false => live(&preflight.source, save, policy, asked).await?,
     };
+    if !is_for_stack || snapshot.hosts.iter().any(is_node) {
+        let diagnosis = judged(&snapshot, &manifest, policy);
+        return Ok((snapshot, diagnosis));
+    }
+    // What is wrong with this host does not matter to a stack that is deployed elsewhere.
+    let by = if is_offline { "--offline" } else { "preflight, because this host is in no swarm" };
+    let of_files = policy.clone().asking_only("stack", by)?;
+    let mut diagnosis = judged(&snapshot, &manifest, &of_files);
+    if is_offline {
+        let selected = of_files.selection.note();
+        diagnosis.notes.retain(|note| Some(note) != selected.as_ref());
+        diagnosis.notes.push("nodes, ports in use and external resources are not checked offline".into());
+        let gaps = diagnosis.verdicts.iter().flat_map(|verdict| &verdict.unknown);
+        let unread = gaps.filter_map(|(_, gap)| match &gap.why {
+            Why::NotAsked { reason } if gap.source.need == Need::Stack => Some(reason.clone()),
+            _ => None,
+        });
+        let unread: BTreeSet<String> = unread.collect();
+        diagnosis.notes.extend(unread);
+    } else if diagnosis.open().next().is_some() {
+        diagnosis.notes.push("to check the files alone, without a swarm, add --offline".into());
+    }
     Ok((snapshot, diagnosis))
 }
 
-/// Whether a host is known to be no node. What is wrong with it does not matter to a stack that is deployed elsewhere.
-fn is_in_no_swarm(host: &Host) -> bool {
+async fn files_alone(preflight: &Preflight, policy: &Policy, asked: Asked) -> Result<Member, ExpectedError> {
+    let bundle = request::collect(&preflight.source, policy, asked).await?;
+    if let Some(path) = &preflight.save {
+        crate::bundle::write(&bundle, path)?;
+    }
+    Ok(Member::of(bundle))
+}
+
+/// Whether the engine or its state files show that a host is a node. A container without an engine shows neither.
+fn is_node(host: &Host) -> bool {
     match host.info.get() {
-        Ok(info) => info.swarm.state == LocalState::Inactive,
-        Err(_) => host.swarm_state.get().is_ok_and(|state| state.value.is_none()),
+        Ok(info) => info.swarm.state != LocalState::Inactive,
+        Err(_) => host.swarm_state.get().is_ok_and(|state| state.value.is_some()),
     }
 }
 
@@ -76,23 +112,47 @@ fn target(join: &cli::Join) -> Result<Option<Target>, ExpectedError> {
     Ok(Some(Target { manager, token: token.map(Secret) }))
 }
 
-/// The stack to deploy, read from its file.
+/// The stack to deploy, read from its files.
 fn stack(stack: &cli::Stack) -> Result<Option<StackFile>, ExpectedError> {
-    let Some(file) = &stack.file else { return Ok(None) };
-    let failed = |error: &std::io::Error| ExpectedError::file("read", file, error);
-    let path = std::path::absolute(file).map_err(|error| failed(&error))?;
-    let content = input::STACK.bytes(&path).map_err(|error| failed(&error))?;
-    Ok(Some(StackFile { path, content, name: stack.name.clone() }))
+    if stack.files.len() > MAX_STACK_FILES {
+        return Err(ExpectedError::usage(format!("--stack takes at most {MAX_STACK_FILES} files")));
+    }
+    if stack.files.iter().filter(|path| *path == Path::new("-")).count() > 1 {
+        return Err(ExpectedError::usage("--stack - can be given only once"));
+    }
+    let read = |path: &PathBuf| {
+        let content = if path == Path::new("-") { standard_input() } else { input::STACK.bytes(path) };
+        Ok((path.clone(), content.map_err(|error| ExpectedError::file("read", path, &error))?))
+    };
+    let files: Vec<_> = stack.files.iter().map(read).collect::<Result<_, ExpectedError>>()?;
+    if !input::STACK.allows(files.iter().map(|(_, content)| content.len()).sum()) {
+        return Err(ExpectedError::usage("the stack files together are larger than 1 MiB"));
+    }
+    let mut files = files.into_iter();
+    let Some((path, content)) = files.next() else { return Ok(None) };
+    let (name, offline) = (stack.name.clone(), stack.offline);
+    Ok(Some(StackFile { path, content, overrides: files.collect(), name, offline }))
+}
+
+/// It is read once: `--wait` and `--watch` examine it again.
+fn standard_input() -> io::Result<Vec<u8>> {
+    static CONTENT: OnceLock<Vec<u8>> = OnceLock::new();
+    if let Some(content) = CONTENT.get() {
+        return Ok(content.clone());
+    }
+    let content = input::STACK.read(io::stdin())?;
+    Ok(CONTENT.get_or_init(|| content).clone())
 }
 
 /// The command that deploys the stack.
 fn deploying(stack: &StackFile) -> Step {
     let name = stack.name.as_deref().map_or_else(|| "NAME".to_owned(), shell_quote);
-    let file = shell_quote(&stack.path.to_string_lossy());
+    let files = stack.all().map(|(path, _)| format!("-c {}", shell_quote(&path.to_string_lossy())));
+    let files = files.collect::<Vec<_>>().join(" ");
     Step::Manual {
         node: checks::Target::AnyManager,
         text: "deploy the stack, and send the registry login to the nodes".into(),
-        commands: vec![format!("docker stack deploy --with-registry-auth -c {file} {name}")],
+        commands: vec![format!("docker stack deploy --with-registry-auth {files} {name}")],
     }
 }
 

@@ -8,12 +8,17 @@ pub(crate) fn redacted(artifact: &str, mut content: Vec<u8>) -> Vec<u8> {
     let is_output = artifact.starts_with(artifact::EngineLog::PATH)
         || [artifact::Apps::PATH, artifact::Clients::PATH, artifact::DaemonJson::PATH].contains(&artifact);
     edit_text(&mut content, |text| match artifact {
-        artifact::Stack::PATH => facts::parse::redact_compose(text).into_owned(),
+        _ if is_stack_file(artifact) => facts::parse::redact_compose(text).into_owned(),
         artifact::Nodes::PATH => nodes(text),
         _ if is_output => redaction::redact_output(text).into_owned(),
         _ => redaction::redact(text).into_owned(),
     });
     content
+}
+
+/// Whether an artifact is one of the compose files of a stack.
+pub(crate) fn is_stack_file(artifact: &str) -> bool {
+    artifact == artifact::Stack::PATH || artifact.starts_with(facts::stack::OVERRIDES)
 }
 
 /// The node list. Constraints are compared with its labels, so a plain word stays under a name such as `auth`.

@@ -26,9 +26,15 @@ pub struct Asked {
 }
 
 impl Asked {
+    /// Whether only the files of a stack are examined.
+    pub(crate) fn is_offline(&self) -> bool {
+        self.stack.as_ref().is_some_and(|stack| stack.offline)
+    }
+
     /// Whether a kind of artifact is collected.
     fn wants(&self, need: Need) -> bool {
         match need {
+            _ if self.is_offline() => need == Need::Stack,
             Need::Join => self.join.is_some(),
             Need::Stack => self.stack.is_some(),
             Need::Clocks => self.clocks,
@@ -60,7 +66,12 @@ pub(crate) fn endpoint(source: &Source) -> Result<Endpoint, EndpointError> {
 
 /// The options of collecting, from those of the command line.
 pub(crate) fn options(source: &Source, asked: Asked) -> Result<Options, ExpectedError> {
-    let endpoint = endpoint(source)?;
+    // An offline run connects to no engine, so a broken docker context must not stop it.
+    let endpoint = if asked.is_offline() {
+        Endpoint::resolve(None, Some("default"), &|_| None)?
+    } else {
+        endpoint(source)?
+    };
     if !source.root.is_dir() {
         return Err(ExpectedError::usage(format!("--root {} is not a directory", source.root.display())));
     }

@@ -3,14 +3,26 @@
 use crate::Evidence;
 use facts::Seen;
 use facts::app::{Config, Origin, Program, Setting, Settings, setting_names, version};
-use facts::stack::{Compose, IN_FOLDERS, MountedFile, Stack, StackService};
+use facts::stack::{
+    Compose, IN_FOLDERS, MountedFile, SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET, Stack, StackService,
+};
 
 /// Variables that the entrypoint of an image turns into options, unless the command begins with the program itself.
 const ENTRYPOINT_VARIABLES: &[&str] = &["CONSUL_BIND_INTERFACE"];
 
 /// A line of a stack file.
 pub(crate) fn line(stack: &Seen<Stack>, number: u32) -> Evidence {
-    Evidence::line(stack, number, stack.text.line(number).unwrap_or_default().trim_end())
+    let text = stack.text.line(number).unwrap_or_default().trim_end().to_owned();
+    let text = [SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET]
+        .iter()
+        .fold(text, |text, name| text.replace(&format!("${{{name}}}"), "$***"));
+    let (source, line) = stack.locate(number).unwrap_or((&stack.source, number));
+    Evidence::Line { source: source.clone(), line, at: None, text }
+}
+
+/// The files of a stack, as the place of an edit.
+pub(crate) fn files(stack: &Stack) -> String {
+    stack.parts.iter().map(|part| part.source.origin.as_str()).collect::<Vec<_>>().join(" or ")
 }
 
 /// A service that runs a known program.
@@ -47,8 +59,19 @@ impl Member<'_> {
     pub(crate) fn file_of(&self, setting: &Setting) -> String {
         match &setting.origin {
             Origin::File { path, .. } => path.clone(),
-            _ => self.stack.source.origin.clone(),
+            _ => files(self.stack),
         }
+    }
+
+    /// A file of the node that it mounts as its configuration, and that was not read.
+    pub(crate) fn unread_file(&self) -> Option<String> {
+        let is_own = |target: &str| {
+            self.program.files.iter().any(|file| file.rsplit('/').next() == target.rsplit('/').next())
+        };
+        let mounts = self.service.mounts.iter().map(|mount| &mount.value);
+        let mut paths =
+            mounts.filter(|it| it.bind && is_own(&it.target)).map(|it| self.stack.path(&it.source));
+        paths.find(|path| self.stack.files.iter().all(|file| file.path != *path))
     }
 }
 

@@ -72,7 +72,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Some((file, number, host, tasks)) = found else { continue };
         let name = &service.name.value;
         let summary = format!(
-            "{name} resolves {host} only when it starts, and each update gives the tasks of {} other addresses",
+            "{name} resolves {host} only at startup, but the task addresses change with each update of {}",
             tasks.name.value
         );
         let shown = Evidence::line(file, number, file.text.line(number).unwrap_or_default().trim());

@@ -1,7 +1,7 @@
 use super::requirement::{proposed_hostname, unmet};
-use super::{compose, edit, edit_of, line, subject};
+use super::{compose, edit_line, edit_of, line, members, subject};
 use crate::model::app_naming::{replace_host, with_host, with_wildcard};
-use crate::model::stack_app::{Member, members};
+use crate::model::stack_app::Member;
 use crate::{Confidence, Findings, Judged, Severity, View};
 use facts::app::{Addressing, HostSetting, Malformed, Setting, version};
 use facts::stack::Compose;
@@ -35,7 +35,7 @@ check! {
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let stack = view.snapshot.stack.get()?;
     let compose = compose(stack)?;
-    let members = members(stack, compose);
+    let members = members(stack, compose, out);
     for (at, member) in members.iter().enumerate() {
         hostname(member, out);
         for wrong in &member.config.malformed {
@@ -62,7 +62,7 @@ fn malformed(member: &Member<'_>, wrong: &Malformed, out: &mut Findings<'_>) {
     let (name, value) = (&setting.name, &setting.value);
     let summary = match meant {
         Some(_) => {
-            format!("{} is configured with {name}={value}, and {value:?} is not a valid value", member.name())
+            format!("{} is configured with {name}={value}, which is not a valid value", member.name())
         }
         None => format!("{} {why} ({setting})", member.name()),
     };
@@ -93,7 +93,7 @@ fn addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
     let advertised = advertised.filter(|_| member.config.clustered || member.several);
     if let Some((host, client)) = shut_out(member, compose) {
         let summary = format!(
-            "{client} connects to {name}, which listens only at {} of its own container ({})",
+            "{client} connects to {name}, which listens only on {} inside its container ({})",
             host.host, host.setting
         );
         let text =
@@ -108,7 +108,7 @@ fn addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
     let alone = !member.several && member.config.peers.len() < 2;
     if let Some((host, client)) = misled_client(member, compose, leads_nowhere).filter(|_| alone) {
         let summary = format!(
-            "{name} is configured to advertise {} ({}): {client} connects to {name}, is sent there, and reaches itself",
+            "{name} advertises {} ({}): {client} is redirected there and connects to itself",
             host.host, host.setting
         );
         let text =
@@ -121,18 +121,18 @@ fn addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
         return;
     }
     let (host, summary) = if let Some(host) = bound.clone().find(is_vip) {
-        let why = "the name of its service resolves to its VIP, which its task does not hold";
-        (host, format!("{name} is configured to listen at {} ({}): {why}", host.host, host.setting))
+        let why = "that name resolves to the VIP, which the task cannot bind";
+        (host, format!("{name} is configured to listen on {} ({}): {why}", host.host, host.setting))
     } else if let Some(host) = advertised.clone().find(leads_nowhere) {
-        let why = "each of its peers reaches itself there";
+        let why = "its peers connect to themselves instead";
         (host, format!("{name} is configured to advertise {} ({}): {why}", host.host, host.setting))
     } else if let Some(host) = bound.clone().chain(advertised.clone()).find(is_fixed) {
-        let why = "swarm ignores the address under networks, and its task gets another one";
+        let why = "swarm ignores fixed addresses and assigns another one";
         (host, format!("{name} is configured with {} ({}): {why}", host.host, host.setting))
     } else if let Some(host) =
         advertised.clone().filter(|_| member.program.name != "zookeeper").find(is_of_all)
     {
-        let why = "any of its tasks answers there";
+        let why = "that name reaches a random task";
         (
             host,
             format!(
@@ -315,8 +315,8 @@ fn hostname(member: &Member<'_>, out: &mut Findings<'_>) {
     let summary = if shared {
         format!("all tasks of {name} have the hostname {}", hostname.value)
     } else if hostname.value == *name && !service.dnsrr && binds(member, name) && severity.is_some() {
-        let answer = "its peers get its VIP and the address of its task alternately";
-        format!("the hostname of {name} is the name of its service: {answer}")
+        let answer = "peers resolve it to the VIP or to the task at random";
+        format!("the hostname of {name} is also its service name: {answer}")
     } else {
         return;
     };
@@ -325,9 +325,13 @@ fn hostname(member: &Member<'_>, out: &mut Findings<'_>) {
         finding.severity(severity).confidence(Confidence::Medium);
     }
     let text = format!(
-        "line {}: hostname: \"{}\", and that name in its settings and those of its peers",
-        hostname.line,
+        "write hostname: \"{}\", and use that name in the settings of {name} and its peers",
         proposed_hostname(member)
     );
-    finding.remedy(edit(stack, format!("Give each task of {name} a unique hostname"), text));
+    finding.remedy(edit_line(
+        stack,
+        hostname.line,
+        format!("Give each task of {name} a unique hostname"),
+        text,
+    ));
 }

@@ -1,4 +1,4 @@
-use super::{compose, edit, line, manual, subject, surroundings};
+use super::{compose, edit_line, line, manual, subject, surroundings};
 use crate::placement::{is_open, satisfies};
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Step, View};
@@ -45,20 +45,18 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                     continue;
                 }
                 let name = &service.name.value;
-                let summary = format!(
-                    "{path}, which {name} mounts, does not exist on {}, where its task may run",
-                    host.name
-                );
+                let summary = format!("{name} mounts {path}, which does not exist on {}", host.name);
                 let what = format!("no {path} on {}", host.name);
                 let finding = out.report(subject(service), summary, line(stack, mount.line));
                 finding.with(Evidence::absent(stack.surroundings.get()?, what));
                 finding.on_nodes([host.name.clone()]);
                 // Only the program that listens at a socket creates it.
                 if path.ends_with(".sock") {
-                    finding.remedy(edit(
+                    finding.remedy(edit_line(
                         stack,
+                        mount.line,
                         format!("Mount the socket that {} has", host.name),
-                        format!("line {}: write the path at which the program of the node listens, and start that program", mount.line),
+                        "write the path at which the program of the node listens, and start that program",
                     ));
                     continue;
                 }

@@ -1,4 +1,4 @@
-use super::{compose, edit, line, subject};
+use super::{compose, edit_line, line, subject};
 use crate::model::stack_app::mounted;
 use crate::model::workload::base_name;
 use crate::{Confidence, Evidence, Findings, Judged, View};
@@ -47,20 +47,12 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let name = &service.name.value;
         let published = port.value.published.unwrap_or(port.value.target);
         let summary = format!(
-            "{name} allows clients of {range} and denies others, and port {published} goes through the routing mesh, which hides \
-             the address of each client"
+            "{name} allows only clients from {range}, but the routing mesh hides client addresses on port {published}"
         );
         let shown = Evidence::line(file, number, file.text.line(number).unwrap_or_default().trim());
         let finding = out.report(subject(service), summary, shown);
-        finding.with(line(stack, port.line)).confidence(Confidence::Medium).remedy(edit(
-            stack,
-            format!("Let {name} see the addresses of its clients"),
-            format!(
-                "line {}: publish the port with mode: host ({{target: {}, published: {published}, mode: host}}), and set deploy.mode: \
-                 global",
-                port.line, port.value.target
-            ),
-        ));
+        finding.with(line(stack, port.line)).confidence(Confidence::Medium).remedy(edit_line(stack, port.line, format!("Let {name} see the addresses of its clients"), format!("publish the port with mode: host ({{target: {}, published: {published}, mode: host}}), and set deploy.mode: \
+                 global", port.value.target)));
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-use super::{compose, edit, line, surroundings};
+use super::{compose, edit_line, line, surroundings};
 use crate::{Evidence, Findings, Judged, Subject, View};
 use facts::stack::Kind;
 
@@ -32,20 +32,19 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Some(file) = config.file.as_ref().filter(|_| known.changed_configs.contains(&name)) else {
             continue;
         };
-        let summary = format!(
-            "config {name} exists with other content than {}: the managers refuse to change it",
-            file.value
-        );
+        let summary =
+            format!("{} differs from the deployed config {name}, and a config cannot be changed", file.value);
         let next = format!("{}_v2", config.key.value);
         out.report(Subject::Cluster, summary, line(stack, file.line))
             .with(Evidence::value(
                 stack.surroundings.get()?,
                 format!("{name}: its content differs from {}", file.value),
             ))
-            .remedy(edit(
+            .remedy(edit_line(
                 stack,
+                config.key.line,
                 format!("Give config {} a new name", config.key.value),
-                format!("line {}: add name: {next}, and another name with each change", config.key.line),
+                format!("add name: {next}, and another name with each change"),
             ));
     }
     Ok(())

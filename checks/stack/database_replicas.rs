@@ -38,7 +38,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let (name, replicas) = (&service.name.value, service.replicas.value);
         let summary = format!(
-            "{name} runs {replicas} servers ({image}) that know nothing of each other: each connection reaches another database"
+            "{name} runs {replicas} independent servers ({image}), so each connection may reach a different database"
         );
         let at = if service.replicas.line == 0 { service.name.line } else { service.replicas.line };
         out.report(subject(service), summary, line(stack, at)).remedy(edit(

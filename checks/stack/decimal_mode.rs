@@ -1,4 +1,4 @@
-use super::{compose, edit, line, subject};
+use super::{compose, edit_line, line, subject};
 use crate::{Findings, Judged, View};
 
 check! {
@@ -27,13 +27,14 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Some(mode) = service.decimal_modes.first() else { continue };
         let name = &service.name.value;
         let summary = format!(
-            "{name} mounts a secret or config with mode: {0}, a decimal number: the mode is 0{0:o}",
+            "{name} mounts a secret or config with mode: {0}, which is decimal and means 0{0:o}",
             mode.value
         );
-        out.report(subject(service), summary, line(stack, mode.line)).remedy(edit(
+        out.report(subject(service), summary, line(stack, mode.line)).remedy(edit_line(
             stack,
+            mode.line,
             format!("Write the mode for {name} as an octal number"),
-            format!("line {0}: mode: 0{1}", mode.line, mode.value),
+            format!("write mode: 0{}", mode.value),
         ));
     }
     Ok(())

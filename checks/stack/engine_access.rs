@@ -2,7 +2,7 @@ use super::{compose, edit, line, subject};
 use crate::placement::{is_open, satisfies};
 use crate::workloads::Workload;
 use crate::workloads::engine_access::{access, flaws};
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, View};
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, Severity, View};
 use facts::Seen;
 use facts::stack::Stack;
 use facts::swarm::Node;
@@ -48,9 +48,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Ok(nodes) = &nodes else {
             // Without the node list it is unknown whether the swarm has workers.
             if access.manager && !constraints.iter().any(may_keep) {
-                let summary =
-                    format!("{name} runs {}, and no constraint keeps its tasks on managers", access.title);
+                let summary = format!("{name} runs {}, but no constraint keeps it on managers", access.title);
                 out.report(subject(service), summary, line(stack, service.name.line))
+                    .severity(Severity::Warning)
                     .confidence(Confidence::Medium)
                     .remedy(constrain(stack, name));
             }
@@ -59,7 +59,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let worker = |node: &&Node| !node.wants_manager && is_open(node) && satisfies(&constraints, node);
         if let Some(worker) = nodes.iter().find(worker).filter(|_| access.manager) {
             let summary =
-                format!("{name} runs {}, and its tasks may run on worker {}", access.title, worker.name);
+                format!("{name} runs {}, but may be scheduled on worker {}", access.title, worker.name);
             out.report(subject(service), summary, line(stack, service.name.line))
                 .with(Evidence::value(nodes, format!("{}: role worker", worker.name)))
                 .remedy(constrain(stack, name));

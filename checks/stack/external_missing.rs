@@ -29,7 +29,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let compose = compose(stack)?;
     let known = surroundings(stack)?;
     for (kind, name, number) in undefined(compose) {
-        let summary = format!("a service names {} {name}, which the file does not define", kind.as_str());
+        let summary = format!("a service uses {} {name}, which the file does not define", kind.as_str());
         let text = match kind {
             Kind::Secret | Kind::Config => format!(
                 "define {name} under {}s at the top of the file, with its file, or with external: true where it exists already",
@@ -144,5 +144,9 @@ fn undefined(compose: &Compose) -> Vec<(Kind, &str, u32)> {
         .flat_map(|service| &service.mounts)
         .filter(|mount| !mount.value.bind && !mount.value.source.is_empty());
     let volumes = volumes.map(|mount| (Kind::Volume, mount.value.source.as_str(), mount.line));
-    named.chain(volumes).filter(|(kind, name, _)| !defined(*kind, name)).collect()
+    let mut reported = std::collections::BTreeSet::new();
+    named
+        .chain(volumes)
+        .filter(|(kind, name, _)| !defined(*kind, name) && reported.insert((*kind, *name)))
+        .collect()
 }

@@ -1,4 +1,4 @@
-use super::{compose, edit, line, subject};
+use super::{compose, edit_line, line, subject};
 use crate::{Confidence, Findings, Judged, View};
 use facts::app::version;
 use facts::stack::StackService;
@@ -44,10 +44,11 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let name = &service.name.value;
         let summary = format!("the health check of {name} calls {program}, which is not in its image");
         let finding = out.report(subject(service), summary, line(stack, test.line));
-        finding.confidence(Confidence::Medium).remedy(edit(
+        finding.confidence(Confidence::Medium).remedy(edit_line(
             stack,
+            test.line,
             format!("Correct the health check of {name}"),
-            format!("line {}: write test: {works}", test.line),
+            format!("write test: {works}"),
         ));
     }
     Ok(())

@@ -1,4 +1,4 @@
-use super::{compose, edit, line, subject};
+use super::{compose, edit_line, line, subject};
 use crate::model::workload::java_heap;
 use crate::{Findings, Judged, View};
 
@@ -33,17 +33,18 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let name = &service.name.value;
         let mib = |bytes: i64| bytes >> 20;
         let summary = format!(
-            "the Java heap of {name} may grow to {} MiB ({variable}), and its memory limit is {} MiB",
+            "the Java heap of {name} may grow to {} MiB ({variable}), but its memory limit is {} MiB",
             mib(heap),
             mib(limit)
         );
         let number = service.env.get(variable).map_or(service.name.line, |value| value.line);
         out.report(subject(service), summary, line(stack, number))
             .with(line(stack, service.limits.line))
-            .remedy(edit(
+            .remedy(edit_line(
                 stack,
+                service.limits.line,
                 format!("Raise the memory limit of {name}, or lower its heap"),
-                format!("line {}: memory: {}M", service.limits.line, mib(heap) * 3 / 2),
+                format!("write memory: {}M", mib(heap) * 3 / 2),
             ));
     }
     Ok(())

@@ -1,4 +1,4 @@
-use super::{compose, edit, is_on_host, line, subject};
+use super::{compose, edit_line, is_on_host, line, subject};
 use crate::{Findings, Judged, View};
 
 check! {
@@ -32,12 +32,13 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let name = &service.name.value;
         let target = port.value.target;
         let summary = format!(
-            "{name} is on the network host and publishes port {target} through the routing mesh: every node rejects its tasks"
+            "{name} is on the host network and publishes port {target} through the routing mesh: every node rejects its tasks"
         );
-        out.report(subject(service), summary, line(stack, port.line)).remedy(edit(
+        out.report(subject(service), summary, line(stack, port.line)).remedy(edit_line(
             stack,
-            format!("Publish no port of {name}"),
-            format!("line {}: remove the port; {name} is reachable at port {target} of its node", port.line),
+            port.line,
+            format!("Remove the published port from {name}"),
+            format!("remove the port; {name} is reachable at port {target} of its node"),
         ));
     }
     Ok(())

@@ -66,7 +66,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         let volume = &mount.value.source;
         let summary = format!(
-            "{name} keeps its data in the local volume {volume}, and its task may run on {} nodes",
+            "{name} keeps its data in the local volume {volume}, but may be scheduled on {} nodes",
             fit.len()
         );
         out.report(subject(service), summary, line(stack, mount.line))

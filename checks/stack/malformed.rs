@@ -1,9 +1,9 @@
-use super::{edit, line, surroundings, unset_variables};
+use super::{edit_line, is_offline, line, place, surroundings, unset_variables};
 use crate::model::engine_version::EngineVersion;
-use crate::{Findings, Judged, Subject, View};
+use crate::{Finding, Findings, Judged, Severity, Subject, View};
 use facts::stack::{At, Compose, Kind, Refused, Stack};
 use facts::{Host, Seen};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 check! {
     /// `docker stack deploy` refuses the file.
@@ -18,7 +18,8 @@ check! {
     /// Correct the line named.
     ///
     /// ## When it is wrong
-    /// The docker command that deploys is of another version than the engine.
+    /// The docker command that deploys is of another version than the engine. Without an engine, what only new versions refuse
+    /// is a warning, and an error with `--offline`; what only old versions refuse is an info.
     ///
     /// Source: docker/cli `cli/compose/loader/loader.go`, `cli/compose/schema/`, `cli/compose/convert/`; swarmkit
     /// `manager/controlapi/service.go`; moby `daemon/cluster/convert/service.go`.
@@ -62,7 +63,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         Ok(compose) => compose,
         Err(fault) => {
             let column = if fault.column > 0 { format!(", column {}", fault.column) } else { String::new() };
-            report(stack, &problem(fault.line, fault.what.clone()), &column, out);
+            report(stack, &problem(fault.line, fault.what.clone()), "docker", &column, out);
             return Ok(());
         }
     };
@@ -79,7 +80,18 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let (old, new) = (by_version(compose, oldest), by_version(compose, newest));
     let is_in = |list: &[Problem], problem: &Problem| list.iter().any(|it| it.line == problem.line);
     for problem in new.iter().filter(|problem| is_in(&old, problem)) {
-        report(stack, problem, "", out);
+        report(stack, problem, "docker", "", out);
+    }
+    let offline = is_offline(stack);
+    for problem in new.iter().filter(|problem| !is_in(&old, problem)) {
+        let severity = if offline { Severity::Error } else { Severity::Warning };
+        report(stack, problem, "current docker", "", out).severity(severity);
+    }
+    // A file without `version` is what docker's documentation asks for today.
+    if let Some(problem) =
+        old.iter().find(|problem| offline && compose.version.is_some() && !is_in(&new, problem))
+    {
+        report(stack, problem, "older docker", "", out).severity(Severity::Info);
     }
     // What is wrong because a variable is not set is reported with the variable.
     let refused = compose.faults.iter().filter(|refused| !unset.contains(&refused.line));
@@ -88,12 +100,18 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         what: refused.what.clone(),
         advice: advice(refused, compose),
     });
-    let files = missing_files(stack, compose).into_iter().chain(refused_sizes(stack, compose));
+    let (elsewhere, missing): (Vec<_>, Vec<_>) =
+        missing_files(stack, compose).into_iter().partition(|file| offline && file.may_be_elsewhere);
+    not_in_checkout(stack, &elsewhere, out);
+    let missing = missing
+        .into_iter()
+        .map(|it| problem(it.file.line, format!("{} {} does not exist", it.what, it.file.value)));
+    let files = missing.chain(refused_sizes(stack, compose));
     let names = long_names(stack, compose).into_iter().chain(malformed_variables(stack, compose));
     for problem in files.chain(names).chain(refused) {
-        report(stack, &problem, "", out);
+        report(stack, &problem, "docker", "", out);
     }
-    if old.iter().all(|problem| is_in(&new, problem)) && new.iter().all(|problem| is_in(&old, problem)) {
+    if offline || old.iter().all(|problem| is_in(&new, problem)) {
         return Ok(());
     }
     engine.map(drop)
@@ -102,27 +120,49 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 /// What docker refuses from or before some version.
 fn by_version(compose: &Compose, major: u32) -> Vec<Problem> {
     let repeated = compose.repeated.iter().filter(|_| major >= REFUSES_REPEATED);
-    let repeated = repeated.map(|key| problem(key.line, format!("the key {:?} stands twice", key.value)));
+    let repeated = repeated.map(|key| problem(key.line, format!("the key {:?} appears twice", key.value)));
     let refused = compose.refused_from.iter().filter(|it| major >= it.value.0);
     let before = compose.refused_before.iter().filter(|it| major < it.value.0);
     let refused = refused.chain(before).map(|it| problem(it.line, it.value.1.clone()));
     version(compose, major).into_iter().chain(repeated).chain(refused).collect()
 }
 
+/// A file that the stack names and this host does not have.
+struct Missing<'a> {
+    file: &'a At<String>,
+    what: &'static str,
+    /// Whether it is usually only on the host that deploys: a secret, or a config outside the repository.
+    may_be_elsewhere: bool,
+}
+
 /// The files of variables, secrets and configs that do not exist on this host, which reads them.
-fn missing_files(stack: &Stack, compose: &Compose) -> Vec<Problem> {
+fn missing_files<'a>(stack: &Stack, compose: &'a Compose) -> Vec<Missing<'a>> {
     let Ok(known) = surroundings(stack) else { return Vec::new() };
     let env_files = compose.services.iter().flat_map(|service| &service.env_files);
-    let env_files = env_files.map(|file| (file, "the env_file".to_owned()));
+    let env_files = env_files.map(|file| Missing { file, what: "the env_file", may_be_elsewhere: false });
     let resources = compose.resources.iter().filter(|it| !it.external).filter_map(|it| {
-        Some((it.file.as_ref()?, format!("the file of {} {}", it.kind.as_str(), it.key.value)))
+        let (file, is_secret) = (it.file.as_ref()?, it.kind == Kind::Secret);
+        let what = if is_secret { "the secret file" } else { "the config file" };
+        Some(Missing { file, what, may_be_elsewhere: is_secret || file.value.starts_with('/') })
     });
-    let missing = env_files
+    let mut named = BTreeSet::new();
+    let is_missing = |path: String| known.paths.get(&path) == Some(&false);
+    env_files
         .chain(resources)
-        .filter(|(file, _)| known.paths.get(&stack.path(&file.value)) == Some(&false));
-    missing
-        .map(|(file, what)| problem(file.line, format!("{what}, {}, does not exist", file.value)))
+        .filter(|it| is_missing(stack.path(&it.file.value)) && named.insert(&it.file.value))
         .collect()
+}
+
+/// One info for the files that an offline check cannot expect to find.
+fn not_in_checkout(stack: &Seen<Stack>, files: &[Missing<'_>], out: &mut Findings<'_>) {
+    let Some((first, others)) = files.split_first() else { return };
+    let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    let summary = format!(
+        "the deployment needs {} {}{more}, which this host does not have",
+        first.what, first.file.value
+    );
+    let finding = out.report(Subject::Cluster, summary, line(stack, first.file.line));
+    others.iter().map(|it| line(stack, it.file.line)).fold(finding, Finding::with).severity(Severity::Info);
 }
 
 /// The lines of `env_file`s in which docker finds no name of a variable: it reads them without a shell.
@@ -132,7 +172,12 @@ fn malformed_variables(stack: &Stack, compose: &Compose) -> Vec<Problem> {
     let wrong = named.into_iter().filter_map(|(file, line)| {
         let path = stack.path(file);
         let found = stack.files.iter().find(|found| found.path == path)?;
-        let lines = (1..).zip(found.text.0.lines().map(str::trim_start));
+        // What Windows saves as "Unicode" has a zero byte in each letter.
+        if found.text.0.contains('\0') {
+            let what = format!("the env_file {file} is not UTF-8");
+            return Some(Problem { line, what, advice: Some("save that file as UTF-8") });
+        }
+        let lines = (1..).zip(found.text.0.trim_start_matches('\u{feff}').lines().map(str::trim_start));
         let mut lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
         let is_wrong = |name: &str| name.is_empty() || name.contains([' ', '\t']);
         let (number, name) = lines.find_map(|(number, line)| {
@@ -141,10 +186,9 @@ fn malformed_variables(stack: &Stack, compose: &Compose) -> Vec<Problem> {
         })?;
         let advice = match name.split_once(' ') {
             Some(("export", _)) => "remove export: docker reads the file without a shell",
-            _ => "write NAME=value without blanks around the =, and comments in lines of their own",
+            _ => "write NAME=value without spaces around the =, and comments on separate lines",
         };
-        let what =
-            format!("line {number} of the env_file {file} has {name:?}, which is no name of a variable");
+        let what = format!("{name:?} on line {number} of {file} is not a variable name");
         Some(Problem { line, what, advice: Some(advice) })
     });
     wrong.collect()
@@ -167,7 +211,7 @@ fn long_names(stack: &Stack, compose: &Compose) -> Vec<Problem> {
     let problem = |(most, (kind, key, name)): (usize, (&str, At<String>, String))| Problem {
         line: key.line,
         what: format!(
-            "the name of {kind} {} has {} characters with that of the stack, and {most} are allowed",
+            "{kind} {} has a name of {} characters with the stack prefix; the limit is {most}",
             key.value,
             name.len()
         ),
@@ -186,10 +230,10 @@ fn refused_sizes(stack: &Stack, compose: &Compose) -> Vec<Problem> {
         let most = if it.kind == Kind::Secret { MOST_OF_SECRET } else { MOST_OF_CONFIG };
         let why = match size {
             0 => "is empty".to_owned(),
-            _ if size >= most => format!("has {size} bytes, and fewer than {most} are allowed"),
+            _ if size >= most => format!("has {size} bytes; the limit is below {most}"),
             _ => return None,
         };
-        let what = format!("the file of {} {}, {}, {why}", it.kind.as_str(), it.key.value, file.value);
+        let what = format!("the {} file {} {why}", it.kind.as_str(), file.value);
         let advice = "write its content into the file: swarm refuses empty secrets and configs";
         Some(Problem { line: file.line, what, advice: (size == 0).then_some(advice) })
     });
@@ -238,17 +282,25 @@ fn advice(refused: &Refused, compose: &Compose) -> Option<&'static str> {
     Some(advice)
 }
 
-/// `column` follows the line, where it is known.
-fn report(stack: &Seen<Stack>, problem: &Problem, column: &str, out: &mut Findings<'_>) {
+/// `who` refuses it; `column` follows the line, where it is known.
+fn report<'f>(
+    stack: &Seen<Stack>,
+    problem: &Problem,
+    who: &str,
+    column: &str,
+    out: &'f mut Findings<'_>,
+) -> &'f mut Finding {
     let Problem { line: number, what, advice } = problem;
-    let place = format!("line {number}{column}");
-    let text = format!("{place}: {}", advice.unwrap_or(what));
-    out.report(
-        Subject::Cluster,
-        format!("docker refuses the stack file: {place}: {what}"),
-        line(stack, *number),
-    )
-    .remedy(edit(stack, "Correct the stack file", text));
+    let summary = format!("{who} refuses {}{column}: {what}", place(stack, *number));
+    // Text that was copied from a web page has them, and they look like spaces.
+    let is_copied = stack.text.line(*number).is_some_and(|text| text.contains('\u{a0}'));
+    let advice = if is_copied {
+        "replace the non-breaking spaces with plain ones"
+    } else {
+        advice.unwrap_or("correct this line")
+    };
+    let remedy = edit_line(stack, *number, "Correct the stack file", advice);
+    out.report(Subject::Cluster, summary, line(stack, *number)).remedy(remedy)
 }
 
 fn major(version: &str) -> u32 {
@@ -287,7 +339,7 @@ fn version(compose: &Compose, major: u32) -> Vec<Problem> {
     newer
         .map(|key| {
             let (minor, name) = &key.value;
-            problem(key.line, format!("the key {name:?} needs version 3.{minor}, and the file has {text:?}"))
+            problem(key.line, format!("the key {name:?} needs version 3.{minor}, but the file has {text:?}"))
         })
         .collect()
 }

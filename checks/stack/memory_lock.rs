@@ -33,9 +33,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             continue;
         }
         let name = &service.name.value;
-        let summary = format!(
-            "{name} has {SETTING}=true and no limit memlock: it exits at its start, because it cannot lock its memory"
-        );
+        let summary = format!("{name} has {SETTING}=true but no memlock ulimit, so it exits at startup");
         out.report(subject(service), summary, line(stack, lock.line)).confidence(Confidence::Medium).remedy(edit(
             stack,
             format!("Let {name} lock its memory"),

@@ -43,7 +43,7 @@ mod variable_unset;
 mod volume_changed;
 mod volume_unmountable;
 
-use crate::model::stack_app::line;
+use crate::model::stack_app::{self, Member, files, line};
 use crate::model::workload::base_name;
 use crate::workloads::{Rule, Workload};
 use crate::{BuiltIn, Finding, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
@@ -113,15 +113,36 @@ fn report_flaws(rule: Rule, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let stack = view.snapshot.stack.get()?;
     let all: Vec<_> = compose(stack)?.services.iter().map(Workload::planned).collect();
     for (service, flaw) in all.iter().flat_map(|it| rule(it, &all).into_iter().map(move |flaw| (it, flaw))) {
-        let mut lines = flaw.settings.iter().map(|setting| line(stack, setting.line));
-        let Some(first) = lines.next() else { continue };
-        let finding = out.report(Subject::Service(service.name.value.to_owned()), flaw.summary, first);
-        lines
+        let Some((first, others)) = flaw.settings.split_first() else { continue };
+        let subject = Subject::Service(service.name.value.to_owned());
+        let finding = out.report(subject, flaw.summary, line(stack, first.line));
+        others
+            .iter()
+            .map(|setting| line(stack, setting.line))
             .fold(finding, Finding::with)
             .confidence(flaw.confidence)
-            .remedy(edit(stack, flaw.title, flaw.edit));
+            .remedy(edit_line(stack, first.line, flaw.title, flaw.edit));
     }
     Ok(())
+}
+
+/// The cluster members whose settings are known. The others are inconclusive: a default says nothing about a program whose
+/// configuration file was not read.
+fn members<'a>(stack: &'a Seen<Stack>, compose: &'a Compose, out: &mut Findings<'_>) -> Vec<Member<'a>> {
+    let mut members = stack_app::members(stack, compose);
+    members.retain(|member| {
+        let Some(path) = member.unread_file() else { return true };
+        let what = format!("{} is configured by {path}, which was not read on this host", member.name());
+        let why = if is_offline(stack) { Why::NotAsked { reason: what } } else { Why::Undecidable { what } };
+        out.inconclusive(subject(member.service), Gap { source: stack.source.clone(), why });
+        false
+    });
+    members
+}
+
+/// Whether the files are checked alone, away from the host that deploys them.
+fn is_offline(stack: &Stack) -> bool {
+    surroundings(stack).is_ok_and(|known| known.offline)
 }
 
 /// What was collected for the stack.
@@ -132,7 +153,8 @@ fn surroundings(stack: &Stack) -> Result<&Surroundings, Gap> {
 /// The variables that are empty in the stack, because this shell does not have them and the file has no default.
 fn unset_variables<'a>(compose: &'a Compose, known: &'a Surroundings) -> impl Iterator<Item = &'a Variable> {
     compose.variables.iter().filter(|variable| {
-        !variable.has_default && known.variables.get(&variable.name).is_none_or(Option::is_none)
+        let value = known.variables.get(&variable.name).and_then(Option::as_deref);
+        !variable.has_default && value.is_none_or(|value| value.is_empty() && variable.empty_is_unset)
     })
 }
 
@@ -179,9 +201,23 @@ fn subject(service: &StackService) -> Subject {
     Subject::Service(service.name.value.clone())
 }
 
-/// An edit of the stack file, which is on this host.
+/// A line in words; with its file where the stack has several.
+fn place(stack: &Stack, number: u32) -> String {
+    match stack.locate(number) {
+        Some((file, number)) if stack.parts.len() > 1 => format!("line {number} of {}", file.origin),
+        _ => format!("line {number}"),
+    }
+}
+
+/// An edit of one line of the stack.
+fn edit_line(stack: &Seen<Stack>, number: u32, title: impl Into<String>, text: impl Into<String>) -> Remedy {
+    let (file, number) = stack.locate(number).unwrap_or((&stack.source, number));
+    edit_of(&format!("{}, line {number}", file.origin), title, text)
+}
+
+/// An edit of the stack's files, which are on this host.
 fn edit(stack: &Seen<Stack>, title: impl Into<String>, text: impl Into<String>) -> Remedy {
-    edit_of(&stack.source.origin, title, text)
+    edit_of(&files(stack), title, text)
 }
 
 /// An edit of a file on this host.

@@ -1,6 +1,6 @@
-use super::{compose, edit, edit_of, line, subject};
+use super::{compose, edit_line, edit_of, line, members, subject};
 use crate::model::configured_hosts::hosts_in;
-use crate::model::stack_app::{Member, members};
+use crate::model::stack_app::Member;
 use crate::model::traefik::only_stores_settings;
 use crate::{Confidence, Findings, Judged, View};
 use facts::Seen;
@@ -49,18 +49,18 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             Problem::Apart(other) => {
                 let theirs = self::networks(other).join(", ");
                 (
-                    format!("and shares no network with it: {} is on {theirs}", other.name.value),
+                    format!("but they share no network: {} is on {theirs}", other.name.value),
                     format!("list one network under networks of both {name} and {}", other.name.value),
                     format!("Attach {name} and {} to one network", other.name.value),
                 )
             }
             Problem::NoService(meant) => {
                 let fix = meant.map_or_else(
-                    || "write the name of a service behind tasks.".to_owned(),
+                    || "write the name of a service after tasks.".to_owned(),
                     |meant| format!("write tasks.{} instead of {host}", meant.name.value),
                 );
                 (
-                    "and no service of its networks has that name".to_owned(),
+                    "but no service on its networks has that name".to_owned(),
                     fix,
                     format!("Correct {host} in {name}"),
                 )
@@ -68,14 +68,14 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         out.report(
             subject(service),
-            format!("{name} is configured with {host} ({place}), {what}"),
+            format!("{name} connects to {host} ({place}), {what}"),
             line(stack, number),
         )
         .confidence(if is_closed(service, compose) { Confidence::High } else { Confidence::Medium })
-        .remedy(edit(stack, title, format!("line {number}: {fix}")));
+        .remedy(edit_line(stack, number, title, fix));
     }
     compose.services.iter().for_each(|service| log_server(stack, service, compose, out));
-    members(stack, compose).iter().for_each(|member| absent_peer(member, compose, out));
+    members(stack, compose, out).iter().for_each(|member| absent_peer(member, compose, out));
     Ok(())
 }
 
@@ -88,22 +88,18 @@ fn log_server(stack: &Seen<Stack>, service: &StackService, compose: &Compose, ou
     let (name, host) = (&service.name.value, &server.value.host);
     let port = other.ports.first().and_then(|port| port.value.published);
     let text = match port {
-        Some(port) => format!(
-            "line {}: write 127.0.0.1 instead of {host}, with the port that {host} publishes ({port})",
-            server.line
-        ),
-        None => format!(
-            "publish the port of {host}, and write 127.0.0.1 instead of {host} in line {}",
-            server.line
-        ),
+        Some(port) => {
+            format!("write 127.0.0.1 instead of {host}, with the port that {host} publishes ({port})")
+        }
+        None => format!("write 127.0.0.1 instead of {host}, and publish the port of {host}"),
     };
     let summary = format!(
         "the log driver of {name} sends to {host}, and the engine does not resolve the name of a service: the tasks of {name} do not start, \
          or their messages are lost"
     );
-    out.report(subject(service), summary, line(stack, server.line))
-        .confidence(Confidence::Medium)
-        .remedy(edit(stack, format!("Let the log driver of {name} send to a published port"), text));
+    out.report(subject(service), summary, line(stack, server.line)).confidence(Confidence::Medium).remedy(
+        edit_line(stack, server.line, format!("Let the log driver of {name} send to a published port"), text),
+    );
 }
 
 /// A member of its cluster, or of the cluster that it needs, whose name no service of the stack has.

@@ -1,4 +1,4 @@
-use super::{compose, edit, line, surroundings};
+use super::{compose, edit_line, line, surroundings};
 use crate::{Confidence, Evidence, Findings, Judged, Severity, Subject, View};
 use facts::stack::Kind;
 use std::net::IpAddr;
@@ -37,16 +37,16 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let service = compose.services.iter().find(|service| service.name.value == bare);
         let name = &volume.key.value;
         let remedy = || {
-            edit(
+            edit_line(
                 stack,
-                format!("Name a server of volume {name} that every node resolves"),
-                format!("line {number}: addr= an IP address, or a name in the DNS of the nodes"),
+                number,
+                format!("Use a server address for volume {name} that every node resolves"),
+                "set addr= to an IP address, or to a name that the nodes resolve",
             )
         };
         if let Some(service) = service {
-            let summary = format!(
-                "volume {name} mounts from {server}, the name of a service, which hosts do not resolve"
-            );
+            let summary =
+                format!("volume {name} mounts from {server}, a service name, which nodes cannot resolve");
             out.report(Subject::Cluster, summary, line(stack, number))
                 .with(line(stack, service.name.line))
                 .remedy(remedy());

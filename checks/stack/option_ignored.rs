@@ -1,8 +1,8 @@
-use super::{compose, edit, line, subject};
+use super::{compose, edit, is_offline, line, subject};
 use crate::model::engine_version::EngineVersion;
-use crate::{Findings, Judged, View};
-use facts::Host;
-use facts::stack::{At, Ignored};
+use crate::{Finding, Findings, Judged, Remedy, Severity, Subject, View};
+use facts::stack::{At, Ignored, Stack};
+use facts::{Host, Seen};
 
 check! {
     /// The file has options that swarm ignores.
@@ -11,7 +11,7 @@ check! {
     /// They work with `docker compose` and have no effect in a stack, mostly without a message: `depends_on` orders
     /// nothing, `privileged` and `devices` give no access to a device, `build` builds nothing, `:Z` labels nothing. `cap_add` and
     /// `ulimits` have an effect from docker 20.10 on, and entries of `extra_hosts` with `=`, as `docker compose config` writes them, from
-    /// 26 on.
+    /// 26 on. Options that change what the program gets are a warning for each service; the others are one info for the file.
     ///
     /// ## How to fix it
     /// Remove them, or use what swarm has instead: an image that was built and pushed for `build`, the network `host` for
@@ -50,7 +50,7 @@ fn instead_of(option: &Ignored) -> Option<&'static str> {
             return Some("write NAME:ADDRESS, which each version of docker takes");
         }
         Ignored::Before { .. } => return Some("upgrade docker to 20.10, which passes them on"),
-        Ignored::Label(_) => return None,
+        Ignored::Label => return None,
     };
     let instead = match key.as_str() {
         "build" => "build the image and push it to a registry that all nodes reach",
@@ -77,6 +77,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let major =
         version.as_ref().ok().and_then(|it| EngineVersion::parse(&it.engine)).map(|it| u32::from(it.0));
     let mut depends = false;
+    let mut harmless = Vec::new();
     for service in &compose.services {
         // What docker refuses is reported as such.
         let is_refused = |option: &&At<Ignored>| {
@@ -91,25 +92,61 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             major.is_none_or(|major| major >= *version)
         };
         let ignored = service.ignored.iter().filter(|option| !is_refused(option));
-        let ignored: Vec<_> = ignored.filter(|option| !is_used(option)).collect();
-        let Some((first, rest)) = ignored.split_first() else { continue };
-        let names: Vec<String> = ignored.iter().map(|option| option.value.to_string()).collect();
-        let summary = format!("swarm ignores {} of {}", names.join(", "), service.name.value);
-        let finding = out.report(subject(service), summary, line(stack, first.line));
-        for option in rest {
-            finding.with(line(stack, option.line));
+        let (own, ignored): (Vec<_>, Vec<_>) =
+            ignored.filter(|option| !is_used(option)).partition(|option| is_harmless(&option.value));
+        harmless.extend(own);
+        let name = &service.name.value;
+        let summary = format!("swarm ignores {} in {name}", names(&ignored));
+        if let Some(finding) = report(stack, subject(service), summary, &ignored, out) {
+            finding.remedy(removal(stack, format!("Remove the ignored options from {name}"), &ignored));
         }
-        let mut instead: Vec<&str> = Vec::new();
-        for text in ignored.iter().filter_map(|option| instead_of(&option.value)) {
-            if !instead.contains(&text) {
-                instead.push(text);
-            }
-        }
-        let text = match instead.is_empty() {
-            true => "remove them: swarm has nothing in their place".to_owned(),
-            false => format!("remove them; instead {}", instead.join("; ")),
-        };
-        finding.remedy(edit(stack, format!("Remove the ignored options of {}", service.name.value), text));
     }
-    if depends { version.map(drop) } else { Ok(()) }
+    let summary = format!("swarm ignores {}, which rarely matters", names(&harmless));
+    if let Some(finding) = report(stack, Subject::Cluster, summary, &harmless, out) {
+        finding.severity(Severity::Info).remedy(removal(
+            stack,
+            "Remove the ignored options".into(),
+            &harmless,
+        ));
+    }
+    if depends && !is_offline(stack) { version.map(drop) } else { Ok(()) }
+}
+
+/// Whether the program gets the same without the option, on most hosts.
+fn is_harmless(option: &Ignored) -> bool {
+    const KEYS: [&str; 7] =
+        ["build", "container_name", "depends_on", "domainname", "expose", "external_links", "links"];
+    matches!(option, Ignored::Key(key) if KEYS.contains(&key.as_str())) || *option == Ignored::Label
+}
+
+/// Each text once, in the order of the file.
+fn once<T: Ord + Clone>(texts: impl Iterator<Item = T>) -> Vec<T> {
+    let mut seen = std::collections::BTreeSet::new();
+    texts.filter(|text| seen.insert(text.clone())).collect()
+}
+
+fn names(options: &[&At<Ignored>]) -> String {
+    once(options.iter().map(|option| option.value.to_string())).join(", ")
+}
+
+fn report<'f>(
+    stack: &Seen<Stack>,
+    subject: Subject,
+    summary: String,
+    options: &[&At<Ignored>],
+    out: &'f mut Findings<'_>,
+) -> Option<&'f mut Finding> {
+    let mut lines =
+        once(options.iter().map(|option| option.line)).into_iter().map(|number| line(stack, number));
+    let finding = out.report(subject, summary, lines.next()?);
+    Some(lines.fold(finding, Finding::with))
+}
+
+fn removal(stack: &Seen<Stack>, title: String, options: &[&At<Ignored>]) -> Remedy {
+    let instead = once(options.iter().filter_map(|option| instead_of(&option.value)));
+    let text = match instead.is_empty() {
+        true => "remove them; swarm has no replacement".to_owned(),
+        false => format!("remove them; instead {}", instead.join("; ")),
+    };
+    edit(stack, title, text)
 }

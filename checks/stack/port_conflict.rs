@@ -1,4 +1,4 @@
-use super::{compose, edit, line, subject};
+use super::{compose, edit_line, line, place, subject};
 use crate::model::swarm_ports::is_swarm_port;
 use crate::{Evidence, Findings, Judged, Severity, View};
 use facts::Host;
@@ -137,8 +137,11 @@ fn report(
     let finding = match holder {
         Holder::Stack(other, at) => {
             title = format!("Publish {what} once");
-            let summary =
-                format!("{what} is published twice: by {other} on line {at}, and by {name} on line {number}");
+            let summary = format!(
+                "{what} is published twice: by {other} on {}, and by {name} on {}",
+                place(stack, at),
+                place(stack, number)
+            );
             out.report(subject(service), summary, line(stack, at)).with(line(stack, number))
         }
         Holder::Swarm => {
@@ -172,7 +175,7 @@ fn report(
             finding
         }
     };
-    finding.remedy(edit(stack, title, format!("line {number}: publish another port for {name}")));
+    finding.remedy(edit_line(stack, number, title, format!("publish another port for {name}")));
     Ok(())
 }
 

@@ -1,5 +1,4 @@
-use super::{compose, edit, line, subject};
-use crate::model::stack_app::members;
+use super::{compose, edit_line, line, members, subject};
 use crate::model::workload::base_name;
 use crate::{Findings, Judged, View};
 use facts::Seen;
@@ -50,11 +49,13 @@ fn without_udp(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'
     let (Some(port), false) = (of_program().next(), of_program().any(is_udp)) else { return };
     let name = &service.name.value;
     let published = port.value.published.unwrap_or(*udp);
-    let summary = format!("{name} publishes {published}/tcp, and its program listens on {udp}/udp");
-    out.report(subject(service), summary, line(stack, port.line)).remedy(edit(
+    let both = if *udp == 53 { "; a DNS server needs both protocols" } else { "" };
+    let summary = format!("{name} publishes {published}/tcp, but its program listens on {udp}/udp");
+    out.report(subject(service), summary, line(stack, port.line)).remedy(edit_line(
         stack,
+        port.line,
         format!("Publish the UDP port of {name}"),
-        format!("line {}: publish {published}:{udp}/udp; a DNS server needs both protocols", port.line),
+        format!("publish {published}:{udp}/udp{both}"),
     ));
 }
 
@@ -63,7 +64,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     for service in &compose(stack)?.services {
         without_udp(stack, service, out);
     }
-    for member in members(stack, compose(stack)?) {
+    for member in members(stack, compose(stack)?, out) {
         let service = member.service;
         // A program may have more ports than those that are known; only one that is configured says otherwise.
         let is_set = |port: u16| {
@@ -85,19 +86,17 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let name = member.name();
         let published: Vec<String> = targets.iter().map(u16::to_string).collect();
-        let summary = format!(
-            "{name} publishes its port {}, and its {what} is configured to listen on {port}",
-            published.join(", ")
-        );
+        let summary =
+            format!("{name} publishes port {}, but its {what} listens on {port}", published.join(", "));
         let finding = out.report(subject(service), summary, line(stack, first.line));
         for setting in member.settings.entries.iter().filter(|setting| setting.value == port.to_string()) {
             finding.with(member.evidence(setting));
         }
-        let text =
-            format!("line {}: publish port {port}, or configure another port for the program", first.line);
-        finding.remedy(edit(
+        let text = format!("publish port {port}, or configure another port for the program");
+        finding.remedy(edit_line(
             stack,
-            format!("Align the published port of {name} with its listening port"),
+            first.line,
+            format!("Publish the port that {name} listens on"),
             text,
         ));
     }

@@ -1,5 +1,5 @@
-use super::{compose, edit, line, subject};
-use crate::model::stack_app::{Member, members};
+use super::{compose, edit, line, members, subject};
+use crate::model::stack_app::Member;
 use crate::{Confidence, Findings, Judged, Severity, View};
 use facts::app::HostCheck;
 use facts::stack::{At, StackPort};
@@ -28,7 +28,7 @@ check! {
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let stack = view.snapshot.stack.get()?;
-    for member in members(stack, compose(stack)?) {
+    for member in members(stack, compose(stack)?, out) {
         let web = member.config.endpoints.first().and_then(|web| web.port);
         let mut ports = member.service.ports.iter().filter(|port| Some(port.value.target) == web);
         let Some(port) = ports.find(|port| is_refused(&member, port)) else { continue };
@@ -36,8 +36,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let outside = port.value.published.unwrap_or(target);
         let by_port = matches!(member.config.host_check, Some(HostCheck::Ports(_)));
         let why = match by_port {
-            true => format!("and NiFi refuses requests for another port than {target}"),
-            false => "and NiFi refuses requests for another host than its own".to_owned(),
+            true => format!("but NiFi accepts requests only for port {target}"),
+            false => "but NiFi accepts requests only for its own hostname".to_owned(),
         };
         let summary = format!("{name} publishes its port {target} as {outside}, {why}");
         let finding = out.report(subject(member.service), summary, line(stack, port.line));

@@ -1,6 +1,6 @@
 //! What a clustered program requires of its network and hostname, and a stack does not give it.
 
-use super::{edit, edit_of, line, subject};
+use super::{edit, edit_line, edit_of, line, subject};
 use crate::model::app_naming::{replace_host, unique_name};
 use crate::model::stack_app::Member;
 use crate::{Confidence, Findings, Severity};
@@ -91,8 +91,7 @@ fn own_interface(member: &Member<'_>, setting: &Setting, fix: &str, out: &mut Fi
         return;
     }
     let summary = format!(
-        "{name} advertises the address of the interface with the default route ({setting}): in a task that is the one of \
-         docker_gwbridge, which no other node reaches"
+        "{name} advertises its address on docker_gwbridge, which has the default route; other nodes cannot reach it ({setting})"
     );
     out.report(subject(service), summary, member.evidence(setting)).confidence(Confidence::Medium).remedy(
         edit(member.stack, format!("Configure the address that {name} advertises"), format!("set {fix}")),
@@ -145,15 +144,17 @@ fn listener(
         return;
     }
     let summary = format!(
-        "{name} advertises port {advertises} for its listener {listener} ({setting}), which listens on {listens}, and publishes \
-         {advertises} to {target}: clients reach another listener, which names an address that they cannot use"
+        "clients of {name} reach the wrong listener: published port {advertises} leads to {target}, but {listener} listens on {listens} \
+         ({})",
+        setting.name
     );
     out.report(subject(service), summary, line(member.stack, port.line))
         .with(member.evidence(setting))
-        .remedy(edit(
+        .remedy(edit_line(
             member.stack,
+            port.line,
             format!("Publish the listener {listener} of {name}"),
-            format!("line {}: publish port {advertises} to {listens} instead of {target}", port.line),
+            format!("publish port {advertises} to {listens} instead of {target}"),
         ));
 }
 
@@ -167,7 +168,7 @@ fn own_entry(member: &Member<'_>, setting: &Setting, hosts: &[String], out: &mut
         return;
     }
     let summary = format!(
-        "{name} lists itself as {own} ({setting}), which resolves to the VIP of its service and not to its address"
+        "{name} lists itself as {own} ({setting}), which resolves to the service VIP instead of its own address"
     );
     out.report(subject(service), summary, member.evidence(setting))
         .with(line(member.stack, service.name.line))
@@ -185,7 +186,7 @@ fn each_peer(member: &Member<'_>, setting: &Setting, host: &str, out: &mut Findi
         return;
     }
     let summary = format!(
-        "{name} finds its peers at {host} ({setting}), the VIP of its own service: it reaches one task, which may be itself"
+        "{name} finds its peers at {host} ({setting}), its own VIP: it reaches a single task, possibly itself"
     );
     let value = replace_host(&setting.value, host, &format!("tasks.{host}"));
     out.report(subject(service), summary, member.evidence(setting)).confidence(Confidence::Medium).remedy(
@@ -224,13 +225,13 @@ fn stable_hostname(member: &Member<'_>, data: &str, out: &mut Findings<'_>) {
     let mount = service.mounts.iter().find(|mount| mount.value.target.starts_with(data));
     let Some(mount) = mount.filter(|_| service.hostname.is_none()) else { return };
     let summary = format!(
-        "{name} stores its data in {} under its hostname, which is the id of each new container",
+        "{name} stores its data in {} under its hostname, which changes with every new container",
         mount.value.target
     );
     out.report(subject(service), summary, line(member.stack, mount.line)).severity(Severity::Warning).remedy(
         edit(
             member.stack,
-            format!("Give {name} a hostname that stays"),
+            format!("Give {name} a fixed hostname"),
             format!("add under {name} hostname: \"{}\"", proposed_hostname(member)),
         ),
     );
@@ -268,9 +269,8 @@ fn chosen_address(member: &Member<'_>, fix: &str, folder: &str, out: &mut Findin
     if by_file {
         return;
     }
-    let summary = format!(
-        "{name} does not choose between the private addresses of its task, on its network and on docker_gwbridge, and exits"
-    );
+    let summary =
+        format!("{name} exits because its task has several private addresses and none is configured");
     out.report(subject(service), summary, line(member.stack, service.name.line)).remedy(edit(
         member.stack,
         format!("Configure the address that {name} binds"),
@@ -309,8 +309,7 @@ fn common_id(member: &Member<'_>, members: &[Member<'_>], setting: &Setting, out
         return;
     }
     let summary = format!(
-        "{} are controllers of one cluster without a common ID ({setting}): each generates its own at its first start, and they \
-         do not elect a leader",
+        "the controllers {} share no cluster ID ({setting}), so they cannot elect a leader",
         without.join(", ")
     );
     out.report(subject(member.service), summary, line(member.stack, member.service.name.line)).remedy(edit(
@@ -350,15 +349,14 @@ fn node_name(
         return;
     }
     let summary = format!(
-        "{name} is to create its cluster with {} ({setting}), and no node has such a name: without node.name or a hostname the id of \
-         its container is its name",
+        "{name} waits for a node called {} ({setting}), but its node name is the container ID",
         names.join(", ")
     );
     let finding = out.report(subject(service), summary, member.evidence(setting));
     finding.with(line(member.stack, service.name.line)).confidence(Confidence::Medium);
     finding.remedy(edit(
         member.stack,
-        format!("Give {name} the name that the list has"),
+        format!("Set the node name of {name}"),
         format!("set node.name={name} under environment of {name}"),
     ));
 }
@@ -380,13 +378,13 @@ fn listed(member: &Member<'_>, setting: &Setting, names: &[String], own: &Settin
     out.report(subject(member.service), summary, member.evidence(own)).with(member.evidence(setting)).remedy(
         edit_of(
             &member.file_of(own),
-            format!("Call {name} as its cluster lists it"),
+            format!("Give {name} the name from its cluster list"),
             format!("set {} to the name of its own entry in {}", own.name, setting.name),
         ),
     );
 }
 
-/// Each of its tasks creates a cluster of its own.
+/// Each of its tasks creates a separate cluster.
 fn first_member(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
     if !member.several {
         return;

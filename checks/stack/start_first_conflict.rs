@@ -1,4 +1,4 @@
-use super::{compose, edit, line, subject};
+use super::{compose, edit_line, line, subject};
 use crate::model::workload::is_stateful;
 use crate::{Findings, Judged, View};
 
@@ -40,10 +40,11 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             "an update of {name} starts the new task first (order: start-first), and both need {what}"
         );
         out.report(subject(service), summary, line(stack, order.line)).with(line(stack, number)).remedy(
-            edit(
+            edit_line(
                 stack,
+                order.line,
                 format!("Let updates of {name} stop the old task first"),
-                format!("line {}: order: stop-first", order.line),
+                "write order: stop-first",
             ),
         );
     }

@@ -1,4 +1,4 @@
-use super::{compose, edit, is_on_host, line, subject};
+use super::{compose, edit_line, is_on_host, line, subject};
 use crate::{Findings, Judged, View};
 
 check! {
@@ -51,19 +51,17 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let keys: Vec<&str> = refused.iter().map(|key| key.value.as_str()).collect();
         let keys = keys.join(", ");
         let summary = format!(
-            "every node rejects the tasks of {name}: {keys} belongs to the node and not to a container"
+            "every node rejects the tasks of {name}: {keys} can be set only on the node, not in a container"
         );
         let finding = out.report(subject(service), summary, line(stack, first.line));
         for key in refused.iter().skip(1) {
             finding.with(line(stack, key.line));
         }
-        finding.remedy(edit(
+        finding.remedy(edit_line(
             stack,
+            first.line,
             format!("Set {keys} on the nodes"),
-            format!(
-                "line {}: remove the setting, and write it to /etc/sysctl.d of each node that may run {name}",
-                first.line
-            ),
+            format!("remove the setting, and write it to /etc/sysctl.d of each node that may run {name}"),
         ));
     }
     Ok(())

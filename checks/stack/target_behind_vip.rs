@@ -36,7 +36,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 let Some((host, port, behind)) = target(text, compose) else { continue };
                 let (name, target) = (&service.name.value, &behind.name.value);
                 let summary = format!(
-                    "{name} collects metrics from {host}:{port}, the VIP of {target}: each time another of its tasks answers"
+                    "{name} collects metrics from {host}:{port}, the VIP of {target}: each scrape reaches a different task"
                 );
                 out.report(subject(behind), summary, Evidence::line(file, number, text.trim())).remedy(edit_of(
                     &file.path,

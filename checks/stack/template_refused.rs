@@ -1,4 +1,4 @@
-use super::{compose, edit, line, subject};
+use super::{compose, edit_line, line, subject};
 use crate::{Findings, Judged, View};
 
 check! {
@@ -50,15 +50,15 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Some((key, number, (action, word))) = found else { continue };
         let name = &service.name.value;
         let summary =
-            format!("docker refuses {name}: swarm reads {key} as a template, and does not know {word}");
+            format!("docker refuses {name}: swarm reads {key} as a template, in which {word} is unknown");
         let text = match FIELDS.iter().find(|field| field.eq_ignore_ascii_case(word)) {
-            Some(meant) => format!("line {number}: write {meant} instead of {word}"),
+            Some(meant) => format!("write {meant} instead of {word}"),
             None => format!(
-                "line {number}: to pass it to the program unchanged, write {{{{`{{{{{action}}}}}`}}}}; swarm itself knows {}",
+                "to pass it to the program unchanged, write {{{{`{{{{{action}}}}}`}}}}; swarm itself knows {}",
                 FIELDS.join(", ")
             ),
         };
-        let remedy = edit(stack, format!("Correct the template in {key} of {name}"), text);
+        let remedy = edit_line(stack, number, format!("Correct the template in {key} of {name}"), text);
         out.report(subject(service), summary, line(stack, number)).remedy(remedy);
     }
     Ok(())

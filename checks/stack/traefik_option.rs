@@ -30,7 +30,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let env = service.env.iter().map(|(name, value)| (name.as_str(), value.value.as_str()));
         let Some(wrong) = wrong_option(image, service.command.iter(), env) else { continue };
         let name = &service.name.value;
-        let summary = format!("{name} ({image}) is configured with {}, {}", wrong.name, wrong.effect);
+        let summary = format!("{name} ({image}) has {}, {}", wrong.name, wrong.effect);
         let option = wrong.name.split('=').next().unwrap_or_default();
         let at = stack.text.0.lines().position(|text| text.to_ascii_lowercase().contains(option));
         let at = at.and_then(|at| u32::try_from(at + 1).ok());

@@ -1,4 +1,4 @@
-use super::{compose, edit, line, subject};
+use super::{compose, edit_line, line, subject};
 use crate::placement::{Constraint, closed_because, is_open, satisfies};
 use crate::{Evidence, Finding, Findings, Judged, View};
 use facts::stack::{At, StackService};
@@ -34,17 +34,12 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     for service in &compose.services {
         let Some(text) = service.constraints.iter().find(unknown) else { continue };
         let name = &service.name.value;
-        let summary = format!(
-            "no node can run all tasks of {name}: swarm does not know the key of constraint {}",
-            text.value
-        );
-        out.report(subject(service), summary, line(stack, text.line)).remedy(edit(
+        let summary = format!("{name} cannot be scheduled: the constraint {} has an unknown key", text.value);
+        out.report(subject(service), summary, line(stack, text.line)).remedy(edit_line(
             stack,
+            text.line,
             format!("Make {name} schedulable"),
-            format!(
-                "line {}: compare node.labels.NAME for a label, or node.hostname, node.role or node.id",
-                text.line
-            ),
+            "compare node.labels.NAME for a label, or node.hostname, node.role or node.id",
         ));
     }
     let nodes = view.snapshot.nodes.get()?;
@@ -59,15 +54,16 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Some((number, reason)) = obstacle(service, nodes, &fit, &open) else { continue };
         let finding = out.report(
             subject(service),
-            format!("no node can run all tasks of {name}: {reason}"),
+            format!("{name} cannot be scheduled: {reason}"),
             line(stack, number),
         );
         show(finding, service, nodes, |shown| Evidence::value(nodes, shown));
         finding.on_nodes(fit.iter().filter(|node| !is_open(node)).map(|node| node.name.clone()));
-        finding.remedy(edit(
+        finding.remedy(edit_line(
             stack,
+            number,
             format!("Make {name} schedulable"),
-            format!("line {number}: require what a node has (docker node ls, docker node inspect NODE), or give a node what is required"),
+            "relax the requirement, or change a node to meet it (docker node ls, docker node inspect NODE)",
         ));
     }
     Ok(())
@@ -80,7 +76,7 @@ fn obstacle(service: &StackService, nodes: &[Node], fit: &[&Node], open: &[&Node
         None => false,
     };
     if let Some(text) = service.constraints.iter().find(nowhere) {
-        return Some((text.line, format!("{} holds on none of {} nodes", text.value, nodes.len())));
+        return Some((text.line, format!("no node matches {}", text.value)));
     }
     let first = service.constraints.first().map_or(service.name.line, |text| text.line);
     if fit.is_empty() {
@@ -91,10 +87,7 @@ fn obstacle(service: &StackService, nodes: &[Node], fit: &[&Node], open: &[&Node
             .iter()
             .filter_map(|node| Some(format!("{} is {}", node.name, closed_because(node)?)))
             .collect();
-        return Some((
-            first,
-            format!("the nodes that satisfy its constraints accept no tasks: {}", standing.join(", ")),
-        ));
+        return Some((first, format!("the matching nodes accept no tasks: {}", standing.join(", "))));
     }
     let most = |of: fn(&Node) -> i64| open.iter().map(|node| of(node)).max().unwrap_or(0);
     let (memory, cpus) = (most(|node| node.resources.memory_bytes), most(|node| node.resources.nano_cpus));
@@ -102,7 +95,7 @@ fn obstacle(service: &StackService, nodes: &[Node], fit: &[&Node], open: &[&Node
     if asked.memory_bytes > memory {
         let mib = |bytes: i64| bytes / (1 << 20);
         let words = format!(
-            "each task reserves {} MiB, and no matching node has more than {} MiB",
+            "each task reserves {} MiB, but no matching node has more than {} MiB",
             mib(asked.memory_bytes),
             mib(memory)
         );
@@ -111,7 +104,7 @@ fn obstacle(service: &StackService, nodes: &[Node], fit: &[&Node], open: &[&Node
     if asked.nano_cpus > cpus {
         let whole = |nano: i64| nano / 1_000_000_000;
         let words = format!(
-            "each task reserves {} CPUs, and no matching node has more than {}",
+            "each task reserves {} CPUs, but no matching node has more than {}",
             whole(asked.nano_cpus),
             whole(cpus)
         );
@@ -120,7 +113,7 @@ fn obstacle(service: &StackService, nodes: &[Node], fit: &[&Node], open: &[&Node
     let (most, wanted) = (service.max_replicas.value, service.replicas.value);
     let places = most.saturating_mul(open.len() as u64);
     (!service.global && most > 0 && wanted > places).then(|| {
-        let words = format!("{wanted} tasks are wanted, and {} nodes may run {most} each", open.len());
+        let words = format!("it needs {wanted} replicas, but {} nodes may run only {most} each", open.len());
         (service.max_replicas.line, words)
     })
 }

@@ -1,4 +1,4 @@
-use super::{compose, edit, line, subject};
+use super::{compose, edit, edit_line, line, place, subject};
 use crate::{Confidence, Findings, Judged, Severity, Subject, View};
 use facts::Seen;
 use facts::stack::{At, Compose, SINGLE_DOLLAR_HASH, Stack, StackService};
@@ -11,14 +11,14 @@ check! {
     /// `=` separates the two. Swarm replaces templates such as `{{.Task.Slot}}` in the environment, the hostname and mounts,
     /// and passes them as text in a command. In a global service `{{.Task.Slot}}` is the ID of the node and no number. The
     /// program starts with its defaults, or looks for members that do not exist. Quotes around a value belong to it in a list and
-    /// in an `env_file`, and there blanks at its end as well. Docker replaces the parts of a password hash behind each single `$`
-    /// by nothing, and no password fits. A health check that is a list has to begin with `CMD` or `CMD-SHELL`, or the engine runs
+    /// in an `env_file`, and there blanks at its end as well. Docker takes what follows a single `$` in a password or hash
+    /// for a variable, and drops it. A health check that is a list has to begin with `CMD` or `CMD-SHELL`, or the engine runs
     /// none. An official image reads a secret only through a variable that ends with `_FILE`: without that ending the path itself
     /// is the password.
     ///
     /// ## How to fix it
     /// Write `NAME=value`. Put a template into a variable, and let a shell use it in the command. In a global service use
-    /// `{{.Node.Hostname}}`. Write `$$` for each `$` of a password hash.
+    /// `{{.Node.Hostname}}`. Write `$$` for each `$` of a password or hash.
     ///
     /// ## When it is wrong
     /// The program replaces such a template itself.
@@ -47,7 +47,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         path_as_value(stack, service, out);
         blank_in_name(stack, service, out);
     }
-    hashes(stack, compose(stack)?, out);
+    dollars(stack, compose(stack)?, out);
     Ok(())
 }
 
@@ -60,18 +60,23 @@ fn quotes(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
         1 => String::new(),
         many => format!(" and {} more", many - 1),
     };
-    let summary = format!("{name} gets {}{more} with the quotes around its value", first.value);
+    let summary = format!("the quotes around {}{more} become part of the value in {name}", first.value);
     let text = match file {
         Some(file) => format!(
             "remove the quotes in {}: docker stack deploy takes what follows the = as it is, unlike docker compose",
             file.value
         ),
-        None => format!("line {}: write the quotes around the whole entry: \"NAME=value\"", first.line),
+        None => "put the quotes around the whole entry: \"NAME=value\"".to_owned(),
     };
     let finding = out.report(subject(service), summary, line(stack, first.line));
     // Some programs remove them.
     finding.severity(Severity::Warning).confidence(Confidence::Medium);
-    finding.remedy(edit(stack, format!("Remove the quotes from the environment of {name}"), text));
+    finding.remedy(edit_line(
+        stack,
+        first.line,
+        format!("Remove the quotes from the environment of {name}"),
+        text,
+    ));
 }
 
 /// Values of an `env_file` with blanks at their end, which docker does not remove.
@@ -81,13 +86,19 @@ fn blanks(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let file = service.env_files.iter().find(|file| file.line == first.line);
     let file = file.map_or("the env_file", |file| &file.value);
     let names: Vec<&str> = service.blank_ends.iter().map(|variable| variable.value.as_str()).collect();
-    let summary =
-        format!("{name} gets {} with the blanks at the end of its line in {file}", names.join(", "));
-    let text = format!("remove the blanks in {file}: docker stack deploy keeps them, unlike docker compose");
+    let summary = format!("{name} gets {} with trailing spaces from {file}", names.join(", "));
+    let text = format!(
+        "remove the trailing spaces in {file}: docker stack deploy keeps them, unlike docker compose"
+    );
     let finding = out.report(subject(service), summary, line(stack, first.line));
     // Many programs remove them.
     finding.severity(Severity::Warning).confidence(Confidence::Medium);
-    finding.remedy(edit(stack, format!("Remove the blanks from the environment of {name}"), text));
+    finding.remedy(edit_line(
+        stack,
+        first.line,
+        format!("Remove trailing spaces from the environment of {name}"),
+        text,
+    ));
 }
 
 /// A health check of which the engine runs nothing.
@@ -98,13 +109,14 @@ fn health_check(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<
     };
     let name = &service.name.value;
     let summary = format!(
-        "{name} has no health check: the list under test begins with {:?} and not with CMD, and the engine ignores it",
+        "{name} has no health check: test starts with {:?} instead of CMD, so the engine ignores it",
         first.value
     );
-    out.report(subject(service), summary, line(stack, first.line)).remedy(edit(
+    out.report(subject(service), summary, line(stack, first.line)).remedy(edit_line(
         stack,
+        first.line,
         format!("Correct the health check of {name}"),
-        format!("line {}: write test: [\"CMD\", {:?}, ...]", first.line, first.value),
+        format!("write test: [\"CMD\", {:?}, ...]", first.value),
     ));
 }
 
@@ -114,17 +126,14 @@ fn blank_in_name(stack: &Seen<Stack>, service: &StackService, out: &mut Findings
     let Some((variable, at)) = wrong.min_by_key(|(_, at)| at.line) else { return };
     let name = &service.name.value;
     let summary = format!(
-        "{name} does not get the variable {}: the blank before the = belongs to the name, and the one behind it to the value",
+        "{name} does not get the variable {}: the space before the = becomes part of its name",
         variable.trim_end()
     );
-    out.report(subject(service), summary, line(stack, at.line)).remedy(edit(
+    out.report(subject(service), summary, line(stack, at.line)).remedy(edit_line(
         stack,
+        at.line,
         format!("Correct the environment of {name}"),
-        format!(
-            "line {}: write {}=value without blanks, and the other entries likewise",
-            at.line,
-            variable.trim_end()
-        ),
+        format!("write {}=value without spaces, here and in the other entries", variable.trim_end()),
     ));
 }
 
@@ -148,31 +157,33 @@ fn path_as_value(stack: &Seen<Stack>, service: &StackService, out: &mut Findings
         return;
     };
     let name = &service.name.value;
-    let summary = format!("{name} takes the path {} itself as the value of {variable}", at.value);
-    out.report(subject(service), summary, line(stack, at.line)).remedy(edit(
-        stack,
-        format!("Let {name} read the secret"),
-        format!(
-            "line {}: write {variable}_FILE instead of {variable}; a database that has started with the path as its password keeps \
-             it until you change it there",
-            at.line
-        ),
-    ));
+    let summary =
+        format!("{name} uses the path {} as the value of {variable} instead of reading the file", at.value);
+    out.report(subject(service), summary, line(stack, at.line)).remedy(edit_line(stack, at.line, format!("Let {name} read the secret"), format!("write {variable}_FILE instead of {variable}; a database that has started with the path as its password keeps \
+             it until you change it there")));
 }
 
-/// Password hashes whose parts docker takes for variables.
-fn hashes(stack: &Seen<Stack>, compose: &Compose, out: &mut Findings<'_>) {
-    for variable in compose.variables.iter().filter(|variable| variable.name == SINGLE_DOLLAR_HASH) {
-        let service = compose.services.iter().rfind(|service| service.name.line <= variable.line);
-        let subject = service.map_or(Subject::Cluster, subject);
-        let summary = format!(
-            "the password hash in line {} loses its parts: docker takes what follows each $ for the name of a variable",
-            variable.line
-        );
-        out.report(subject, summary, line(stack, variable.line)).remedy(edit(
+/// Passwords and hashes whose parts docker takes for variables.
+fn dollars(stack: &Seen<Stack>, compose: &Compose, out: &mut Findings<'_>) {
+    for variable in compose.variables.iter().filter(|variable| variable.is_part_of_secret()) {
+        let has_it = |service: &&StackService| {
+            let mut values =
+                service.env.values().chain(service.labels.values()).chain(service.container_labels.values());
+            values.any(|value| value.line == variable.line)
+        };
+        let subject = compose.services.iter().find(has_it).map_or(Subject::Cluster, subject);
+        let (what, advice) = match variable.name == SINGLE_DOLLAR_HASH {
+            true => ("password hash", "such as $$apr1$$ or $$2y$$"),
+            false => ("secret", "or ${NAME} where a variable is meant"),
+        };
+        let place = place(stack, variable.line);
+        let summary =
+            format!("docker cuts the {what} on {place}: it reads what follows a single $ as a variable");
+        out.report(subject, summary, line(stack, variable.line)).remedy(edit_line(
             stack,
-            "Double each $ of the password hash",
-            format!("line {}: write $$ for each $ of the hash, such as $$apr1$$ or $$2y$$", variable.line),
+            variable.line,
+            format!("Double each $ in the {what}"),
+            format!("write $$ for each $, {advice}"),
         ));
     }
 }
@@ -194,17 +205,18 @@ fn without_equals_sign(stack: &Seen<Stack>, service: &StackService, out: &mut Fi
         many => format!(" and {} more", many - 1),
     };
     let summary = format!(
-        "{name} does not get the variable {first:?}{more}: in a list only = separates the name of a variable from its value"
+        "{name} does not get the variable {first:?}{more}: a list entry needs NAME=value, not a colon"
     );
     let finding = out.report(subject(service), summary, line(stack, at.line));
     for (_, other) in lost.iter().filter(|(entry, _)| *entry != first).take(4) {
         finding.with(line(stack, other.line));
     }
     let fixed = first.replacen(':', "=", 1);
-    finding.remedy(edit(
+    finding.remedy(edit_line(
         stack,
+        at.line,
         format!("Correct the environment of {name}"),
-        format!("line {}: write {:?}, and the other entries likewise", at.line, fixed.replacen("= ", "=", 1)),
+        format!("write {:?}, and correct the other entries too", fixed.replacen("= ", "=", 1)),
     ));
 }
 
@@ -229,8 +241,8 @@ fn in_command(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_
         (service.name.line..).zip(stack.text.0.lines().skip(service.name.line.saturating_sub(1) as usize));
     let number = number.into_iter().find(|(_, text)| text.contains(template) && !text.contains("hostname"));
     let summary = format!(
-        "{name} gets {{{{{template}}}}} as text in its command: swarm replaces templates only in the environment, the hostname \
-         and mounts"
+        "{{{{{template}}}}} stays literal text in the command of {name}: swarm expands templates only in the environment, the \
+         hostname and mounts"
     );
     let number = number.map_or(service.name.line, |(number, _)| number);
     out.report(subject(service), summary, line(stack, number)).remedy(edit(
@@ -260,8 +272,7 @@ fn slot_of_global(stack: &Seen<Stack>, service: &StackService, out: &mut Finding
         let Some((list, at)) = values.clone().find(|(_, value)| lists(&value.value)) else { continue };
         let name = &service.name.value;
         let summary = format!(
-            "{name} is a global service, whose tasks have no slots: {SLOT} is the ID of the node, and no task is called {member} \
-             as in {list}"
+            "{list} lists {member}, but no task has that name: {name} is global, so {SLOT} is the node ID"
         );
         out.report(subject(service), summary, line(stack, own.line)).with(line(stack, at.line)).remedy(edit(
             stack,

@@ -1,15 +1,19 @@
-use super::{compose, line, surroundings, unset_variables};
+use super::{compose, line, manual, place, surroundings, unset_variables};
 use crate::remedy::shell_quote;
-use crate::{Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View};
-use facts::stack::SINGLE_DOLLAR_HASH;
-use std::collections::BTreeMap;
+use crate::{Evidence, Finding, Findings, Judged, Severity, Step, Subject, Target, View};
+use facts::Seen;
+use facts::stack::{Compose, Kind, Stack, Variable};
+use std::collections::BTreeSet;
 
 check! {
     /// The file uses variables that are not set in this shell.
     ///
     /// ## Why it matters
     /// `docker stack deploy` reads no `.env` file. A variable that the shell does not have becomes empty: the image has no
-    /// tag, the password is empty, the port is missing.
+    /// tag, the password is empty, the port is missing. With `${NAME?}` or `${NAME:?}` docker refuses the file instead, which is an
+    /// error. Mail and proxy variables are an info. So is the whole value of a setting other than a password, if the file gives
+    /// other variables a default. A variable that a `.env` file beside the stack has stays a warning. A prefix before a
+    /// volume that the file defines is not reported.
     ///
     /// ## How to fix it
     /// Set them in the shell that deploys, for example with `set -a; . ./.env; set +a`, or give each a default,
@@ -25,55 +29,93 @@ check! {
     for each Cluster: run
 }
 
+/// Words in the names of settings that programs take for "turned off" when they are empty.
+const OPTIONAL: [&str; 3] = ["MAIL", "PROXY", "SMTP"];
+/// How many variables a summary names.
+const NAMED: usize = 4;
+
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let stack = view.snapshot.stack.get()?;
     let compose = compose(stack)?;
     let known = surroundings(stack)?;
-    let mut by_name: BTreeMap<&str, u32> = BTreeMap::new();
-    // `stack/value-lost` reports a password hash whose parts look like variables.
-    for variable in unset_variables(compose, known).filter(|it| it.name != SINGLE_DOLLAR_HASH) {
-        by_name.entry(&variable.name).or_insert(variable.line);
-    }
-    if by_name.is_empty() {
-        return Ok(());
-    }
-    let names: Vec<&str> = by_name.keys().copied().collect();
+    let mut unset: Vec<&Variable> = unset_variables(compose, known).collect();
+    // `stack/value-lost` reports the parts of a secret that look like variables.
+    unset.retain(|it| !it.is_part_of_secret());
+    let required: BTreeSet<&str> = unset.iter().filter(|it| it.required).map(|it| it.name.as_str()).collect();
+    let (required, others): (Vec<_>, Vec<_>) =
+        unset.iter().partition(|it| required.contains(it.name.as_str()));
+    report(stack, &required, Severity::Error, "docker refuses the file", out)?;
     // Without its value docker refuses the line, as it does an image without a tag behind the colon.
-    let refused = compose
-        .faults
-        .iter()
-        .find(|fault| unset_variables(compose, known).any(|variable| variable.line == fault.line));
-    let effect = refused.map(|fault| format!("; docker refuses line {}: {}", fault.line, fault.what));
-    let summary = format!(
-        "variables without a value in this shell, empty in the stack: {}{}",
-        names.join(", "),
-        effect.unwrap_or_default()
-    );
-    let mut lines: Vec<u32> = by_name.values().copied().collect();
-    lines.sort_unstable();
-    lines.dedup();
-    let absent = format!("no variable {} in the environment", names.join(", "));
-    let finding = out.report(Subject::Cluster, summary, Evidence::absent(stack.surroundings.get()?, absent));
-    if refused.is_some() {
-        finding.severity(Severity::Error);
-    }
-    for number in lines {
-        finding.with(line(stack, number));
-    }
-    finding.remedy(Remedy {
-        title: format!("Set {} in the shell that deploys", names.join(", ")).into(),
-        risk: Risk::Safe,
-        impact: super::NOTHING_RUNS.into(),
-        steps: vec![Step::Manual {
-            node: Target::Described("this host"),
-            text:
-                "docker stack deploy reads no .env file; load it into the shell, then run the preflight again"
-                    .into(),
-            commands: vec![
-                "set -a; . ./.env; set +a".into(),
-                format!("swarm-doctor preflight --stack {}", shell_quote(&stack.source.origin)),
-            ],
-        }],
+    let lines: BTreeSet<u32> = others.iter().map(|it| it.line).collect();
+    let refused = compose.faults.iter().find(|fault| lines.contains(&fault.line));
+    let prefixes = volume_lines(compose);
+    let others = others.into_iter().filter(|it| !(it.is_prefix && prefixes.contains(&it.line)));
+    // An author who gives other variables a default leaves one without it to pass a setting on only where the user has one.
+    let has_defaults = compose.variables.iter().any(|it| it.has_default);
+    let values = compose.services.iter().flat_map(|service| service.env.values());
+    let passed_on: BTreeSet<u32> =
+        values.filter(|it| it.value.replace("***", "").is_empty()).map(|it| it.line).collect();
+    let (optional, empty): (Vec<&Variable>, Vec<_>) = others.partition(|it| {
+        let has = |words: &[&str]| it.name.split('_').any(|word| words.contains(&word));
+        let is_optional =
+            has(&OPTIONAL) || has_defaults && passed_on.contains(&it.line) && !has(&["PASSWORD"]);
+        is_optional
+            && !known.in_dotenv.contains(&it.name)
+            && refused.is_none_or(|fault| fault.line != it.line)
     });
+    match refused {
+        Some(fault) => {
+            let effect = format!("docker refuses {}: {}", place(stack, fault.line), fault.what);
+            report(stack, &empty, Severity::Error, &effect, out)?;
+        }
+        None => report(stack, &empty, Severity::Warning, "the stack gets an empty value", out)?,
+    }
+    report(stack, &optional, Severity::Info, "the program gets an empty value, which may be intended", out)
+}
+
+/// The lines that mount a volume which the file defines. `${PREFIX}data:/data` there is a bind mount for those who set the prefix.
+fn volume_lines(compose: &Compose) -> BTreeSet<u32> {
+    let volumes = compose.resources.iter().filter(|it| it.kind == Kind::Volume);
+    let volumes: BTreeSet<&str> = volumes.map(|it| it.key.value.as_str()).collect();
+    let mounts = compose.services.iter().flat_map(|service| &service.mounts);
+    let mounts = mounts.filter(|it| volumes.contains(it.value.source.as_str())).map(|it| it.line);
+    mounts.filter(|line| compose.faults.iter().all(|fault| fault.line != *line)).collect()
+}
+
+fn report(
+    stack: &Seen<Stack>,
+    unset: &[&Variable],
+    severity: Severity,
+    effect: &str,
+    out: &mut Findings<'_>,
+) -> Judged {
+    // They are sorted by name and line.
+    let firsts: Vec<&Variable> =
+        unset.chunk_by(|a, b| a.name == b.name).filter_map(|it| it.first().copied()).collect();
+    let lines: BTreeSet<u32> = firsts.iter().map(|it| it.line).collect();
+    let mut lines = lines.into_iter().map(|number| line(stack, number));
+    let Some(first) = lines.next() else { return Ok(()) };
+    let names: Vec<&str> = firsts.iter().map(|it| it.name.as_str()).collect();
+    let listed = match names.split_at_checked(NAMED) {
+        Some((named, more @ [_, ..])) => format!("{} and {} more", named.join(", "), more.len()),
+        _ => names.join(", "),
+    };
+    let summary = format!("{listed} {} not set, so {effect}", if names.len() == 1 { "is" } else { "are" });
+    let absent = format!("no value for {} in the environment", names.join(", "));
+    let absent = Evidence::absent(stack.surroundings.get()?, absent);
+    let known = surroundings(stack)?;
+    let (text, commands) = match known.in_dotenv.iter().any(|name| names.contains(&name.as_str())) {
+        true => {
+            let file = shell_quote(&format!("{}/.env", known.directory));
+            (
+                "load the .env file, which docker stack deploy does not read",
+                vec![format!("set -a; . {file}; set +a")],
+            )
+        }
+        false => ("export each variable, or give it a default in the file: ${NAME:-value}", Vec::new()),
+    };
+    let step = Step::Manual { node: Target::Described("this host"), text: text.into(), commands };
+    let finding = lines.chain([absent]).fold(out.report(Subject::Cluster, summary, first), Finding::with);
+    finding.severity(severity).remedy(manual(format!("Set {listed} in the shell that deploys"), step));
     Ok(())
 }

@@ -41,8 +41,8 @@ fn flaw(service: &Workload<'_>) -> Option<Flaw> {
     let (Setting { line, value: mount }, target) = targets().find(|(_, target)| meant(target))?;
     let name = service.name.value;
     let effect = match target == old {
-        true => "its image stores the data in another folder, and refuses to start",
-        false => "its image stores the data in another folder, which is new and empty for each task",
+        true => "its image expects the data in another folder and refuses to start",
+        false => "its image stores the data in another folder, so each new task starts empty",
     };
     let kind = if mount.bind { "bind" } else { "volume" };
     let added = shell_quote(&format!("type={kind},src={},dst={folder}", mount.source));
@@ -54,9 +54,7 @@ fn flaw(service: &Workload<'_>) -> Option<Flaw> {
         }],
         confidence: if version(service.image).is_some() { Confidence::High } else { Confidence::Medium },
         title: format!("Mount the volume of {name} at {folder}"),
-        edit: format!(
-            "line {line}: mount it at {folder}, and move the data of an existing volume there first"
-        ),
+        edit: format!("mount it at {folder}, and move the data of an existing volume there first"),
         // The update replaces the task, so it is not printed as a command to paste.
         update: (
             format!(

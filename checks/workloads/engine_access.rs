@@ -1,5 +1,6 @@
 //! Traefik and Portainer's agent read the swarm through the socket of the engine.
 
+use super::view::Mount;
 use super::{Flaw, Setting, Workload};
 use crate::Confidence;
 use crate::model::traefik::provider;
@@ -31,13 +32,32 @@ pub(crate) fn access(service: &Workload<'_>) -> Option<Access> {
 /// A socket that is not mounted, and agents that look for each other at a VIP.
 pub(crate) fn flaws(service: &Workload<'_>, all: &[Workload<'_>]) -> Vec<Flaw> {
     let Some(access) = access(service) else { return Vec::new() };
-    [socket(service, &access), cluster(service, all)].into_iter().flatten().collect()
+    [socket(service, &access, all), cluster(service, all)].into_iter().flatten().collect()
 }
 
-fn socket(service: &Workload<'_>, access: &Access) -> Option<Flaw> {
-    // The socket of Podman or of a rootless engine, or the folder that has it.
-    let has_it = |path: &str| path.ends_with(".sock") || path.trim_end_matches('/').ends_with("/run");
-    if service.mounts.iter().any(|it| has_it(it.value.source) || !it.value.bind && has_it(it.value.target)) {
+/// Whether a mount can bring the socket of an engine into the container.
+fn brings_socket(mount: &Mount<'_>, service: &Workload<'_>, all: &[Workload<'_>]) -> bool {
+    let (source, target) = (mount.source.trim_end_matches('/'), mount.target.trim_end_matches('/'));
+    let texts =
+        service.command.iter().map(|word| word.as_str()).chain(service.env.values().map(|it| it.value));
+    let mut endpoints =
+        texts.filter_map(|text| Some(text.split_once("unix://")?.1)).chain([SOCKET, "/run/docker.sock"]);
+    let is_used = endpoints
+        .any(|path| path.strip_prefix(target).is_some_and(|rest| rest.is_empty() || rest.starts_with('/')));
+    if mount.bind {
+        // A configuration file may name an engine's socket at another path.
+        let is_engine = ["docker.sock", "podman.sock"].iter().any(|name| source.ends_with(name));
+        return is_engine || is_used;
+    }
+    // A volume has a socket only if another service, such as a socket proxy, puts it there.
+    let mut others = all.iter().filter(|other| other.name.value != service.name.value);
+    is_used
+        && !source.is_empty()
+        && others.any(|other| other.mounts.iter().any(|it| it.value.source == mount.source))
+}
+
+fn socket(service: &Workload<'_>, access: &Access, all: &[Workload<'_>]) -> Option<Flaw> {
+    if service.mounts.iter().any(|mount| brings_socket(&mount.value, service, all)) {
         return None;
     }
     let name = service.name.value;
@@ -73,7 +93,7 @@ fn cluster(service: &Workload<'_>, all: &[Workload<'_>]) -> Option<Flaw> {
         settings: vec![Setting { line, value: format!("{CLUSTER}={value}") }],
         confidence: Confidence::High,
         title: format!("Correct {CLUSTER} of {name}"),
-        edit: format!("line {line}: {CLUSTER}={wanted}"),
+        edit: format!("write {CLUSTER}={wanted}"),
         update: ("name its tasks".to_owned(), Some(format!("--env-add {CLUSTER}={wanted}"))),
     })
 }

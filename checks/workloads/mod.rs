@@ -32,7 +32,7 @@ pub(crate) struct Flaw {
     pub(crate) confidence: Confidence,
     /// The title of the remedy.
     pub(crate) title: String,
-    /// What to change in the stack file.
+    /// What to change in the stack file, at the line of the first setting.
     pub(crate) edit: String,
     /// What to do for a running service, and the options of `docker service update` for it.
     pub(crate) update: (String, Option<String>),

@@ -34,7 +34,7 @@ pub(crate) fn flaws(service: &Workload<'_>, _: &[Workload<'_>]) -> Vec<Flaw> {
             settings: vec![Setting { line, value: format!("{place} names {FOLDER}{path}") }],
             confidence: Confidence::High,
             title: format!("Give {name} the secret that it reads"),
-            edit: format!("list {path} under secrets of {name}, or correct the path on line {line}"),
+            edit: format!("list {path} under secrets of {name}, or correct the path"),
             update: (
                 format!("correct the path in {place}, or add the secret by its name in `docker secret ls`"),
                 Some(format!("--secret-add {}", shell_quote(&format!("source=SECRET,target={path}")))),

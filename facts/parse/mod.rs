@@ -25,7 +25,10 @@ use std::borrow::Cow;
 pub use certificate::of_der as certificate_of_der;
 pub use certificate::of_pem as certificate_of_pem;
 pub use hosts::hosts_file;
-pub use stack::{compose, redact as redact_compose, withhold as withhold_compose};
+pub use stack::{
+    compose, compose_files, redact as redact_compose, redact_in_shell as redact_compose_in_shell,
+    withhold as withhold_compose,
+};
 pub use token::token;
 
 /// An artifact as it stands in a bundle, or the reason why it does not.

@@ -159,6 +159,8 @@ pub enum Command {
     Serve(Serve),
     /// List the checks
     List {
+        /// List only this category, such as network
+        category: Option<String>,
         /// Also list the facts that each check reads
         #[arg(short, long)]
         verbose: bool,
@@ -252,7 +254,7 @@ impl Command {
             Self::Backup(backup) => &backup.source,
             Self::Restore(restore) => &restore.source,
             // A stack file needs no right on the host.
-            Self::Preflight(preflight) if preflight.bundle.is_empty() && preflight.stack.file.is_none() => {
+            Self::Preflight(preflight) if preflight.bundle.is_empty() && preflight.stack.files.is_empty() => {
                 &preflight.source
             }
             Self::Collect(collect) => &collect.source,

@@ -171,9 +171,16 @@ pub struct Join {
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Stack options")]
 pub struct Stack {
-    /// Check whether this stack file can be deployed
+    /// Check whether this stack file can be deployed (repeatable)
+    ///
+    /// Several files are merged as `docker stack deploy -c A -c B` merges them. - is standard input.
     #[arg(id = "stack", long = "stack", value_name = "PATH")]
-    pub file: Option<PathBuf>,
+    pub files: Vec<PathBuf>,
+    /// Check the stack files alone, without an engine
+    ///
+    /// For CI and commit hooks. Exits with 0 unless the files have an error.
+    #[arg(long, requires = "stack", conflicts_with_all = ["host", "context", "root"])]
+    pub offline: bool,
     /// Name to deploy the stack under
     #[arg(long = "stack-name", value_name = "NAME", requires = "stack")]
     pub name: Option<String>,
@@ -213,18 +220,18 @@ pub struct Collect {
     #[command(flatten)]
     pub fleet: Fleet,
     /// Bundle to write, such as node1.tar.zst; - is stdout
-    #[arg(short, long, value_name = "PATH")]
+    #[arg(short, long, value_name = "PATH", help_heading = "Bundle options")]
     pub file: PathBuf,
     /// Also collect the clocks of the other nodes
-    #[arg(long)]
+    #[arg(long, help_heading = "Bundle options")]
     pub clocks: bool,
     /// Keep only the last lines of each log
-    #[arg(long, value_name = "NUMBER")]
+    #[arg(long, value_name = "NUMBER", help_heading = "Bundle options")]
     pub log_lines: Option<usize>,
     /// Replace names and addresses by pseudonyms
     ///
     /// `merge --anonymize` gives the bundles of several nodes the same pseudonyms.
-    #[arg(long, conflicts_with = "all_nodes")]
+    #[arg(long, conflicts_with = "all_nodes", help_heading = "Bundle options")]
     pub anonymize: bool,
     /// Send all values to stdout, for a run on another node
     #[arg(long, hide = true)]
@@ -275,10 +282,15 @@ pub struct Serve {
     /// Address and port to listen on
     ///
     /// The report describes the swarm in detail, so only this host can read it by default.
-    #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:9787")]
+    #[arg(
+        long,
+        value_name = "ADDRESS:PORT",
+        default_value = "127.0.0.1:9787",
+        help_heading = "Server options"
+    )]
     pub address: std::net::SocketAddr,
     /// Maximum age of a report before the checks run again
-    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = values::duration)]
+    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = values::duration, help_heading = "Server options")]
     pub fresh: Duration,
     /// Which findings fail the run.
     #[command(flatten)]

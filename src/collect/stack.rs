@@ -1,8 +1,11 @@
 //! A stack before its deployment, and the state of this node and swarm that matters to it.
 
 use super::{Artifact, Place, Session, apart, engine_api};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use facts::parse::{compose_files, redact_compose_in_shell};
 use facts::stack::{
-    Compose, IN_FOLDERS, Kind, MOUNTED_FILES, SURROUNDINGS, StackResource, Surroundings, resolved,
+    Compose, IN_FOLDERS, Kind, MOUNTED_FILES, OVERRIDES, STANDARD_INPUT, SURROUNDINGS, StackResource,
+    Surroundings, resolved,
 };
 use facts::{Need, artifact};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,36 +24,87 @@ const SETTINGS: [&str; 9] =
 /// The most bytes that are read of one.
 const MOST: u64 = 256 << 10;
 
-/// A stack file.
+/// The files of a stack.
 #[derive(Clone, Debug)]
 pub struct StackFile {
-    /// Its path, absolute.
+    /// The path of the first, as it was given; `-` is standard input.
     pub path: PathBuf,
     /// Its content.
     pub content: Vec<u8>,
+    /// The paths and contents of the later ones, which override it.
+    pub overrides: Vec<(PathBuf, Vec<u8>)>,
     /// The name of the stack, where it was given.
     pub name: Option<String>,
+    /// Whether nothing but these files and those that they name is examined.
+    pub offline: bool,
+}
+
+impl StackFile {
+    /// The paths and contents of all files, in order.
+    pub(crate) fn all(&self) -> impl Iterator<Item = (&Path, &[u8])> {
+        let later = self.overrides.iter().map(|(path, content)| (path.as_path(), content.as_slice()));
+        std::iter::once((self.path.as_path(), self.content.as_slice())).chain(later)
+    }
+}
+
+/// The text of a file as docker's YAML parser reads it: UTF-8, or UTF-16 behind its byte order mark, with any kind of line end.
+/// `Err` has the text of a file that is neither.
+fn decoded(content: &[u8]) -> Result<String, String> {
+    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        Ok(String::from_utf16_lossy(&rest.chunks_exact(2).map(|it| unit([it[0], it[1]])).collect::<Vec<_>>()))
+    };
+    let text = match content {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        // UTF-16 without the mark. Its secrets are found only without the zero bytes.
+        _ if content.contains(&0) => {
+            Err(String::from_utf8_lossy(content).replacen('\0', "\u{fffd}", 1).replace('\0', ""))
+        }
+        _ => String::from_utf8(content.to_vec()).map_err(|_| String::from_utf8_lossy(content).into_owned()),
+    };
+    let plain = |text: String| text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+    text.map(plain).map_err(plain)
 }
 
 pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
     let Some(file) = &session.options.stack else { return Vec::new() };
-    let directory = file.path.parent().unwrap_or(Path::new("/")).to_string_lossy().into_owned();
-    let place = Place::of::<artifact::Stack>(file.path.to_string_lossy());
+    // Relative paths of all files begin beside the first.
+    let first = std::path::absolute(&file.path).unwrap_or_else(|_| file.path.clone());
+    let directory = first.parent().unwrap_or(Path::new("/")).to_string_lossy().into_owned();
+    let directory = resolved("", directory.trim_start_matches('/'));
     let around = Place::new(Need::Stack, SURROUNDINGS, "the shell, the mounted paths, the swarm's lists");
-    let mut artifacts = vec![place.kept(file.content.clone())];
-    let text = String::from_utf8_lossy(&file.content).into_owned();
+    let (mut artifacts, mut texts, mut redacted) = (Vec::new(), Vec::new(), Vec::new());
+    for (number, (path, content)) in file.all().enumerate() {
+        let origin = if path == Path::new("-") { STANDARD_INPUT.into() } else { path.to_string_lossy() };
+        let place = match number {
+            0 => Place::of::<artifact::Stack>(origin),
+            _ => Place::new(Need::Stack, format!("{OVERRIDES}{number:02}.yml"), origin),
+        };
+        let decoded = decoded(content);
+        let is_text = decoded.is_ok();
+        let text = decoded.unwrap_or_else(|lossy| lossy);
+        let clean =
+            redact_compose_in_shell(&text, &|name| std::env::var_os(name).is_some_and(|it| !it.is_empty()))
+                .into_owned();
+        // A check reports the first byte that is not UTF-8.
+        let parts: Vec<&[u8]> = clean.split('\u{fffd}').map(str::as_bytes).collect();
+        artifacts.push(place.kept(if is_text { clean.clone().into_bytes() } else { parts.join(&0xff) }));
+        texts.push(text);
+        redacted.push(clean);
+    }
+    let parsed = |texts: &[String], variables: &_| {
+        compose_files(&texts.iter().map(String::as_str).collect::<Vec<_>>(), variables).unwrap_or_default()
+    };
     // The first parse names the variables; with their values the second names the paths. Without the secrets, because docker
-    // takes the parts of a password hash for variables.
-    let unset = BTreeMap::new();
-    let named = facts::parse::compose(&facts::parse::redact_compose(&text), &unset)
-        .map(|compose| compose.variables)
-        .unwrap_or_default();
-    let variables: BTreeMap<String, Option<String>> = named
-        .into_iter()
-        .map(|variable| (variable.name.clone(), std::env::var(&variable.name).ok()))
-        .collect();
-    let compose = facts::parse::compose(&text, &variables).unwrap_or_default();
+    // takes the parts of a password for variables.
+    let named = parsed(&redacted, &BTreeMap::new()).variables.into_iter();
+    let variables: BTreeMap<String, Option<String>> =
+        named.map(|variable| (variable.name.clone(), std::env::var(&variable.name).ok())).collect();
+    let compose = parsed(&texts, &variables);
     let binds = compose.services.iter().flat_map(|service| &service.mounts).filter(|mount| mount.value.bind);
+    let is_node = !file.offline && session.elsewhere().is_none();
+    // Elsewhere an absolute path is not that of the node, but a relative one is a file of the stack.
+    let binds = binds.filter(|mount| is_node || !mount.value.source.starts_with('/'));
     let paths: BTreeSet<String> = binds.map(|mount| resolved(&directory, &mount.value.source)).collect();
     let env_files = compose.services.iter().flat_map(|service| &service.env_files);
     let env_files: BTreeSet<String> = env_files.map(|file| resolved(&directory, &file.value)).collect();
@@ -61,30 +115,46 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
     let secrets = compose.resources.iter().filter(|it| it.kind == Kind::Secret && !it.external);
     let secrets = secrets.filter_map(|it| it.file.as_ref());
     let secrets: BTreeSet<String> = secrets.map(|file| resolved(&directory, &file.value)).collect();
-    let mut surroundings =
-        Surroundings { name: file.name.clone(), directory, variables, ..Surroundings::default() };
-    // The mounted paths of another host's engine are not visible here. All other files are read by the docker command, on this host.
-    let is_node = session.elsewhere().is_none();
-    if is_node || session.remote().is_some() {
-        let paths = if is_node { paths } else { BTreeSet::new() };
-        let mounted = apart(move || Ok(look(paths, configs, env_files, &secrets))).await.unwrap_or_default();
-        surroundings.paths = mounted.there;
-        surroundings.sizes = mounted.sizes;
-        for (number, (path, content)) in mounted.files.into_iter().enumerate() {
-            artifacts.push(Place::new(Need::Stack, format!("{MOUNTED_FILES}{number}"), path).kept(content));
-        }
+    let mut surroundings = Surroundings {
+        name: file.name.clone(),
+        directory,
+        variables,
+        offline: file.offline,
+        ..Surroundings::default()
+    };
+    let mounted = apart(move || Ok(look(paths, configs, env_files, &secrets))).await.unwrap_or_default();
+    surroundings.paths = mounted.there;
+    let dotenv = format!("{}/.env", surroundings.directory);
+    let defined = apart(move || Ok(names_in(&dotenv))).await.unwrap_or_default();
+    let unset =
+        surroundings.variables.iter().filter(|(name, value)| value.is_none() && defined.contains(*name));
+    surroundings.in_dotenv = unset.map(|(name, _)| name.clone()).collect();
+    if is_node {
+        surroundings.paths.extend(mounted.binds);
+    }
+    surroundings.sizes = mounted.sizes;
+    for (number, (path, content)) in mounted.files.into_iter().enumerate() {
+        artifacts.push(Place::new(Need::Stack, format!("{MOUNTED_FILES}{number}"), path).kept(content));
     }
     if is_node {
         let volumes = compose.resources.iter().filter_map(|it| it.server());
         let names: BTreeSet<String> = volumes.map(|(server, _)| server.to_owned()).collect();
         surroundings.servers = resolved_servers(names).await;
     }
-    let (secrets, configs) = engine_api::secrets_and_configs(session).await;
+    let (secrets, configs) =
+        if file.offline { (None, None) } else { engine_api::secrets_and_configs(session).await };
     surroundings.secrets = secrets;
     surroundings.changed_configs = changed(&compose, &file.name, &surroundings.directory, configs.as_ref());
     surroundings.configs = configs.map(|configs| configs.into_keys().collect());
     artifacts.push(around.kept_as_json(&surroundings));
     artifacts
+}
+
+/// The names of the variables in a `.env` file. Its values are not kept.
+fn names_in(path: &str) -> BTreeSet<String> {
+    let content = content(path).unwrap_or_default();
+    let name = |line: &str| Some(line.split_once('=')?.0.trim_start_matches("export ").trim().to_owned());
+    decoded(&content).unwrap_or_else(|lossy| lossy).lines().filter_map(name).collect()
 }
 
 /// The configs that exist in the swarm with other content than their files have.
@@ -99,24 +169,9 @@ fn changed(
         let name = config.name_in(stack.as_deref())?;
         let data = existing?.get(&name).filter(|data| !data.is_empty())?;
         let file = content(&resolved(directory, &config.file.as_ref()?.value))?;
-        (base64(&file) != *data).then_some(name)
+        (BASE64_STANDARD.encode(file) != *data).then_some(name)
     };
     configs.filter_map(differs).collect()
-}
-
-/// Content as the engine's API writes it.
-fn base64(content: &[u8]) -> String {
-    const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::new();
-    for chunk in content.chunks(3) {
-        let [a, b, c] = [0, 1, 2].map(|at| u32::from(chunk.get(at).copied().unwrap_or(0)));
-        let bits = a << 16 | b << 8 | c;
-        for at in 0..4 {
-            let letter = LETTERS.get((bits >> (18 - 6 * at) & 63) as usize).copied().unwrap_or(b'=');
-            text.push(if at <= chunk.len() as u32 { letter as char } else { '=' });
-        }
-    }
-    text
 }
 
 /// Whether this host resolves the names of servers; a name without an answer in time is left out.
@@ -135,8 +190,10 @@ async fn resolved_servers(names: BTreeSet<String>) -> BTreeMap<String, bool> {
 /// What the stack mounts from this node.
 #[derive(Default)]
 struct Mounted {
-    /// Its paths, and whether they exist.
+    /// The files that the docker command reads, and whether they exist.
     there: BTreeMap<String, bool>,
+    /// The sources of bind mounts, likewise.
+    binds: BTreeMap<String, bool>,
     /// The sizes of the files of secrets and configs.
     sizes: BTreeMap<String, u64>,
     /// The properties files among them, by path.
@@ -180,12 +237,14 @@ fn look(
                 .filter(|file| Path::new(file).is_file());
             mounted.files.extend(inside.filter_map(|file| Some((file.clone(), content(&file)?))));
         }
-        mounted.there.insert(path, exists(&found));
+        mounted.binds.insert(path, exists(&found));
     }
     mounted
 }
 
 fn content(path: &str) -> Option<Vec<u8>> {
+    // A pipe or a device would never end.
+    std::fs::metadata(path).ok().filter(std::fs::Metadata::is_file)?;
     let mut content = Vec::new();
     std::fs::File::open(path).ok()?.take(MOST + 1).read_to_end(&mut content).ok()?;
     (content.len() as u64 <= MOST).then_some(content)
@@ -193,7 +252,7 @@ fn content(path: &str) -> Option<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
-    use super::{BTreeSet, base64, look};
+    use super::{BTreeSet, decoded, look};
 
     #[test]
     fn only_known_files_of_a_mounted_folder_are_read() {
@@ -207,10 +266,11 @@ mod tests {
     }
 
     #[test]
-    fn content_is_written_as_the_engine_writes_it() {
-        assert_eq!(base64(b""), "");
-        assert_eq!(base64(b"a"), "YQ==");
-        assert_eq!(base64(b"ab"), "YWI=");
-        assert_eq!(base64(b"abc\xff"), "YWJj/w==");
+    fn a_file_from_windows_is_the_same_text() {
+        for content in [&b"\xef\xbb\xbfa:\r\n"[..], b"\xff\xfea\0:\0\r\0\n\0", b"\xfe\xff\0a\0:\0\n", b"a:\r"]
+        {
+            assert_eq!(decoded(content).as_deref(), Ok("a:\n"));
+        }
+        assert!(decoded(b"a\0:\0").is_err() && decoded(b"# \xe9").is_err());
     }
 }

@@ -11,10 +11,21 @@ use crate::{check_id, pager, policy};
 use clap::CommandFactory as _;
 use std::path::{Path, PathBuf};
 
-pub(super) fn list(verbose: bool, json: bool, folders: &[PathBuf]) -> Result<ExitCode, ExpectedError> {
+pub(super) fn list(
+    category: Option<&str>,
+    verbose: bool,
+    json: bool,
+    folders: &[PathBuf],
+) -> Result<ExitCode, ExpectedError> {
     let terminal = Terminal::stdout(When::Auto);
     let catalogue = loaded(folders)?;
-    let mut checks = catalogue.metas();
+    let is_listed = |id: &str| category.is_none_or(|category| id.split('/').next() == Some(category));
+    let mut checks = catalogue.metas().filter(|meta| is_listed(&meta.id)).peekable();
+    if let (Some(category), None) = (category, checks.peek()) {
+        return Err(ExpectedError::usage(format!(
+            "there is no category {category:?}; `swarm-doctor list` shows all"
+        )));
+    }
     print(|out| {
         if json {
             report::list_json(&mut checks, out)

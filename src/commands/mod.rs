@@ -49,7 +49,9 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
         Command::Matrix(matrix) => bundles::matrix(&matrix),
         Command::Collect(collect) => bundles::collect(&collect),
         Command::Diff(diff) => interruptible(async { bundles::diff(&diff) }),
-        Command::List { verbose, json, rules: folders } => info::list(verbose, json, &folders.rules),
+        Command::List { category, verbose, json, rules: folders } => {
+            info::list(category.as_deref(), verbose, json, &folders.rules)
+        }
         Command::Explain { check, log, rules: folders } => {
             explain::explain(check.as_deref(), log.as_deref(), &folders.rules)
         }

@@ -3,8 +3,9 @@
 use super::Detail;
 use crate::terminal::text::{columns, count, cut, duration, utc};
 use crate::terminal::writer::{Indent, ReportWriter, Span, Style};
-use checks::Evidence;
-use facts::Timestamp;
+use checks::{Evidence, Finding};
+use facts::stack::STANDARD_INPUT;
+use facts::{Need, Timestamp};
 use std::io;
 
 /// How many pieces a report shows unless `-v` asks for all; checks give the most important ones first.
@@ -43,6 +44,18 @@ pub(super) fn origin(evidence: &Evidence, taken: Timestamp) -> String {
     }
 }
 
+/// The file and line of a stack that a finding is about, with the path as it was given.
+pub(super) fn in_stack(finding: &Finding) -> Option<(&str, u32)> {
+    finding.evidence().iter().find_map(|piece| match piece {
+        Evidence::Line { source, line, .. }
+            if source.need == Need::Stack && source.origin != STANDARD_INPUT =>
+        {
+            Some((source.origin.trim_start_matches("./"), *line))
+        }
+        _ => None,
+    })
+}
+
 /// What a piece shows. What is absent is described as such: `no process dockerd`, `permission denied`.
 pub(super) fn text(evidence: &Evidence) -> &str {
     match evidence {
@@ -61,7 +74,13 @@ fn age(at: Timestamp, taken: Timestamp) -> String {
 }
 
 fn one(writer: &mut ReportWriter<'_>, indent: usize, evidence: &Evidence, detail: Detail) -> io::Result<()> {
-    let origin = format!("{}: ", origin(evidence, detail.taken));
+    let origin = match evidence {
+        // How the rules were read from the kernel is nothing to look up.
+        Evidence::Value { source, .. } if source.need == Need::Firewall && !detail.verbose => {
+            format!("{}: ", source.need.name())
+        }
+        _ => format!("{}: ", origin(evidence, detail.taken)),
+    };
     let text = writer.clean(text(evidence)).into_owned();
     let beside = columns(&writer.clean(&origin)) + columns(&text) <= writer.room(indent);
     if beside {
@@ -78,7 +97,7 @@ fn one(writer: &mut ReportWriter<'_>, indent: usize, evidence: &Evidence, detail
 #[cfg(test)]
 mod tests {
     use super::*;
-    use facts::{Need, Source};
+    use facts::Source;
 
     #[test]
     fn a_line_of_a_log_comes_with_its_time_and_age() {

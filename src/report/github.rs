@@ -1,7 +1,7 @@
 //! The report as annotations of a GitHub workflow. Ten of a kind are shown there, so that the worst come first.
 
 use super::tally::Tally;
-use super::{Format, finding};
+use super::{Format, evidence, finding};
 use crate::judge::Diagnosis;
 use crate::terminal::text::{clean, count, cut};
 use checks::Severity;
@@ -30,7 +30,15 @@ impl Format for Github {
             // The first line repeats the title.
             let lines = finding::plain(cause, diagnosis.header.taken)?.into_iter().skip(1);
             let text: Vec<String> = lines.map(|line| line.trim_end().to_owned()).collect();
-            writeln!(out, "::{command} title={}::{}", property(&title), message(text.join("\n").trim()))?;
+            let place =
+                evidence::in_stack(found).map(|(file, line)| format!("file={},line={line},", property(file)));
+            let place = place.unwrap_or_default();
+            writeln!(
+                out,
+                "::{command} {place}title={}::{}",
+                property(&title),
+                message(text.join("\n").trim())
+            )?;
         }
         let open: Vec<&str> = diagnosis.open().map(|verdict| verdict.check.as_ref()).collect();
         if !open.is_empty() {

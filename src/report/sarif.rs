@@ -3,6 +3,7 @@
 use super::{Format, HOME, TOOL_VERSION, evidence, finding, json, page_of};
 use crate::judge::{Cause, Diagnosis, Header};
 use checks::{BuiltIn, Evidence, Finding, Severity, Subject};
+use facts::Need;
 use serde_json::{Value, json};
 use std::io::{self, Write};
 
@@ -25,6 +26,8 @@ impl Format for Sarif {
             result["suppressions"] = json!([{ "kind": "external", "justification": ignored.excuse.reason }]);
             results.push(result);
         }
+        // Each runner of a pipeline has another hostname, and would begin another analysis.
+        let category = if diagnosis.collected.contains_key(&Need::Stack) { "stack" } else { host };
         let run = json!({
             "tool": { "driver": {
                 "name": "swarm-doctor",
@@ -33,7 +36,7 @@ impl Format for Sarif {
                 "informationUri": HOME,
                 "rules": diagnosis.verdicts.iter().map(|verdict| rule(&verdict.check, &verdict.title)).collect::<Vec<_>>(),
             } },
-            "automationDetails": { "id": format!("swarm-doctor/{host}/") },
+            "automationDetails": { "id": format!("swarm-doctor/{category}/") },
             "columnKind": "unicodeCodePoints",
             "invocations": [{
                 "executionSuccessful": true,
@@ -57,6 +60,8 @@ fn rule(id: &str, title: &str) -> Value {
         "id": id,
         "name": name(id),
         "shortDescription": { "text": title },
+        "fullDescription": { "text": title },
+        "help": { "text": title },
         "helpUri": page_of(id),
         "properties": { "tags": [id.split('/').next().unwrap_or_default()] },
     });
@@ -138,13 +143,18 @@ fn location(found: &Finding, host: &str) -> Value {
         Evidence::Value { source, .. } if source.origin.starts_with('/') => Some((&source.origin, 0)),
         _ => None,
     });
-    let physical = match file {
-        Some((path, line)) => {
+    let physical = match (evidence::in_stack(found), file) {
+        // Code scanning matches a relative path, or one below the checkout, with a file of the repository.
+        (Some((path, line)), _) => {
+            let uri = format!("{}{}", if path.starts_with('/') { "file://" } else { "" }, encoded(path, "/"));
+            json!({ "artifactLocation": { "uri": uri }, "region": { "startLine": line.max(1) } })
+        }
+        (None, Some((path, line))) => {
             let uri = format!("file://{}{}", encoded(on, ""), encoded(path, "/"));
             // The file is on that node, and its line is all that is known of the place.
             json!({ "artifactLocation": { "uri": uri }, "region": { "startLine": line.max(1) } })
         }
-        None => {
+        (None, None) => {
             let uri = format!("swarm/{kind}/{}", encoded(&name, ""));
             json!({ "artifactLocation": { "uri": uri }, "region": { "startLine": 1 } })
         }

@@ -1,5 +1,7 @@
 //! A preflight on a host that is no node.
 
+#![expect(clippy::unwrap_used, reason = "a file that cannot be written has to stop the test")]
+
 use crate::isolated::{doctor, isolated};
 use serde_json::Value;
 
@@ -37,4 +39,80 @@ fn a_stack_in_a_container_is_read_there_and_not_on_the_host() {
     let mut checks = report["checks"].as_array().into_iter().flatten();
     let is_judged = checks.any(|it| it["id"] == "stack/value-lost" && it["status"] == "healthy");
     assert!(is_judged, "{}", String::from_utf8_lossy(&output.stderr));
+}
+
+/// Writes the files, and runs an offline preflight in their folder. The first is also standard input.
+fn offline(files: &[(&str, &str)], arguments: &[&str]) -> (Option<i32>, String) {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, text) in files {
+        std::fs::write(folder.path().join(name), text).unwrap();
+    }
+    let input = std::fs::File::open(folder.path().join(files[0].0)).unwrap();
+    let mut doctor = doctor();
+    doctor.current_dir(folder.path()).env("DOCKER_CONTEXT", "absent").stdin(input);
+    let output = doctor.args(["preflight", "--offline"]).args(arguments).output().unwrap();
+    (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+}
+
+const WEB: &str = "services:\n  web:\n    image: nginx:1.27\n";
+
+#[test]
+fn a_good_stack_of_two_files_passes_offline() {
+    let files = [("base.yml", WEB), ("prod.yml", "services:\n  web:\n    deploy: {replicas: 2}\n")];
+    let (code, report) = offline(&files, &["--stack", "-", "--stack", "prod.yml", "--fail-on", "warning"]);
+    assert_eq!(code, Some(0), "{report}");
+}
+
+#[test]
+fn annotations_point_at_the_line_of_the_later_file_as_it_was_given() {
+    let files = [("base.yml", WEB), ("prod.yml", "services:\n  web:\n    deploy: {replica: 2}\n")];
+    let report = |format| offline(&files, &["--stack", "base.yml", "--stack", "./prod.yml", "-o", format]).1;
+    assert!(report("github").starts_with("::error file=prod.yml,line=3,"), "{}", report("github"));
+    let sarif: Value = serde_json::from_str(&report("sarif")).unwrap();
+    let place = &sarif["runs"][0]["results"][0]["locations"][0]["physicalLocation"];
+    assert_eq!(
+        (&place["artifactLocation"]["uri"], &place["region"]["startLine"]),
+        (&"prod.yml".into(), &3.into())
+    );
+}
+
+#[test]
+fn a_secret_is_checked_and_never_printed_or_saved() {
+    let saved = tempfile::tempdir().unwrap();
+    let saved = saved.path().join("bundle.tar.zst");
+    for (value, check) in [
+        ("Xy7$Qk2m", "value-lost"),
+        ("Xy7$!x", "malformed"),
+        ("@Xy7", "malformed"),
+        ("${PW:?}", "variable-unset"),
+    ] {
+        let later = format!("services:\n  web:\n    environment:\n      DB_PASSWORD: {value}\n");
+        let arguments = ["--stack", "a.yml", "--stack", "b.yml", "-v", "--save", saved.to_str().unwrap()];
+        let (code, report) = offline(&[("a.yml", WEB), ("b.yml", &later)], &arguments);
+        assert_eq!(code, Some(1), "{report}");
+        assert!(report.contains(&format!("explain stack/{check}")) && report.contains("b.yml:4"), "{report}");
+        let bundle = zstd::decode_all(std::fs::File::open(&saved).unwrap()).unwrap();
+        let all = report + &String::from_utf8_lossy(&bundle);
+        assert!(!all.contains("Xy7") && !all.contains("Qk2m"), "{all}");
+    }
+}
+
+#[test]
+fn a_variable_that_looks_optional_is_a_warning_where_a_dotenv_file_has_it() {
+    let stack =
+        ("a.yml", "services:\n  web:\n    image: nginx:${TAG:-1}\n    environment: ['SITE=${SITE}']\n");
+    let arguments = ["--stack", "a.yml", "--fail-on", "warning"];
+    assert_eq!(offline(&[stack], &arguments).0, Some(0));
+    let (code, report) = offline(&[stack, (".env", "SITE=a\n")], &arguments);
+    assert!(code == Some(4) && report.ends_with("/.env; set +a\n"), "{report}");
+}
+
+#[test]
+fn a_default_is_not_taken_for_the_setting_of_a_file_that_was_not_read() {
+    let stack = "services:\n  flow:\n    image: apache/nifi:1.1.0\n    ports: ['8085:8085']\n    \
+        volumes: ['./nifi.properties:/opt/nifi/conf/nifi.properties']\n";
+    let (code, report) = offline(&[("a.yml", stack)], &["--stack", "a.yml"]);
+    assert!(code == Some(0) && report.contains("nifi.properties"), "{report}");
+    let files = [("a.yml", stack), ("nifi.properties", "nifi.web.http.port=8080\n")];
+    assert_eq!(offline(&files, &["--stack", "a.yml"]).0, Some(1));
 }

@@ -1,11 +1,14 @@
 name: swarm-doctor
-description: Examines a Docker Swarm, uploads the findings as SARIF, and fails if the swarm is unhealthy.
+description: Examines a Docker Swarm or the files of a stack, uploads the findings as SARIF, and fails on an error.
 inputs:
   command:
-    description: How the installed swarm-doctor is started.
-    default: sudo swarm-doctor
+    description: How the installed swarm-doctor is started; by default with sudo, and for a stack without, to keep its variables.
+    default: ""
+  stack:
+    description: The files of one stack, one on each line. With them the action runs `preflight --offline` instead of `run`.
+    default: ""
   arguments:
-    description: Checks and options of `run`, separated by blanks or line breaks, such as `--all-nodes --wait 5m`.
+    description: Further checks and options, separated by blanks or line breaks, such as `--all-nodes --wait 5m`.
     default: ""
   upload-sarif:
     description: Whether the findings go to code scanning. It needs the permission to write security events.
@@ -18,8 +21,16 @@ runs:
       env:
         COMMAND: ${{ inputs.command }}
         ARGUMENTS: ${{ inputs.arguments }}
+        STACK_FILES: ${{ inputs.stack }}
       run: |
-        read -r -d '' -a words <<<"$COMMAND run $ARGUMENTS" || true
+        if [ -z "$STACK_FILES" ]; then
+          read -r -d '' -a words <<<"${COMMAND:-sudo swarm-doctor} run $ARGUMENTS" || true
+        else
+          read -r -d '' -a words <<<"${COMMAND:-swarm-doctor} preflight --offline $ARGUMENTS" || true
+          while IFS= read -r file; do
+            if [ -n "$file" ]; then words+=("--stack=$file"); fi
+          done <<<"$STACK_FILES"
+        fi
         reports=$(mktemp -d "$RUNNER_TEMP/swarm-doctor.XXXXXX")
         code=0
         "${words[@]}" -o github --report sarif="$reports/swarm.sarif" --report markdown="$reports/swarm.md" || code=$?
@@ -32,4 +43,4 @@ runs:
       uses: github/codeql-action/upload-sarif@v3
       with:
         sarif_file: ${{ steps.examine.outputs.sarif }}
-        category: swarm-doctor
+        category: ${{ inputs.stack == '' && 'swarm-doctor' || 'swarm-doctor-stack' }}

@@ -3,45 +3,90 @@
 use crate::stack::Variable;
 use std::collections::BTreeMap;
 
+/// A part of a value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Piece<'a> {
+    /// Text that stays; `$$` is the text `$`.
+    Text(&'a str),
+    Variable(Reference<'a>),
+    /// A `$` that no name follows.
+    Wrong,
+}
+
+/// `$NAME`, or `${NAME:-operand}`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Reference<'a> {
+    pub(super) name: &'a str,
+    pub(super) operator: &'a str,
+    pub(super) operand: &'a str,
+    pub(super) braced: bool,
+}
+
+/// The parts of a value.
+///
+/// Docker's template has a quirk that is kept here. A default belongs to a variable without braces, too, and reaches
+/// to the next `}` or the end: of `$TAG-alpine` only the tag remains.
+pub(super) fn pieces(text: &str) -> Vec<Piece<'_>> {
+    let mut pieces = Vec::new();
+    let mut rest = text;
+    while let Some((before, after)) = rest.split_once('$') {
+        pieces.push(Piece::Text(before));
+        let (piece, after) = match (after.strip_prefix('$'), expression(after)) {
+            (Some(literal), _) => (Piece::Text("$"), literal),
+            (None, Some((expression, behind))) => {
+                let (name, operator, operand) = parts(expression);
+                (
+                    Piece::Variable(Reference { name, operator, operand, braced: after.starts_with('{') }),
+                    behind,
+                )
+            }
+            (None, None) => (Piece::Wrong, after),
+        };
+        pieces.push(piece);
+        rest = after;
+    }
+    pieces.push(Piece::Text(rest));
+    pieces.retain(|piece| *piece != Piece::Text(""));
+    pieces
+}
+
+/// Whether docker refuses the value. It forgets a wrong `$`, with the `$` itself, once another variable follows.
+pub(super) fn is_refused(pieces: &[Piece<'_>]) -> bool {
+    pieces.iter().rfind(|piece| !matches!(piece, Piece::Text(_))) == Some(&Piece::Wrong)
+}
+
 /// The text with its variables replaced; what is not set and has no default is empty, as docker takes it.
 /// Each variable met is added to `met`.
-///
-/// Docker's template has two quirks that are kept here. A default belongs to a variable without braces, too, and reaches
-/// to the next `}` or the end: of `$TAG-alpine` only the tag remains. And of a wrong `$` docker forgets, with the `$` itself,
-/// once another variable follows.
 pub(super) fn interpolate(
     text: &str,
     line: u32,
     values: &BTreeMap<String, Option<String>>,
     met: &mut Vec<Variable>,
 ) -> Result<String, String> {
-    let mut out = String::with_capacity(text.len());
-    let mut rest = text;
-    let mut wrong = false;
-    while let Some((before, after)) = rest.split_once('$') {
-        out.push_str(before);
-        if let Some(literal) = after.strip_prefix('$') {
-            out.push('$');
-            rest = literal;
-            continue;
-        }
-        let Some((expression, after)) = expression(after) else {
-            wrong = true;
-            rest = after;
-            continue;
-        };
-        wrong = false;
-        let (name, operator, operand) = parts(expression);
-        let has_default = operator.ends_with('-');
-        met.push(Variable { line, name: name.to_owned(), has_default, required: operator.ends_with('?') });
-        let value = values.get(name).cloned().flatten();
-        let value = value.filter(|value| !(operator == ":-" && value.is_empty()));
-        out.push_str(value.as_deref().unwrap_or(if has_default { operand } else { "" }));
-        rest = after;
+    let pieces = pieces(text);
+    if is_refused(&pieces) {
+        return Err(format!("{text:?} has a $ that starts no variable; write $$ for a dollar sign"));
     }
-    out.push_str(rest);
-    if wrong {
-        return Err(format!("a $ without the name of a variable in {text:?}; a $ itself is written $$"));
+    let mut out = String::with_capacity(text.len());
+    for (at, piece) in pieces.iter().enumerate() {
+        match *piece {
+            Piece::Text(text) => out.push_str(text),
+            Piece::Wrong => {}
+            Piece::Variable(Reference { name, operator, operand, .. }) => {
+                let (has_default, empty_is_unset) = (operator.ends_with('-'), operator.starts_with(':'));
+                met.push(Variable {
+                    line,
+                    name: name.to_owned(),
+                    has_default,
+                    required: operator.ends_with('?'),
+                    empty_is_unset,
+                    is_prefix: at == 0 && pieces.len() > 1,
+                });
+                let value = values.get(name).and_then(Option::as_deref);
+                let value = value.filter(|value| !(empty_is_unset && value.is_empty()));
+                out.push_str(value.unwrap_or(if has_default { operand } else { "" }));
+            }
+        }
     }
     Ok(out)
 }
@@ -72,7 +117,7 @@ fn parts(expression: &str) -> (&str, &str, &str) {
         .unwrap_or((expression, "", ""))
 }
 
-fn name_length(text: &str) -> usize {
+pub(super) fn name_length(text: &str) -> usize {
     let of_name = |(at, char): (usize, char)| {
         let letter = char.is_ascii_alphabetic() || char == '_';
         !(letter || (at > 0 && char.is_ascii_digit()))

@@ -1,8 +1,10 @@
 //! A compose file, as `docker stack deploy` takes it.
 
+mod dollars;
 #[cfg(test)]
 mod golden;
 mod interpolate;
+mod merge;
 mod redact;
 mod refused;
 mod schema;
@@ -13,17 +15,19 @@ mod yaml;
 use super::{Stored, source};
 use crate::engine::Fault;
 use crate::stack::{
-    At, Compose, Kind, MOUNTED_FILES, MountedFile, Refused, SURROUNDINGS, Stack, StackResource, Surroundings,
-    Variable, resolved,
+    At, Compose, Kind, MOUNTED_FILES, MountedFile, OVERRIDES, Refused, SURROUNDINGS, Stack, StackResource,
+    Surroundings, Variable, resolved,
 };
 use crate::{Fact, Seen, Text};
-pub use redact::redact;
+pub use redact::{redact, redact_in_shell};
 use std::collections::BTreeMap;
 pub use withhold::withhold;
 use yaml::{Notes, Yaml, parse_noting};
 
 /// The keys at the top whose values may hold variables.
 const WITH_VARIABLES: [&str; 5] = ["services", "networks", "volumes", "secrets", "configs"];
+/// The version that docker 23 and later assume where a file has none, or "3".
+const LATEST: &str = "3.13";
 /// The kinds of resources at the top.
 const KINDS: [(&str, Kind); 4] = [
     ("networks", Kind::Network),
@@ -36,32 +40,55 @@ const KINDS: [(&str, Kind); 4] = [
 pub(crate) fn stack(file: Stored<'_>) -> Fact<Stack> {
     let surroundings: Fact<Surroundings> =
         Stored { path: SURROUNDINGS, ..file }.optional_json().map(Option::unwrap_or_default);
-    file.content().map(|bytes| {
-        let bytes = bytes.unwrap_or_default();
+    let first = file.content().map(Option::unwrap_or_default);
+    let seen = if let Fact::Seen(seen) = &first { Some(seen.clone()) } else { None };
+    let given: Vec<Seen<&[u8]>> = seen.into_iter().chain(stored(file, OVERRIDES)).collect();
+    first.map(|_| {
         let known = match &surroundings {
             Fact::Seen(Seen { value, .. }) => Some(value),
             Fact::Unseen(_) => None,
         };
         let files = files(file);
-        let mut parsed = match std::str::from_utf8(bytes) {
-            Ok(text) => compose(text, known.map(|known| &known.variables).unwrap_or(&BTreeMap::new())),
-            Err(error) => {
-                let before = bytes.get(..error.valid_up_to()).unwrap_or_default();
-                let line =
-                    u32::try_from(before.iter().filter(|byte| **byte == b'\n').count()).unwrap_or(0) + 1;
-                Err(Fault { line, column: 0, what: "a byte that is no UTF-8".into() })
-            }
-        };
+        let texts: Vec<_> = given.iter().map(|part| String::from_utf8_lossy(part.value)).collect();
+        let texts: Vec<&str> = texts.iter().map(AsRef::as_ref).collect();
+        let parts = given.iter().zip(starts(&texts));
+        let parts: Vec<_> = parts.map(|(part, value)| Seen { value, source: part.source.clone() }).collect();
+        let unreadable =
+            given.iter().zip(&parts).find_map(|(part, before)| not_utf8(part.value, before.value));
+        let no_variables = BTreeMap::new();
+        let variables = known.map_or(&no_variables, |known| &known.variables);
+        let mut parsed = unreadable.map_or_else(|| compose_files(&texts, variables), Err);
+        let whole = texts.iter().flat_map(|text| [*text, if text.ends_with('\n') { "" } else { "\n" }]);
         if let (Ok(compose), Some(known)) = (&mut parsed, known) {
             add_env_files(compose, &known.directory, &files);
         }
         Stack {
             name: known.and_then(|known| known.name.clone()),
-            text: Text(String::from_utf8_lossy(bytes).into_owned()),
+            text: Text(whole.collect()),
+            parts,
             parsed,
             surroundings,
             files,
         }
+    })
+}
+
+/// How many lines stand before each of these files.
+fn starts(texts: &[&str]) -> Vec<u32> {
+    let start = |before: &mut u32, text: &&str| {
+        let own = u32::try_from(text.lines().count().max(1)).unwrap_or(u32::MAX);
+        Some(std::mem::replace(before, before.saturating_add(own)))
+    };
+    texts.iter().scan(0, start).collect()
+}
+
+fn not_utf8(bytes: &[u8], before: u32) -> Option<Fault> {
+    let valid = bytes.get(..std::str::from_utf8(bytes).err()?.valid_up_to())?;
+    let line = u32::try_from(valid.iter().filter(|byte| **byte == b'\n').count()).unwrap_or(0) + 1;
+    Some(Fault {
+        line: before + line,
+        column: 0,
+        what: "the text is not UTF-8; save the file as UTF-8".into(),
     })
 }
 
@@ -77,15 +104,24 @@ fn add_env_files(compose: &mut Compose, directory: &str, files: &[Seen<MountedFi
     }
 }
 
-fn files(Stored { bundle, need, .. }: Stored<'_>) -> Vec<Seen<MountedFile>> {
-    let mounted = bundle.entries(need).filter(|entry| entry.artifact.starts_with(MOUNTED_FILES));
-    let mut files: Vec<_> = mounted
+/// The artifacts in a folder of the bundle, by name.
+fn stored<'a>(Stored { bundle, need, .. }: Stored<'a>, folder: &str) -> Vec<Seen<&'a [u8]>> {
+    let entries = bundle.entries(need).filter(|entry| entry.artifact.starts_with(folder));
+    let mut all: Vec<_> = entries
         .filter_map(|entry| {
-            let content = bundle.artifacts.get(&entry.artifact)?;
-            let text = Text(String::from_utf8_lossy(content).into_owned());
-            Some(Seen { value: MountedFile { path: entry.origin.clone(), text }, source: source(entry) })
+            Some(Seen { value: bundle.artifacts.get(&entry.artifact)?.as_slice(), source: source(entry) })
         })
         .collect();
+    all.sort_by(|a, b| a.source.artifact.cmp(&b.source.artifact));
+    all
+}
+
+fn files(file: Stored<'_>) -> Vec<Seen<MountedFile>> {
+    let mounted = |Seen { value, source }: Seen<&[u8]>| {
+        let text = Text(String::from_utf8_lossy(value).into_owned());
+        Seen { value: MountedFile { path: source.origin.clone(), text }, source }
+    };
+    let mut files: Vec<_> = stored(file, MOUNTED_FILES).into_iter().map(mounted).collect();
     files.sort_by(|a, b| a.path.cmp(&b.path));
     files
 }
@@ -98,23 +134,80 @@ fn refused_at(line: u32, path: Vec<String>, problem: &str) -> Refused {
 
 /// Reads a compose file, with these values for its variables.
 pub fn compose(text: &str, variables: &BTreeMap<String, Option<String>>) -> Result<Compose, Fault> {
-    let mut notes = Notes::default();
-    let mut root = parse_noting(text, &mut notes)?;
+    compose_files(&[text], variables)
+}
+
+/// One file with its variables replaced. Its lines are numbered as if `before` lines stood above it.
+fn load(
+    text: &str,
+    before: u32,
+    variables: &BTreeMap<String, Option<String>>,
+    notes: &mut Notes,
+    met: &mut Vec<Variable>,
+) -> Result<Yaml, Fault> {
+    let text = "\n".repeat(before as usize) + text;
+    let last = u32::try_from(text.lines().count()).unwrap_or(u32::MAX).max(before + 1);
+    let mut root = parse_noting(&text, notes)
+        .map_err(|fault| in_secret(Fault { line: fault.line.min(last), ..fault }, &text))?;
     let yaml::Kind::Map(entries) = &mut root.kind else {
-        return Err(Fault {
-            line: root.line,
-            column: 0,
-            what: "it is not a mapping with the key services".into(),
-        });
+        let what = "the file must be a mapping with the key services".into();
+        return Err(Fault { line: root.line.clamp(before + 1, last), column: 0, what });
     };
-    let mut met = Vec::new();
     for (name, _, value) in entries.iter_mut() {
         if WITH_VARIABLES.contains(&name.as_str()) {
-            replace(value, variables, &mut met)?;
+            replace(value, variables, met)?;
         } else if name.starts_with("x-") {
-            // Docker refuses a wrong `$` here, too. The variables matter only where an alias uses them.
-            replace(value, variables, &mut Vec::new())?;
+            // Docker refuses a wrong `$` and a missing required variable here, too. Others matter only where an alias uses them.
+            let mut unused = Vec::new();
+            replace(value, variables, &mut unused)?;
+            met.extend(unused.into_iter().filter(|variable| variable.required));
         }
+    }
+    Ok(root)
+}
+
+/// Redaction leaves a mark without quotes where a secret was not valid YAML.
+fn in_secret(fault: Fault, text: &str) -> Fault {
+    let line = text.lines().nth(fault.line.saturating_sub(1) as usize).unwrap_or_default();
+    match line.trim_end().ends_with(" ***")
+        && line.chars().nth(fault.column.saturating_sub(1) as usize) == Some('*')
+    {
+        true => Fault {
+            column: 0,
+            what: "the secret value is not valid YAML; put it in single quotes".into(),
+            ..fault
+        },
+        false => fault,
+    }
+}
+
+/// A later file whose version is not that of the first.
+fn other_version(first: &Yaml, later: &Yaml) -> Option<Refused> {
+    let [one, other] = [first, later]
+        .map(|root| root.get("version").and_then(Yaml::text).filter(|text| *text != "3").unwrap_or(LATEST));
+    let line = later.get("version").unwrap_or(later).line;
+    let what = format!(
+        "all files need the same version, but the first has {one} and this one {other} (none means {LATEST})"
+    );
+    (one != other).then(|| Refused { line, path: vec!["version".into()], what })
+}
+
+/// Reads the files of one stack and merges them. Lines are counted through all files.
+pub fn compose_files(texts: &[&str], variables: &BTreeMap<String, Option<String>>) -> Result<Compose, Fault> {
+    let (mut notes, mut met) = (Notes::default(), Vec::new());
+    let mut root = load(texts.first().unwrap_or(&""), 0, variables, &mut notes, &mut met)?;
+    // The schema holds for each file, and all else for the result.
+    let mut judged = schema::judge(&root);
+    for (text, before) in texts.iter().zip(starts(texts)).skip(1) {
+        let later = load(text, before, variables, &mut notes, &mut met)?;
+        // Merging spells out the ports of both.
+        [&root, &later].into_iter().filter_map(|file| file.get("services")).try_for_each(limit_ports)?;
+        let own = schema::judge(&later);
+        judged.faults.extend(own.faults.into_iter().chain(other_version(&root, &later)));
+        judged.since.extend(own.since);
+        judged.refused_from.extend(own.refused_from);
+        judged.refused_before.extend(own.refused_before);
+        merge::merge(&mut root, later);
     }
     met.sort_by(|a, b| (&a.name, a.line).cmp(&(&b.name, b.line)));
     met.dedup();
@@ -122,10 +215,9 @@ pub fn compose(text: &str, variables: &BTreeMap<String, Option<String>>) -> Resu
     let services = root.get("services").ok_or_else(|| Fault {
         line: root.line,
         column: 0,
-        what: "it has no key services".into(),
+        what: "the key services is missing".into(),
     })?;
     limit_ports(services)?;
-    let mut judged = schema::judge(&root);
     for (name, line, value) in services.entries() {
         judged.faults.extend(refused::of_service(name, *line, value));
     }

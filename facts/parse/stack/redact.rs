@@ -3,27 +3,33 @@
 //! [`redaction::redact`] works on lines and knows no YAML: `KEY: hunter2` becomes `KEY: ***`, which
 //! is an alias that no anchor defines. Here the file is parsed first, and only values are replaced.
 
+use super::dollars::{IsSet, masked, restored};
 use super::yaml::{Yaml, indented, parse as parse_yaml};
-use crate::stack::SINGLE_DOLLAR_HASH;
+use crate::stack::{SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET};
 use redaction::{is_secret, redact as redact_text};
 use saphyr_parser::{Event, Parser, ScalarStyle, Span};
 use std::borrow::Cow;
 
 /// What stands in a secret's place.
-const MARK: &str = "***";
+pub(super) const MARK: &str = "***";
 
 /// The compose file without the secrets in it. Keys, lists and line numbers stay as they are.
 ///
 /// Text that is no YAML is redacted line by line.
 pub fn redact(text: &str) -> Cow<'_, str> {
+    redact_in_shell(text, &|_| false)
+}
+
+/// The same where the shell is known: in a secret, a `$NAME` that `is_set` is meant as a variable.
+pub fn redact_in_shell<'a>(text: &'a str, is_set: &dyn Fn(&str) -> bool) -> Cow<'a, str> {
     match indented(text) {
-        Cow::Borrowed(text) => clean_yaml(text),
-        Cow::Owned(text) => Cow::Owned(clean_yaml(&text).into_owned()),
+        Cow::Borrowed(text) => clean_yaml(text, is_set),
+        Cow::Owned(text) => Cow::Owned(clean_yaml(&text, is_set).into_owned()),
     }
 }
 
-fn clean_yaml(text: &str) -> Cow<'_, str> {
-    let value = |levels: &[Level], value: &str| clean(levels.last(), value);
+fn clean_yaml<'a>(text: &'a str, is_set: IsSet<'_>) -> Cow<'a, str> {
+    let value = |levels: &[Level], value: &str| clean(levels.last(), value, is_set);
     let comment = |comment: &str| redact_text(comment).into_owned();
     edited(text, value, comment).unwrap_or_else(|| by_line(text))
 }
@@ -79,7 +85,11 @@ fn values(
                 comments(text, end_of_last, start, comment, &mut values);
                 end_of_last = end;
                 let is_key = levels.last().is_some_and(|level| level.mapping && level.expects_key);
-                if let Some(clean) = (!is_key).then(|| clean(&levels, &value)).flatten() {
+                // `- PASSWORD=a: b` is a mapping, and its key has half of the secret.
+                let of_key = || {
+                    Some(redact_text(&value).into_owned()).filter(|it| value.contains('=') && *it != value)
+                };
+                if let Some(clean) = if is_key { of_key() } else { clean(&levels, &value) } {
                     let end = start + text.get(start..end).unwrap_or_default().trim_end().len();
                     let value = quoted(&clean, lines(text, start, end), span);
                     values.push(Replacement { start, end, value });
@@ -157,15 +167,18 @@ fn is_secret_file(value: &str) -> bool {
 }
 
 /// The value without its secret; `None` where it holds none.
-fn clean(level: Option<&Level>, value: &str) -> Option<String> {
+fn clean(level: Option<&Level>, value: &str, is_set: IsSet<'_>) -> Option<String> {
     if is_secret_file(value) {
         return None;
     }
-    let reference = format!("${{{SINGLE_DOLLAR_HASH}}}");
-    if value.contains(&reference) {
+    let references = [SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET].map(|name| format!("${{{name}}}"));
+    if let Some(reference) = references.into_iter().find(|reference| value.contains(reference)) {
         // It is no part of a secret: the text around it is redacted as it was before.
         let bare = value.replace(&reference, "");
-        let clean = clean(level, &bare).unwrap_or(bare);
+        let clean = clean(level, &bare, is_set).unwrap_or_else(|| bare.clone());
+        if clean == bare {
+            return None;
+        }
         let (before, after) = clean.rsplit_once(MARK).unwrap_or(("", &clean));
         let clean = format!("{before}{MARK}{reference}{after}");
         return (clean != value).then_some(clean);
@@ -184,31 +197,12 @@ fn clean(level: Option<&Level>, value: &str) -> Option<String> {
     };
     let of_list = || level.filter(|level| !level.mapping).and_then(|level| argument(&level.items, value));
     let clean = match whole {
+        true if is_switch(value) => return None,
         true => server(value).unwrap_or_else(|| masked(value)),
         false => of_list().unwrap_or_else(|| redact_text(value).into_owned()),
     };
-    let clean = with_hash(value, clean);
+    let clean = restored(value, clean, is_set);
     (clean != value).then_some(clean)
-}
-
-/// The clean text, with a variable where a password hash stood whose `$` is not doubled: docker takes its parts for variables.
-fn with_hash(value: &str, clean: String) -> String {
-    const KINDS: [&str; 9] = ["apr1$", "2a$", "2b$", "2y$", "1$", "5$", "6$", "argon2id$", "argon2i$"];
-    let reference = format!("${{{SINGLE_DOLLAR_HASH}}}");
-    let hash = |text: &str| {
-        let begins = |at: &usize| {
-            !text[..*at].ends_with('$') && KINDS.iter().any(|kind| text[at + 1..].starts_with(kind))
-        };
-        text.match_indices('$').map(|(at, _)| at).find(begins)
-    };
-    let lost = value.contains(&reference) || hash(value).is_some();
-    match clean.rsplit_once(MARK) {
-        Some((before, after)) if lost && !clean.contains(&reference) => {
-            let before = &before[..hash(before).unwrap_or(before.len())];
-            format!("{before}{MARK}{reference}{after}")
-        }
-        _ => clean,
-    }
 }
 
 /// A URL under the name of a secret, without its login and its path.
@@ -220,44 +214,12 @@ fn server(value: &str) -> Option<String> {
     Some(entry.strip_prefix("'SECRET=")?.strip_suffix('\'')?.to_owned()).filter(|_| is_url)
 }
 
-/// A mark in place of the value. References to variables stay, because the checks ask whether they are set.
-fn masked(value: &str) -> String {
-    if matches!(
+/// Whether the value of a setting such as `RANDOM_PASSWORD` only turns it on or off.
+fn is_switch(value: &str) -> bool {
+    matches!(
         value.to_ascii_lowercase().as_str(),
         "" | "~" | "true" | "false" | "null" | "none" | "yes" | "no" | "on" | "off" | "0" | "1"
-    ) {
-        return value.to_owned();
-    }
-    let mut clean = String::new();
-    let mut rest = value;
-    let mark = |clean: &mut String, text: &str| {
-        if !text.is_empty() && !clean.ends_with(MARK) {
-            clean.push_str(MARK);
-        }
-    };
-    while let Some((before, after)) = rest.split_once("${") {
-        let Some((expression, after)) = after.split_once('}') else { break };
-        mark(&mut clean, before);
-        let name = expression.split([':', '-', '?']).next().unwrap_or_default();
-        let operator: String =
-            expression[name.len()..].chars().take_while(|char| matches!(char, ':' | '-' | '?')).collect();
-        let default = expression.len() > name.len() + operator.len();
-        clean.push_str("${");
-        clean.push_str(name);
-        clean.push_str(&operator);
-        clean.push_str(if default { MARK } else { "" });
-        clean.push('}');
-        rest = after;
-    }
-    let is_reference = rest
-        .strip_prefix('$')
-        .is_some_and(|name| name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_'));
-    if is_reference && rest.len() > 1 {
-        clean.push_str(rest);
-    } else {
-        mark(&mut clean, rest);
-    }
-    clean
+    )
 }
 
 /// The comments between two scalars. They bear no structure, and people comment passwords out.
@@ -317,7 +279,10 @@ fn same_shape(one: &Yaml, other: &Yaml) -> bool {
     (is_scalar || one.line == other.line)
         && entries.len() == others.len()
         && items.len() == other_items.len()
-        && entries.iter().zip(others).all(|(a, b)| a.0 == b.0 && a.1 == b.1 && same_shape(&a.2, &b.2))
+        && entries
+            .iter()
+            .zip(others)
+            .all(|(a, b)| (a.0 == b.0 || a.0.contains('=')) && a.1 == b.1 && same_shape(&a.2, &b.2))
         && items.iter().zip(other_items).all(|(a, b)| same_shape(a, b))
 }
 
@@ -334,7 +299,25 @@ fn by_line(text: &str) -> Cow<'_, str> {
         rest = after;
     }
     quoted.push_str(rest);
-    Cow::Owned(quoted)
+    Cow::Owned(with_error(text, quoted))
+}
+
+/// The clean text with the syntax error of the original, where that was in a secret: the mark stands there without quotes.
+fn with_error(original: &str, clean: String) -> String {
+    let error = |text: &str| parse_yaml(text).err().map(|fault| fault.line as usize);
+    let Some(line) = error(original) else { return clean };
+    let mut lines: Vec<&str> = clean.split('\n').collect();
+    let Some(at) = lines.iter().take(line).rposition(|line| line.contains(MARK)) else { return clean };
+    let before = lines[at].split(MARK).next().unwrap_or_default().trim_end_matches('"');
+    // The secret may go on behind the place at which YAML gave up.
+    let is_whole = lines[at].trim_end().trim_end_matches('"').ends_with(MARK);
+    if error(&clean).is_some_and(|other| other <= line) && (is_whole || at + 1 < line) {
+        return clean;
+    }
+    let indent = before.len() - before.trim_start_matches([' ', '\t', '-']).len();
+    let bare = format!("{}{MARK}", if before.ends_with(": ") { before } else { &before[..indent] });
+    lines[at] = &bare;
+    lines.join("\n")
 }
 
 #[cfg(test)]
@@ -373,6 +356,33 @@ mod tests {
                 let clean = redact(&text);
                 assert!(clean.contains("***") && !clean.contains(SINGLE_DOLLAR_HASH), "{clean}");
             }
+        }
+    }
+
+    #[test]
+    fn a_secret_keeps_what_docker_makes_of_its_dollars() {
+        for (value, wanted) in [
+            ("Xy7$Qk2m", "***${SINGLE_DOLLAR_SECRET}"),
+            ("$Qk2m", "***${SINGLE_DOLLAR_SECRET}"),
+            ("pa$!x", "***$"),
+            ("$${PW}", "***"),
+            ("pa$$word", "***"),
+        ] {
+            redacts(&format!("DB_PASSWORD: {value}\n"), &format!("DB_PASSWORD: \"{wanted}\"\n"));
+        }
+        redacts("- DB_PASSWORD=Xy7$Qk2m\n", "- \"DB_PASSWORD=***${SINGLE_DOLLAR_SECRET}\"\n");
+        redacts("- DB_PASSWORD=pa$!x\n", "- \"DB_PASSWORD=***$\"\n");
+        redacts("- DB_PASSWORD=$PW\n", "- \"DB_PASSWORD=***${PW}\"\n");
+        redacts("- DB_PASSWORD=a: b\n", "- \"DB_PASSWORD=***\": \"***\"\n");
+        let default = redact("auth.users: ${USER:-bob}:${HASH:-$2y$05$oZcj4FgdSFEYNCH0EH/3Vu7Hp72gkvEad}\n");
+        assert!(!default.contains("oZcj") && !default.contains("SINGLE_DOLLAR"), "{default}");
+        assert_eq!(redact_in_shell("TOKEN: v2.$ID\n", &|name| name == "ID"), "TOKEN: \"***\"\n");
+    }
+
+    #[test]
+    fn a_secret_that_is_no_yaml_leaves_the_file_broken() {
+        for value in ["@abc", "*abc", "ab: cde"] {
+            redacts(&format!("a:\n  DB_PASSWORD: {value}\n  b: c\n"), "a:\n  DB_PASSWORD: ***\n  b: c\n");
         }
     }
 

@@ -29,7 +29,7 @@ pub(super) fn of_service(name: &str, line: u32, yaml: &Yaml) -> Vec<Refused> {
     let mut faults = Vec::new();
     if !is_name(name, &['-', '_']) {
         let what = format!(
-            "the name of service {name:?} is no DNS name: it may have only letters, digits, - and _, and ends with a letter \
+            "the name of service {name:?} is not a DNS name: it may have only letters, digits, - and _, and ends with a letter \
              or digit"
         );
         faults.push(Refused { line, path: path(&[]), what });
@@ -41,8 +41,8 @@ pub(super) fn of_service(name: &str, line: u32, yaml: &Yaml) -> Vec<Refused> {
     } else if !is_image_reference(&image.value) {
         let lower = image.value.to_lowercase();
         let problem = match lower != image.value && is_image_reference(&lower) {
-            true => format!("is {:?}, and docker takes an image in lower case only: {lower}", image.value),
-            false => format!("is {:?}, which is no valid image reference", image.value),
+            true => format!("is {:?}, but docker takes an image in lower case only: {lower}", image.value),
+            false => format!("is {:?}, which is not a valid image reference", image.value),
         };
         faults.push(refused_at(image.line, path(&["image"]), &problem));
     }
@@ -76,7 +76,7 @@ fn of_ports(name: &str, yaml: &Yaml) -> Vec<Refused> {
         let found = ports(port);
         // What held a secret cannot be judged.
         if !text.contains("***") && found.is_empty() {
-            faults.push(refused_at(port.line, path(number), &format!("is no port: {text:?}")));
+            faults.push(refused_at(port.line, path(number), &format!("is not a port: {text:?}")));
         }
         if !text.is_empty() && items.iter().take(number).any(|other| other.text() == Some(text)) {
             faults.push(refused_at(port.line, path(number), &format!("repeats {text:?}")));
@@ -132,7 +132,7 @@ fn of_mounts(name: &str, yaml: &Yaml) -> Vec<Refused> {
         let problem = match kind.as_ref().map(|kind| kind.value.as_str()) {
             Some(kind) if !known.contains(&kind) => {
                 format!(
-                    "has the type {kind:?}, and docker takes volume, bind or tmpfs; a network file system is an option of a \
+                    "has the type {kind:?}, but docker takes volume, bind or tmpfs; a network file system is an option of a \
                      volume"
                 )
             }
@@ -145,7 +145,7 @@ fn of_mounts(name: &str, yaml: &Yaml) -> Vec<Refused> {
             }
             // A path of Windows has a colon, which separates source and target elsewhere.
             _ if mount.target.starts_with('/') || mount.target.contains(['\\', '*']) => return None,
-            _ => format!("has the target {:?}, which is no absolute path", mount.target),
+            _ => format!("has the target {:?}, which is not an absolute path", mount.target),
         };
         // A source without a value comes from a variable, which may not be set.
         let line =
@@ -227,7 +227,8 @@ fn of_logging(name: &str, yaml: &Yaml) -> Vec<Refused> {
     let options = logging.and_then(|logging| logging.get("options")).map(Yaml::entries).unwrap_or_default();
     let foreign = options.iter().filter(|(option, ..)| is_foreign(option));
     let refused = foreign.map(|(option, line, _)| {
-        let problem = format!("is no option of the log driver {driver}, and the nodes start no task with it");
+        let problem =
+            format!("is not an option of the log driver {driver}, and the nodes start no task with it");
         refused_at(*line, path(&["services", name, "logging", "options", option]), &problem)
     });
     refused.collect()
@@ -245,11 +246,11 @@ fn of_deploy(name: &str, yaml: &Yaml) -> Vec<Refused> {
     if let Some(mode) = text(&["mode"]) {
         let known = ["", "replicated", "global", "replicated-job", "global-job"];
         if !known.contains(&mode.value.as_str()) {
-            let problem = format!("is {:?}, and docker takes replicated or global", mode.value);
+            let problem = format!("is {:?}, but docker takes replicated or global", mode.value);
             refuse(mode.line, &["mode"], &problem);
         }
         if let Some(replicas) = within(&["replicas"]).filter(|_| mode.value.starts_with("global")) {
-            refuse(replicas.line, &["replicas"], "is set, and a global service has none");
+            refuse(replicas.line, &["replicas"], "is set, but a global service has none");
         }
     }
     if let Some(mode) = text(&["endpoint_mode"]) {
@@ -258,7 +259,7 @@ fn of_deploy(name: &str, yaml: &Yaml) -> Vec<Refused> {
             refuse(
                 mode.line,
                 &["endpoint_mode"],
-                &format!("is {:?}, and docker takes vip or dnsrr", mode.value),
+                &format!("is {:?}, but docker takes vip or dnsrr", mode.value),
             );
         }
     }
@@ -270,7 +271,7 @@ fn of_deploy(name: &str, yaml: &Yaml) -> Vec<Refused> {
     if let Some(condition) = text(&["restart_policy", "condition"]) {
         let known = ["", "none", "on-failure", "any"];
         if !known.contains(&condition.value.as_str()) {
-            let problem = format!("is {:?}, and docker takes any, on-failure or none", condition.value);
+            let problem = format!("is {:?}, but docker takes any, on-failure or none", condition.value);
             refuse(condition.line, &["restart_policy", "condition"], &problem);
         }
     }
@@ -279,14 +280,14 @@ fn of_deploy(name: &str, yaml: &Yaml) -> Vec<Refused> {
         if let Some(action) =
             text(&[config, "failure_action"]).filter(|it| !known.contains(&it.value.as_str()))
         {
-            let problem = format!("is {:?}, and docker takes pause, continue or rollback", action.value);
+            let problem = format!("is {:?}, but docker takes pause, continue or rollback", action.value);
             refuse(action.line, &[config, "failure_action"], &problem);
         }
         let ratio = text(&[config, "max_failure_ratio"]);
         if let Some(ratio) =
             ratio.filter(|it| it.value.parse().is_ok_and(|it: f64| !(0.0..=1.0).contains(&it)))
         {
-            let problem = format!("is {}, and docker takes 0 to 1, such as 0.2", ratio.value);
+            let problem = format!("is {}, but docker takes 0 to 1, such as 0.2", ratio.value);
             refuse(ratio.line, &[config, "max_failure_ratio"], &problem);
         }
     }
@@ -294,12 +295,8 @@ fn of_deploy(name: &str, yaml: &Yaml) -> Vec<Refused> {
         let Some(found) = within(&["resources", kind]) else { continue };
         let asked = resources(Some(found), found.line).value;
         if (1..LEAST_MEMORY).contains(&asked.memory_bytes) {
-            let unit = if asked.memory_bytes < 1 << 20 {
-                "; without a unit a number means bytes: write 512M for MiB"
-            } else {
-                ""
-            };
-            let problem = format!("is {} bytes, and at least 4 MiB are required{unit}", asked.memory_bytes);
+            let unit = if asked.memory_bytes < 1 << 20 { "; add a unit, such as 512M" } else { "" };
+            let problem = format!("is {} bytes, below the minimum of 4 MiB{unit}", asked.memory_bytes);
             let line = found.get("memory").map_or(found.line, |memory| memory.line);
             refuse(line, &["resources", kind, "memory"], &problem);
         }
@@ -352,8 +349,8 @@ pub(super) fn of_resource(kind: Kind, key: &str, line: u32, yaml: &Yaml) -> Opti
                 line: driver.line,
                 path: path(&["networks", key, "driver"]),
                 what: format!(
-                    "network {key} has the driver {}, and services use only networks of the driver overlay; remove a network \
-                     {} that an earlier deployment created",
+                    "network {key} has the driver {}, but services need overlay; also remove {} if an earlier \
+                     deployment created it",
                     driver.value,
                     name.map_or_else(|| format!("STACK_{key}"), |name| name.value)
                 ),
@@ -395,8 +392,8 @@ pub(super) fn overlaps(networks: &[(&str, &Yaml)]) -> Vec<Refused> {
                 continue;
             };
             let what = format!(
-                "the subnet {}/{} of network {key} overlaps {}/{} of network {other}: the managers assign only one of them, and the \
-                 tasks on the other network stay new",
+                "the subnet {}/{} of network {key} overlaps {}/{} of network {other}, so the tasks on one of them \
+                 never start",
                 subnet.addr, subnet.prefix, taken.addr, taken.prefix
             );
             faults.push(Refused { line, path: path(&["networks", key, "ipam"]), what });

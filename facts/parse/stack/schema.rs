@@ -296,7 +296,7 @@ fn map(value: &Yaml, line: u32, keys: &[Key], path: &[String], out: &mut Judged)
                 let since = if path.is_empty() { 4 } else { 7 };
                 out.since.push(At { line: *line, value: (since, name.clone()) });
             }
-            None => refuse(*line, &below, "is a key that docker does not know there", out),
+            None => refuse(*line, &below, "is not a known key", out),
         }
     }
 }
@@ -437,13 +437,13 @@ fn scalar(value: &Yaml, shape: &Shape) -> Option<String> {
         }
         Size => {
             if is_text && !hides(text) && size(text).is_none() {
-                return Some(format!("is {text:?}, and docker takes a size such as 512M or 1.5GiB"));
+                return Some(format!("is {text:?}, but docker takes a size such as 512M or 1.5GiB"));
             }
             is_text
         }
         OneOf(texts) => {
             if is_text && !texts.contains(&text.as_str()) {
-                return Some(format!("is {text:?}, and docker takes {}", texts.join(" or ")));
+                return Some(format!("is {text:?}, but docker takes {}", texts.join(" or ")));
             }
             is_text
         }

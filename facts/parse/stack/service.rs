@@ -116,6 +116,7 @@ fn texts(yaml: &Yaml) -> Vec<At<String>> {
 
 /// Adds the variables of an `env_file`; those under `environment` and of files that were added before stay.
 pub(super) fn add_env_file(service: &mut StackService, file: &At<String>, text: &str) {
+    let text = text.trim_start_matches('\u{feff}');
     for entry in text.lines().map(str::trim_start).filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let (name, value) = entry.split_once('=').unwrap_or((entry, ""));
         let name = name.trim();
@@ -409,7 +410,11 @@ fn host_addresses(yaml: &Yaml) -> Vec<At<Ignored>> {
 
 fn ignored(yaml: &Yaml, mounts: &[(At<StackMount>, String)]) -> Vec<At<Ignored>> {
     // `restart` counts where `deploy.restart_policy` is missing, and only as a reason to restart.
-    let counts = |key: &str, value: &Yaml| key == "restart" && value.text().is_none_or(|text| text != "no");
+    let counts = |key: &str, value: &Yaml| match key {
+        "restart" => value.text().is_none_or(|text| text != "no"),
+        "privileged" => value.text().is_some_and(|text| !is_true(text)),
+        _ => false,
+    };
     let known = yaml.entries().iter();
     let known = known.filter(|(key, _, value)| IGNORED.contains(&key.as_str()) && !counts(key, value));
     let shared = |value: &Yaml| value.text().is_some_and(|mode| mode.contains(':'));
@@ -425,7 +430,7 @@ fn ignored(yaml: &Yaml, mounts: &[(At<StackMount>, String)]) -> Vec<At<Ignored>>
     ignored.extend(ignored_before(yaml));
     for (mount, options) in mounts {
         if options.split(',').any(|option| matches!(option, "z" | "Z")) {
-            ignored.push(At { line: mount.line, value: Ignored::Label(options.clone()) });
+            ignored.push(At { line: mount.line, value: Ignored::Label });
         }
     }
     ignored

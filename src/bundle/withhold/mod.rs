@@ -7,7 +7,7 @@ mod values;
 pub(crate) use results::leave_unknown;
 pub(super) use results::note_changes;
 
-use crate::redact::edit_text;
+use crate::redact::{edit_text, is_stack_file};
 use facts::app::PROGRAMS;
 use facts::artifact::{self, Artifact as _};
 use facts::bundle::{Bundle, Entry};
@@ -58,7 +58,7 @@ fn withhold_values(bundle: &mut Bundle, snapshot: &Snapshot) -> Harmless {
         let name = name.as_str();
         values.everywhere = name == artifact::DaemonJson::PATH;
         let of_programs = [artifact::Apps::PATH, artifact::EngineProcess::PATH].contains(&name);
-        if name == artifact::Stack::PATH {
+        if is_stack_file(name) {
             edit_text(content, |text| facts::parse::withhold_compose(text, &mut values.harmless));
         } else if name.starts_with(MOUNTED_FILES) {
             let mut entries = bundle.manifest.entries.iter();

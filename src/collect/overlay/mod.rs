@@ -116,7 +116,11 @@ async fn namespaces(session: &Session) -> Result<BTreeMap<String, PathBuf>, Why>
 
 fn names(directory: &Path) -> Result<BTreeMap<String, PathBuf>, Why> {
     let doing = format!("read {}", directory.display());
-    let entries = std::fs::read_dir(directory).map_err(|error| why(&error, &doing))?;
+    let entries = match std::fs::read_dir(directory) {
+        // The engine creates the folder with its first container.
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(BTreeMap::new()),
+        entries => entries.map_err(|error| why(&error, &doing))?,
+    };
     let named = |entry: io::Result<std::fs::DirEntry>| {
         let entry = entry.ok()?;
         Some((entry.file_name().into_string().ok()?, entry.path()))
