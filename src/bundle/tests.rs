@@ -181,7 +181,7 @@ fn a_bundle_of_format_1_gives_the_report_of_today() {
         crate::report::Format::render(&crate::report::Json, &diagnosis, &mut out).unwrap();
         String::from_utf8(out).unwrap()
     };
-    assert_eq!(report("format-1/demo.tar.zst"), report("demo.tar.zst"));
+    assert_eq!(report("format-1/demo.tar.zst"), report("no-leader.tar.zst"));
 }
 
 #[test]

@@ -15,6 +15,12 @@ use crate::terminal::Terminal;
 use std::io::{self, Write};
 use std::time::Instant;
 
+/// Whether a fix begins where the remedy does. One that has only the last resort of a remedy must not be offered first.
+fn begins_here(plan: &Plan) -> bool {
+    let first = plan.finding.remedy.as_ref().and_then(|remedy| remedy.steps.first());
+    first.is_some() && plan.here.first() == first
+}
+
 impl Output {
     /// Writes the report to standard output and every report that goes into a file. A report that cannot be written does
     /// not stop the others. `live` where the facts were collected on this host, now.
@@ -27,7 +33,7 @@ impl Output {
         out: &mut dyn Write,
     ) -> Result<(), ExpectedError> {
         let host = &diagnosis.header.host;
-        let fixable = || Plan::all(diagnosis, host).iter().any(|plan| !plan.here.is_empty());
+        let fixable = || Plan::all(diagnosis, host).first().is_some_and(begins_here);
         let page = Page { here: live.then(|| Here { fixable: fixable() }), ..self.page(began) };
         let shown = self.writer(self.format, page, policy).render(diagnosis, out).and_then(|()| out.flush());
         let mut failed = Vec::new();

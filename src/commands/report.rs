@@ -19,6 +19,9 @@ use tokio::signal::unix::{SignalKind, signal};
 
 pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCode, ExpectedError> {
     let policy = Policy::of(&run.gate, checks).map_err(|error| match checks {
+        [level] if run.fix == Some(None) && <Level as clap::ValueEnum>::from_str(level, false).is_ok() => {
+            ExpectedError::usage(format!("a level follows --fix with an equals sign: --fix={level}"))
+        }
         // Only a check or a category can be wrong where the options alone are right.
         [name] if !name.contains(['/', '!']) && Policy::of(&run.gate, &[]).is_ok() => {
             ExpectedError::usage(format!(
@@ -231,7 +234,7 @@ pub(super) fn merge(merge: &Merge, began: Instant) -> Result<ExitCode, ExpectedE
 }
 
 pub(super) fn demo(output: &Output, began: Instant) -> Result<ExitCode, ExpectedError> {
-    let diagnosis = examine::diagnose(&recorded::bundle()?);
+    let diagnosis = recorded::diagnosis()?;
     show(&diagnosis, &Policy::default(), output, false, began)
 }
 

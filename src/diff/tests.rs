@@ -2,7 +2,7 @@ use super::{Area, Difference, Read, of};
 use facts::bundle::Bundle;
 
 fn demo() -> Bundle {
-    crate::demo::bundle().unwrap()
+    crate::demo::without_leader().unwrap()
 }
 
 fn edited(artifact: &str, from: &str, to: &str) -> Bundle {

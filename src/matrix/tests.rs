@@ -2,9 +2,9 @@ use super::*;
 use facts::bundle::{ArtifactStatus, Bundle, Entry};
 use facts::{Need, Snapshot};
 
-/// The paths of the demo bundle, with some artifacts replaced.
+/// The paths of a swarm without a leader, with some artifacts replaced.
 fn paths(put: &[(Need, &str, &str)]) -> Matrix {
-    let mut bundle: Bundle = crate::demo::bundle().unwrap();
+    let mut bundle: Bundle = crate::demo::without_leader().unwrap();
     for (need, artifact, content) in put {
         bundle.manifest.entries.retain(|entry| entry.need != *need);
         let entry = Entry {

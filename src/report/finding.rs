@@ -46,6 +46,14 @@ pub(super) fn write(
     Ok(())
 }
 
+/// An info in one line, for a report that has worse findings.
+pub(super) fn brief(writer: &mut ReportWriter<'_>, finding: &Finding) -> io::Result<()> {
+    let symbol = format!("{} ", writer.symbol(Symbol::Severity(finding.severity)));
+    let text = format!(" {} {}: {}", writer.symbol(Symbol::Between), finding.subject, finding.summary);
+    let check = super::linked(Style::Plain, &finding.check);
+    writer.flow(Indent(0, 2), &[Span::new(Style::of(finding.severity), symbol), check, Span::plain(text)])
+}
+
 /// A cause and all that belongs to it, as clean lines of text for formats that hold text.
 pub(super) fn plain(cause: &Cause, taken: Timestamp) -> io::Result<Vec<String>> {
     let mut text = Vec::new();

@@ -2,7 +2,7 @@
 
 use crate::judge::Cause;
 use crate::terminal::text::count;
-use checks::{Finding, Subject};
+use checks::{Finding, Severity, Subject};
 
 /// How many of the nodes are named.
 const NAMED: usize = 12;
@@ -19,6 +19,13 @@ pub(super) fn grouped(causes: &[Cause]) -> impl Iterator<Item = &[Cause]> {
             && one.consequences.len() == next.consequences.len()
             && felt.into_iter().all(|(one, next)| same(one, next))
     })
+}
+
+/// Whether a group is more than an info. Only these count as root causes.
+pub(super) fn is_problem(group: &[Cause]) -> bool {
+    let mut findings =
+        group.iter().flat_map(|cause| std::iter::once(&cause.finding).chain(&cause.consequences));
+    findings.any(|finding| finding.severity > Severity::Info)
 }
 
 /// A finding without the name of its node.

@@ -1,6 +1,6 @@
 //! The verdict, in one line.
 
-use super::grouping::grouped;
+use super::grouping::{grouped, is_problem};
 use super::tally::Tally;
 use crate::judge::Diagnosis;
 use crate::terminal::text::count;
@@ -18,8 +18,8 @@ pub(super) struct Headline {
 /// The headline of a diagnosis.
 pub(super) fn headline(diagnosis: &Diagnosis) -> Headline {
     let tally = Tally::of(diagnosis);
-    let found = diagnosis.all_findings().count();
-    let causes = grouped(&diagnosis.findings).count();
+    let found = tally.errors + tally.warnings;
+    let causes = grouped(&diagnosis.findings).filter(|group| is_problem(group)).count();
     let worst = diagnosis.all_findings().map(|finding| finding.severity).max();
     let incomplete = match tally.incomplete {
         0 => String::new(),
@@ -27,8 +27,8 @@ pub(super) fn headline(diagnosis: &Diagnosis) -> Headline {
     };
     let (style, symbol, verdict, rest) = match worst {
         Some(severity @ Severity::Error) => {
-            let of = if found == causes { String::new() } else { format!(" ({})", count(found, "finding")) };
-            let first = if causes > 1 { " Fix #1 first." } else { "" };
+            let of = if found <= causes { String::new() } else { format!(" ({})", count(found, "finding")) };
+            let first = if causes > 1 { " Start with the first." } else { "" };
             let rest = format!(": {}{of}.{first}{incomplete}", count(causes, "root cause"));
             (Style::Red, Symbol::Severity(severity), "Unhealthy", rest)
         }
@@ -45,7 +45,7 @@ pub(super) fn headline(diagnosis: &Diagnosis) -> Headline {
         // What was not seen is never called healthy.
         None if tally.incomplete > 0 => {
             let of = format!("{} of {}", tally.incomplete, count(diagnosis.verdicts.len(), "check"));
-            let rest = format!(": no problem found, but {of} could not run completely.");
+            let rest = format!(": no problem found, but {of} did not complete.");
             (Style::Yellow, Symbol::Unknown, "Incomplete", rest)
         }
         None if tally.ignored > 0 => {

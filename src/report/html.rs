@@ -33,6 +33,7 @@ pub struct Html {
 impl Format for Html {
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         let host = markup(diagnosis.header.host.as_str());
+        let diagnosis = &*super::names::named(diagnosis);
         let Headline { symbol, verdict, rest, .. } = headline(diagnosis);
         // Nothing in the page may fetch or run anything, even if something were to slip through.
         writeln!(

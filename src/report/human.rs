@@ -2,15 +2,18 @@
 //! could not be checked, and last, where a terminal ends, what to do.
 
 use super::headline::{Headline, headline};
-use super::{Detail, Format, Page, finding, grouping, ignored, peers, summary, verdicts};
-use crate::judge::{Cause, Diagnosis, Header};
+use super::{Detail, Format, Page, finding, grouping, ignored, names, peers, summary, verdicts};
+use crate::judge::{Cause, Diagnosis};
 use crate::terminal::steps;
-use crate::terminal::text::{count, utc};
+use crate::terminal::text::{columns, count, duration, utc};
 use crate::terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
+use facts::Need;
 use std::io::{self, Write};
 
 /// How many of the nodes that are judged together are named.
 const NAMED: usize = 12;
+/// The rows of a small terminal, without that of the prompt.
+const SCREEN: usize = 23;
 
 /// The report for people.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,35 +24,102 @@ pub struct Human {
 
 impl Format for Human {
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-        let Page { verbose, quiet, terminal, .. } = self.page;
-        let mut writer = ReportWriter::new(out, terminal);
-        if quiet {
-            return quietly(&mut writer, diagnosis, &self.page);
+        let (page, diagnosis) = (&self.page, &*names::named(diagnosis));
+        let mut writer = ReportWriter::new(out, page.terminal);
+        if page.quiet {
+            return quietly(&mut writer, diagnosis, page);
         }
-        head(&mut writer, &diagnosis.header)?;
+        head(&mut writer, diagnosis, page.verbose)?;
         members(&mut writer, diagnosis)?;
         not_examined(&mut writer, diagnosis)?;
-        writer.blank()?;
-        verdict(&mut writer, diagnosis)?;
-        let detail = Detail { verbose, taken: diagnosis.header.taken };
-        for (at, group) in grouping::grouped(&diagnosis.findings).enumerate() {
-            causes(&mut writer, at + 1, group, detail)?;
-        }
-        peers::write(&mut writer, &diagnosis.header, verbose)?;
-        verdicts::unknown(&mut writer, diagnosis, verbose)?;
-        if verbose {
-            verdicts::quiet(&mut writer, diagnosis)?;
-        }
-        ignored::write(&mut writer, diagnosis)?;
-        super::timeline::mention(&mut writer, diagnosis.timeline.as_ref())?;
-        if !diagnosis.next.is_empty() {
-            writer.blank()?;
-            writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "No obstacle found. Next:")])?;
-            steps(&mut writer, 0, &diagnosis.next)?;
+        let is_clean = diagnosis.findings.is_empty()
+            && diagnosis.ignored.is_empty()
+            && diagnosis.open().next().is_none();
+        if is_clean && !page.verbose {
+            return healthy(&mut writer, diagnosis, page);
         }
         writer.blank()?;
-        summary::write(&mut writer, diagnosis, &self.page)
+        verdict(&mut writer, diagnosis, None)?;
+        let mut rest = Vec::new();
+        body(&mut ReportWriter::new(&mut rest, page.terminal), diagnosis, page)?;
+        let before = rest.len();
+        summary::write(&mut ReportWriter::new(&mut rest, page.terminal), diagnosis, page, false)?;
+        if rows(&rest, page) > SCREEN {
+            rest.truncate(before);
+            summary::write(&mut ReportWriter::new(&mut rest, page.terminal), diagnosis, page, true)?;
+        }
+        out.write_all(&rest)
     }
+}
+
+/// How many rows of the terminal a text takes: commands are not wrapped, and the terminal breaks them.
+fn rows(text: &[u8], page: &Page) -> usize {
+    let width = usize::from(page.terminal.width).max(1);
+    // Escapes count as text, which errs towards repeating the cause.
+    String::from_utf8_lossy(text).lines().map(|line| columns(line).div_ceil(width).max(1)).sum()
+}
+
+/// All between the verdict and the last lines.
+fn body(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io::Result<()> {
+    let verbose = page.verbose;
+    let detail = Detail { verbose, taken: diagnosis.header.taken };
+    let (problems, infos): (Vec<_>, Vec<_>) =
+        grouping::grouped(&diagnosis.findings).partition(|group| grouping::is_problem(group));
+    let (full, brief) = if verbose || problems.is_empty() {
+        ([problems, infos].concat(), Vec::new())
+    } else {
+        (problems, infos)
+    };
+    for (at, group) in full.into_iter().enumerate() {
+        causes(writer, at + 1, group, detail)?;
+    }
+    if !brief.is_empty() {
+        writer.blank()?;
+    }
+    for group in brief {
+        group.iter().take(1).try_for_each(|cause| finding::brief(writer, &cause.finding))?;
+        grouping::elsewhere(group, "")
+            .into_iter()
+            .try_for_each(|others| writer.flow(Indent(2, 4), &[Span::plain(others)]))?;
+    }
+    if !diagnosis.header.peers.is_empty() {
+        writer.blank()?;
+    }
+    peers::write(writer, &diagnosis.header, verbose)?;
+    verdicts::unknown(writer, diagnosis, verbose)?;
+    if verbose {
+        verdicts::quiet(writer, diagnosis)?;
+    }
+    ignored::write(writer, diagnosis)?;
+    super::timeline::mention(writer, diagnosis.timeline.as_ref())?;
+    go_on(writer, diagnosis)?;
+    writer.blank()
+}
+
+/// The rest of a report without findings or gaps.
+fn healthy(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io::Result<()> {
+    verdict(writer, diagnosis, page.elapsed_ms)?;
+    peers::write(writer, &diagnosis.header, false)?;
+    summary::other_nodes(writer, diagnosis)?;
+    ignored::write(writer, diagnosis)?;
+    super::timeline::mention(writer, diagnosis.timeline.as_ref())?;
+    go_on(writer, diagnosis)
+}
+
+/// What a preflight was for, where it found nothing in the way.
+fn go_on(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
+    if diagnosis.next.is_empty() {
+        return Ok(());
+    }
+    writer.blank()?;
+    let is_complete = diagnosis.open().next().is_none();
+    let lead = if is_complete {
+        "No obstacle found. Next:"
+    } else {
+        "No obstacle found by the complete checks. Next:"
+    };
+    writer.flow(Indent(0, 2), &[Span::new(Style::Bold, lead)])?;
+    steps(writer, 0, &diagnosis.next)
 }
 
 /// The verdict and the last lines; nothing where nothing was found and nothing is incomplete.
@@ -58,8 +128,8 @@ fn quietly(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) ->
         return Ok(());
     }
     not_examined(writer, diagnosis)?;
-    verdict(writer, diagnosis)?;
-    summary::write(writer, diagnosis, page)
+    verdict(writer, diagnosis, None)?;
+    summary::write(writer, diagnosis, page, true)
 }
 
 /// A root cause, and on which other nodes it is the same; with `-v` each of them in full, under the same number.
@@ -111,29 +181,31 @@ fn not_examined(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Res
     }
 }
 
-/// Where, when and on what, in lines to be pasted into a chat.
-fn head(writer: &mut ReportWriter<'_>, header: &Header) -> io::Result<()> {
+/// Where, when and on what, in lines to be pasted into a chat. Ids, the API and the system are for `-v`.
+fn head(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, verbose: bool) -> io::Result<()> {
+    let header = &diagnosis.header;
+    let tool = concat!("swarm-doctor ", env!("CARGO_PKG_VERSION")).to_owned();
+    if diagnosis.collected.keys().eq([&Need::Stack]) {
+        return writer.items(Indent(0, 2), vec![Span::plain(tool), Span::plain("stack files alone")]);
+    }
     let engine = match (&header.engine, &header.api) {
-        (Some(engine), Some(api)) => format!("engine {engine} (API {api})"),
-        (Some(engine), None) => format!("engine {engine}"),
+        (Some(engine), Some(api)) if verbose => format!("engine {engine} (API {api})"),
+        (Some(engine), _) => format!("engine {engine}"),
         (None, _) => "engine unknown".to_owned(),
     };
     let role = if header.role == "unknown" { "role unknown".to_owned() } else { header.role.clone() };
-    let tool = concat!("swarm-doctor ", env!("CARGO_PKG_VERSION")).to_owned();
     let named = |name: &str, value: Option<&str>| {
         value.filter(|v| !v.is_empty()).map(|value| format!("{name}{value}"))
     };
+    let ids = [named("node ", header.node_id.as_deref()), named("cluster ", header.cluster_id.as_deref())];
     let lines = [
         vec![Some(tool), Some(header.host.to_string()), Some(role), Some(engine)],
-        vec![named("node ", header.node_id.as_deref()), named("cluster ", header.cluster_id.as_deref())],
+        ids.into_iter().chain([named("", Some(&header.os))]).filter(|_| verbose).collect(),
         vec![
-            named("advertises ", header.node_addr.as_deref()),
-            named("", Some(&header.os)),
+            named("", header.node_addr.as_deref()),
             named("kernel ", Some(&header.kernel)),
-        ],
-        vec![
-            Some(format!("taken {}", utc(header.taken))),
-            header.unprivileged.then(|| "not root: facts that need root are missing".to_owned()),
+            Some(utc(header.taken)),
+            header.unprivileged.then(|| "not root".to_owned()),
         ],
     ];
     for line in lines {
@@ -143,9 +215,13 @@ fn head(writer: &mut ReportWriter<'_>, header: &Header) -> io::Result<()> {
     Ok(())
 }
 
-fn verdict(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
+fn verdict(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, elapsed_ms: Option<u64>) -> io::Result<()> {
     let Headline { style, symbol, verdict, rest } = headline(diagnosis);
     let verdict = Span::solid(style, format!("{} {verdict}", writer.symbol(symbol)));
+    let rest = match elapsed_ms {
+        Some(elapsed) => format!("{} ({}).", rest.trim_end_matches('.'), duration(elapsed)),
+        None => rest,
+    };
     writer.flow(Indent(0, 2), &[verdict, Span::plain(rest)])
 }
 
@@ -154,7 +230,6 @@ mod tests {
     use super::*;
     use crate::report::{Here, explain, list, sample};
     use crate::terminal::Terminal;
-    use crate::terminal::text::columns;
 
     const PLAIN: Page = Page { elapsed_ms: Some(84), ..Page::PLAIN };
 
@@ -202,17 +277,57 @@ mod tests {
             shown.starts_with(concat!(
                 "swarm-doctor ",
                 env!("CARGO_PKG_VERSION"),
-                " · m1 · manager (leader) · engine 28.5.2 (API 1.51)\n"
+                " · m1 · manager (leader) · engine 28.5.2\n"
             )),
             "{shown}"
         );
-        let last = "\n2 errors, 7 warnings · 1 check passed, 2 incomplete, 1 skipped · 84 ms\n\
-            \x20 1 ✗ m3                swarm/stale-advertise-addr  raft knows this manager as …\n\
-            \x20 2 ! service …         dns/upstream-dead           10.0.0.53 has not answered …\n\
-            Start with 1, on m1:  docker node demote m3\n\
-            More: swarm-doctor explain swarm/stale-advertise-addr ·\n\
-            \x20 Apply here: swarm-doctor run --fix\n";
-        assert!(shown.ends_with(last), "{shown}");
+        assert!(shown.ends_with(" first:\n  swarm-doctor run --fix\n"), "{shown}");
+    }
+
+    #[test]
+    fn the_last_screen_has_the_cause_its_proof_and_the_whole_first_step() {
+        let demo = crate::examine::diagnose(&crate::demo::without_leader().unwrap());
+        for diagnosis in [sample::rich(), sample::warned(), demo] {
+            let shown = shown(PLAIN, &diagnosis);
+            let lines: Vec<&str> = shown.lines().collect();
+            let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
+            let screen = words(&lines[lines.len().saturating_sub(SCREEN)..].join(" "));
+            let named = names::named(&diagnosis);
+            let first = &named.findings[0].finding;
+            let proof = crate::report::evidence::text(&first.evidence()[0]);
+            assert!(screen.contains(&words(&first.summary)), "{shown}");
+            assert!(screen.contains(proof.split(' ').next().unwrap()), "{shown}");
+            if let Some(step) = first.remedy.as_ref().and_then(|remedy| remedy.steps.first()) {
+                assert!(
+                    screen.ends_with(&words(&format!("{} {}", step.text(), step.commands().join(" ")))),
+                    "{shown}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn the_demo_is_a_closed_port_with_its_rule_on_two_screens() {
+        let shown = shown(PLAIN, &crate::demo::diagnosis().unwrap());
+        assert!(shown.lines().count() <= 48, "{shown}");
+        assert!(shown.ends_with("iptables -D INPUT -p udp --dport 7946 -j DROP\n"), "{shown}");
+    }
+
+    #[test]
+    fn a_node_has_its_name_although_no_leader_lists_it() {
+        let shown = shown(PLAIN, &crate::examine::diagnose(&crate::demo::without_leader().unwrap()));
+        assert!(shown.contains("node1 -> node2 ") && shown.contains("Next, on node2 "), "{shown}");
+    }
+
+    #[test]
+    fn an_info_is_no_root_cause_and_gives_no_next_step() {
+        let mut diagnosis = sample::rich();
+        diagnosis.findings[1].finding.severity = checks::Severity::Info;
+        assert!(shown(PLAIN, &diagnosis).contains("Unhealthy: 1 root cause "));
+        diagnosis.findings[0].finding.severity = checks::Severity::Info;
+        diagnosis.findings[0].consequences.clear();
+        let shown = shown(Page { here: Some(Here { fixable: true }), ..PLAIN }, &diagnosis);
+        assert!(!shown.contains("Next") && !shown.contains("--fix"), "{shown}");
     }
 
     #[test]
@@ -220,8 +335,11 @@ mod tests {
         let quiet = Page { quiet: true, ..PLAIN };
         assert_eq!(shown(quiet, &sample::healthy()), "");
         let brief = shown(quiet, &sample::rich());
-        assert!(brief.starts_with("✗ Unhealthy: 2 root causes (9 findings). Fix #1 first."), "{brief}");
-        assert!(brief.contains("Start with 1, on m1:") && !brief.contains("Evidence"), "{brief}");
+        assert!(
+            brief.starts_with("✗ Unhealthy: 2 root causes (9 findings). Start with the first."),
+            "{brief}"
+        );
+        assert!(brief.contains("Next, on m1 (") && !brief.contains("Evidence"), "{brief}");
         assert!(shown(quiet, &sample::blind()).starts_with("? Incomplete"));
     }
 
@@ -230,7 +348,7 @@ mod tests {
         let shown = shown(PLAIN, &sample::rich());
         assert!(shown.contains("2 root causes (9 findings)"), "{shown}");
         assert!(shown.contains(" 2 checks incomplete."), "{shown}");
-        assert!(shown.contains("\nIncomplete: 2 checks, because"), "{shown}");
+        assert!(shown.contains("\nIncomplete: 2 checks (-v"), "{shown}");
     }
 
     #[test]
@@ -304,9 +422,9 @@ mod tests {
     #[test]
     fn a_healthy_swarm_is_called_healthy() {
         let shown = shown(PLAIN, &sample::healthy());
-        assert!(shown.contains("✓ Healthy: 2 checks passed."), "{shown}");
-        assert!(shown.contains("Peers: 2 of 2 reachable on every path that was tested"), "{shown}");
-        assert!(shown.lines().count() < 16, "{shown}");
+        assert!(shown.contains("✓ Healthy: 2 checks passed (84 ms)."), "{shown}");
+        assert!(shown.contains("Peers: 2 of 2 reachable on every tested path"), "{shown}");
+        assert!(shown.lines().count() <= 5, "{shown}");
     }
 
     #[test]
@@ -321,7 +439,7 @@ mod tests {
         assert!(
             shown
                 .replace("\n  ", " ")
-                .contains("? Incomplete: no problem found, but 12 of 12 checks could not run completely."),
+                .contains("? Incomplete: no problem found, but 12 of 12 checks did not complete."),
             "{shown}"
         );
         assert!(!shown.contains("Healthy"), "{shown}");

@@ -1,8 +1,9 @@
 //! The report for tickets.
 
 use super::headline::headline;
+use super::incomplete::{Reason, reasons};
 use super::tally::Tally;
-use super::{Format, TOOL_VERSION, evidence, finding, grouping, remedy};
+use super::{Format, TOOL_VERSION, evidence, finding, grouping, names, remedy};
 use crate::judge::{Cause, Diagnosis, Ignored};
 use crate::terminal::text::{clean, count, cut, utc};
 use checks::{Finding, Step};
@@ -20,6 +21,7 @@ pub struct Markdown;
 
 impl Format for Markdown {
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
+        let diagnosis = &*names::named(diagnosis);
         let header = &diagnosis.header;
         let headline = headline(diagnosis);
         writeln!(out, "# Docker Swarm report of {}\n", text(header.host.as_str()))?;
@@ -42,14 +44,14 @@ impl Format for Markdown {
                 writeln!(out, "{}\n", text(&others))?;
             }
         }
-        let open: Vec<_> = diagnosis.open().collect();
-        if !open.is_empty() {
+        if diagnosis.open().next().is_some() {
             writeln!(out, "## Incomplete\n")?;
-            for verdict in open {
-                let mut reasons: Vec<String> =
-                    verdict.unknown.iter().map(|(_, gap)| gap.why.to_string()).collect();
-                reasons.dedup();
-                writeln!(out, "- {}: {}", code(&verdict.check), text(&reasons.join("; ")))?;
+            for (subject, gap) in diagnosis.not_examined() {
+                writeln!(out, "- {}", text(&format!("{subject} was not examined: {}", gap.why)))?;
+            }
+            for (Reason { what, advice }, checks) in reasons(diagnosis) {
+                let advice = advice.map(|advice| format!("; {advice}")).unwrap_or_default();
+                writeln!(out, "- {}: {}", count(checks, "check"), text(&format!("{what}{advice}")))?;
             }
             writeln!(out)?;
         }
@@ -79,7 +81,7 @@ fn one(number: usize, cause: &Cause, taken: Timestamp, out: &mut dyn Write) -> i
     proofs(found, taken, out)?;
     if let Some(remedy) = &found.remedy {
         writeln!(out, "Remedy: **{}**\n", text(&remedy.title))?;
-        writeln!(out, "Risk: {}\n", text(&remedy::risk(remedy)))?;
+        writeln!(out, "{}\n", text(&remedy::risk(remedy)))?;
         for (at, step) in remedy.steps.iter().enumerate() {
             act(at + 1, step, out)?;
         }
@@ -146,14 +148,17 @@ fn ticks(text: &str) -> usize {
 fn text(prose: &str) -> String {
     const COMMENT: &str = "<!---->";
     let prose = clean(prose.trim(), false);
-    // A number and a dot begin a list.
+    // A number, a dot and a space begin a list.
     let digits = prose.len() - prose.trim_start_matches(|char: char| char.is_ascii_digit()).len();
     let mut shown = String::with_capacity(prose.len() + 16);
     let mut before = ' ';
     for (at, char) in prose.char_indices() {
         match char {
             '@' | '#' | '!' => shown.extend(['\\', char]),
-            '-' | '=' | '.' if at == if char == '.' { digits } else { 0 } => shown.extend(['\\', char]),
+            '-' | '=' if at == 0 => shown.extend(['\\', char]),
+            '.' if at == digits && prose[at + 1..].chars().next().is_none_or(char::is_whitespace) => {
+                shown.extend(['\\', char]);
+            }
             '\\' | '`' | '*' | '_' | '{' | '}' | '[' | ']' | '<' | '>' | '(' | ')' | '+' | '|' | '~'
             | '&' | '$' => {
                 shown.extend(['\\', char]);
@@ -177,10 +182,8 @@ mod tests {
 
     #[test]
     fn prose_stays_prose() {
-        assert_eq!(
-            text("10.0.0.1:7946/tcp of web-1 is shut"),
-            "10.0.0.1:7946/tcp of web-1 is shut".replacen('.', "\\.", 1)
-        );
+        assert_eq!(text("10.0.0.1:7946/tcp of web-1 is shut"), "10.0.0.1:7946/tcp of web-1 is shut");
+        assert_eq!(text("10. of web"), "10\\. of web");
         assert_eq!(text("- http://x @team #1"), "\\- http:/<!---->/x \\@<!---->team \\#<!---->1");
         assert_eq!(text("<b>*a*</b>\n# b"), "\\<b\\>\\*a\\*\\</b\\>⏎\\#<!----> b");
     }

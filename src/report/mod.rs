@@ -10,6 +10,7 @@ mod headline;
 mod html;
 mod human;
 mod ignored;
+mod incomplete;
 mod json;
 mod jsonl;
 mod junit;
@@ -18,6 +19,7 @@ mod log_line;
 mod markdown;
 mod matrix;
 mod nagios;
+mod names;
 mod older;
 mod paste;
 mod peers;
@@ -117,7 +119,7 @@ pub struct Page {
 /// What the reader can do on this host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Here {
-    /// Whether `run --fix` can apply a remedy.
+    /// Whether `run --fix` begins with the first step of the first remedy.
     pub fixable: bool,
 }
 

@@ -13,7 +13,7 @@ const MANY: usize = 20;
 /// plane is dead.
 const ALWAYS: [Layer; 4] = [Layer::Icmp, Layer::GossipTcp, Layer::Vxlan, Layer::Mtu];
 
-/// Writes the table; nothing where there are no peers.
+/// Writes the table; one line where all paths work, and nothing where there are no peers.
 pub(super) fn write(writer: &mut ReportWriter<'_>, header: &Header, verbose: bool) -> io::Result<()> {
     if header.peers.is_empty() {
         return Ok(());
@@ -21,9 +21,11 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, header: &Header, verbose: boo
     let all = header.peers.len();
     let reachable = header.peers.iter().filter(|peer| peer.all_open).count();
     let few = verbose || all <= MANY;
-    writer.blank()?;
-    let text = format!("{reachable} of {all} reachable on every path that was tested");
+    let text = format!("{reachable} of {all} reachable on every tested path");
     writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Peers: "), Span::plain(text)])?;
+    if reachable == all && !verbose {
+        return Ok(());
+    }
     let known = |layer: &Layer| {
         let mut paths = header.peers.iter().flat_map(|peer| &peer.paths);
         ALWAYS.contains(layer)

@@ -3,7 +3,7 @@
 use crate::terminal::steps;
 use crate::terminal::text::sentence;
 use crate::terminal::writer::{Indent, ReportWriter, Span, Style};
-use checks::{Remedy, Risk};
+use checks::{Remedy, Risk, Step};
 use std::io;
 
 /// Writes a remedy.
@@ -16,8 +16,7 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, indent: usize, remedy: &Remed
         Risk::Destructive => Style::Red,
     };
     let risk = [
-        Span::plain("Risk: "),
-        Span::solid(style, format!("{}.", remedy.risk.as_str())),
+        Span::solid(style, label(remedy.risk)),
         Span::plain(if remedy.impact.is_empty() { "" } else { " " }),
         Span::plain(sentence(&remedy.impact)),
     ];
@@ -25,7 +24,21 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, indent: usize, remedy: &Remed
     steps(writer, indent, &remedy.steps)
 }
 
-/// The risk of a remedy with its impact: `safe. Running tasks are not affected.`
+/// `step 1 of 3`, where the first way of a remedy has more steps than one.
+pub(super) fn first_of(remedy: &Remedy) -> Option<String> {
+    let steps = remedy.steps.iter().take_while(|step| !matches!(step, Step::Alternative { .. })).count();
+    (steps > 1).then(|| format!("step 1 of {steps}"))
+}
+
+/// "Manual" says who applies a remedy, and is no risk.
+fn label(risk: Risk) -> String {
+    match risk {
+        Risk::Manual => "Manual step.".to_owned(),
+        risk => format!("Risk: {}.", risk.as_str()),
+    }
+}
+
+/// The risk of a remedy with its impact: `Risk: safe. Running tasks are not affected.`
 pub(super) fn risk(remedy: &Remedy) -> String {
-    format!("{}. {}", remedy.risk.as_str(), sentence(&remedy.impact)).trim_end().to_owned()
+    format!("{} {}", label(remedy.risk), sentence(&remedy.impact)).trim_end().to_owned()
 }

@@ -4,6 +4,7 @@ use super::{Format, Page, grouping, summary};
 use crate::judge::Diagnosis;
 use crate::terminal::text::count;
 use crate::terminal::writer::{ReportWriter, Span, Style, Symbol};
+use checks::{Finding, Severity};
 use std::io::{self, Write};
 
 /// The short report. Lines are not wrapped, so that they can be searched.
@@ -29,9 +30,7 @@ impl Format for Short {
                 parts.push(count(more, "consequence"));
             }
             parts.extend(grouping::elsewhere(group, ""));
-            let steps = || finding.remedy.iter().flat_map(|remedy| &remedy.steps);
-            let first = steps().find_map(|step| Some((step.target(), step.commands().into_iter().next()?)));
-            let fix = first.map(|(node, command)| (format!(" | on {node}: "), command)).unwrap_or_default();
+            let fix = first_step(finding).unwrap_or_default();
             writer.whole(&[
                 Span::new(Style::of(finding.severity), format!("{symbol} {}", finding.severity.as_str())),
                 Span::plain(format!(" ({}) ", finding.confidence.as_str())),
@@ -41,8 +40,23 @@ impl Format for Short {
                 Span::new(Style::Cyan, fix.1),
             ])?;
         }
-        summary::line(&mut writer, diagnosis, self.page.elapsed_ms)
+        let between = Span::plain(format!(" {} ", writer.symbol(Symbol::Between)));
+        let tally = summary::tally(diagnosis, self.page.elapsed_ms);
+        let line: Vec<_> = tally.into_iter().flat_map(|item| [between.clone(), item]).skip(1).collect();
+        writer.whole(&line)
     }
+}
+
+/// Where the first step runs, and its command. A step of several commands is named in words: one of them alone may do nothing.
+fn first_step(finding: &Finding) -> Option<(String, String)> {
+    let remedy = finding.remedy.as_ref().filter(|_| finding.severity > Severity::Info)?;
+    let step = remedy.steps.first()?;
+    let number = super::remedy::first_of(remedy).map(|number| format!("{number}, ")).unwrap_or_default();
+    let place = format!(" | {number}on {}: ", step.target());
+    Some(match step.commands().as_slice() {
+        [command] => (place, command.clone()),
+        _ => (format!("{place}{}", step.text()), String::new()),
+    })
 }
 
 #[cfg(test)]
@@ -60,7 +74,7 @@ mod tests {
         assert_eq!(
             lines[0],
             "✗ error (high) swarm/stale-advertise-addr m3: raft knows this manager as 192.0.2.3:2377, which no \
-             interface holds; 7 consequences | on m1: docker node demote m3"
+             interface holds; 7 consequences | step 1 of 3, on m1: docker node demote m3"
         );
         assert_eq!(lines.last(), Some(&"2 errors, 7 warnings · 1 check passed, 2 incomplete, 1 skipped"));
         assert!(!shown.contains('\u{1b}') && !shown.contains('\u{202e}'), "{shown}");

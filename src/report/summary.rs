@@ -1,54 +1,61 @@
-//! The last lines of a report, which are what an operator sees on a small screen: the tally, the root causes by number,
-//! and what to run first.
+//! The last lines of a report, which are what an operator sees on a small screen: the tally, the first root cause with its
+//! proof, and what to do next. The most important stands last.
 
-use super::Page;
-use super::grouping::grouped;
+use super::grouping::{grouped, is_problem};
 use super::tally::Tally;
-use crate::judge::{Cause, Diagnosis, Status};
+use super::{Page, evidence};
+use crate::judge::{Diagnosis, Status};
 use crate::terminal::text::{columns, count, cut_end, duration};
 use crate::terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
-use checks::Finding;
+use checks::{Finding, Remedy, Risk, Severity};
 use std::io;
 
-/// How many root causes are listed.
-const LISTED: usize = 10;
-/// How wide the columns of the subject and of the check may be.
-const COLUMNS: (usize, usize) = (16, 30);
-/// The least room for a summary that is worth showing.
-const SUMMARY: usize = 16;
+/// How many further root causes are listed.
+const LISTED: usize = 5;
 
-/// Writes the last lines.
-pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io::Result<()> {
-    line(writer, diagnosis, page.elapsed_ms)?;
-    let groups: Vec<&[Cause]> = grouped(&diagnosis.findings).collect();
-    let firsts: Vec<&Finding> = groups.iter().filter_map(|group| Some(&group.first()?.finding)).collect();
-    rows(writer, &firsts)?;
-    let open = diagnosis.open().count();
-    if open > 0 && diagnosis.header.unprivileged && page.here.is_some() {
-        let text = format!("Run as root to complete {}.", count(open, "check"));
-        writer.flow(Indent(0, 2), &[Span::plain(text)])?;
-    }
-    let has_error = diagnosis.all_findings().any(|finding| finding.severity == checks::Severity::Error);
-    if let (nodes @ 1.., false) = (diagnosis.header.other_task_nodes, has_error) {
-        let text =
-            format!("Tasks on {} were not examined: run with --all-nodes.", count(nodes, "other node"));
-        writer.flow(Indent(0, 2), &[Span::plain(text)])?;
-    }
-    let Some(first) = firsts.first() else { return Ok(()) };
-    start(writer, first)?;
-    let mut more = vec![Span::plain(format!("More: swarm-doctor explain {}", first.check))];
-    if page.here.is_some_and(|here| here.fixable) {
-        more.push(Span::plain("Apply here: swarm-doctor run --fix"));
-    }
-    writer.items(Indent(0, 2), more)
-}
-
-/// The tally, and how long the run took.
-pub(super) fn line(
+/// Writes the last lines. `repeat` where the first root cause is no longer on the screen.
+pub(super) fn write(
     writer: &mut ReportWriter<'_>,
     diagnosis: &Diagnosis,
-    elapsed_ms: Option<u64>,
+    page: &Page,
+    repeat: bool,
 ) -> io::Result<()> {
+    // The time is not worth a second line.
+    let fits = |elapsed: &u64| {
+        columns(&format!("{} · {}", Tally::of(diagnosis).line(), duration(*elapsed))) <= writer.room(0)
+    };
+    let tally = tally(diagnosis, page.elapsed_ms.filter(fits));
+    writer.items(Indent(0, 2), tally)?;
+    other_nodes(writer, diagnosis)?;
+    let problems = grouped(&diagnosis.findings).filter(|group| is_problem(group));
+    let problems: Vec<&Finding> = problems.filter_map(|group| Some(&group.first()?.finding)).collect();
+    let Some((first, others)) = problems.split_first() else { return Ok(()) };
+    if repeat {
+        rows(writer, others)?;
+        cause(writer, first, diagnosis)?;
+    }
+    writer.flow(
+        Indent(0, 2),
+        &[Span::new(Style::Faint, format!("More: swarm-doctor explain {}", first.check))],
+    )?;
+    match &first.remedy {
+        Some(remedy) if first.severity > Severity::Info => next(writer, remedy, diagnosis, page),
+        _ => Ok(()),
+    }
+}
+
+/// Says where tasks were not examined, unless an error was found without them.
+pub(super) fn other_nodes(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
+    let nodes = diagnosis.header.other_task_nodes;
+    if nodes == 0 || diagnosis.all_findings().any(|finding| finding.severity == Severity::Error) {
+        return Ok(());
+    }
+    let text = format!("Tasks on {} were not examined: run with --all-nodes.", count(nodes, "other node"));
+    writer.flow(Indent(0, 2), &[Span::plain(text)])
+}
+
+/// The numbers, and how long the run took.
+pub(super) fn tally(diagnosis: &Diagnosis, elapsed_ms: Option<u64>) -> Vec<Span<'static>> {
     let tally = Tally::of(diagnosis);
     let worst = diagnosis.all_findings().map(|finding| finding.severity).max();
     let mut items = Vec::new();
@@ -62,67 +69,56 @@ pub(super) fn line(
     };
     items.push(Span::new(style, tally.checks()));
     items.extend(elapsed_ms.map(|elapsed| Span::plain(duration(elapsed))));
-    writer.items(Indent(0, 2), items)
+    items
 }
 
-/// One line for each root cause: its number in the report, where, the check, and as much of its summary as fits.
-fn rows(writer: &mut ReportWriter<'_>, firsts: &[&Finding]) -> io::Result<()> {
-    let listed = firsts.get(..LISTED).unwrap_or(firsts);
-    let clean = |writer: &ReportWriter<'_>, text: &str| writer.clean(text).into_owned();
-    let widest =
-        |limit: usize, texts: &[String]| texts.iter().map(|text| columns(text)).max().unwrap_or(0).min(limit);
-    let subjects: Vec<String> = listed.iter().map(|it| clean(writer, &it.subject.to_string())).collect();
-    let checks: Vec<String> = listed.iter().map(|it| clean(writer, &it.check)).collect();
-    let (subject_width, check_width) = (widest(COLUMNS.0, &subjects), widest(COLUMNS.1, &checks));
-    let digits = listed.len().to_string().len();
-    for (at, ((finding, subject), check)) in listed.iter().zip(&subjects).zip(&checks).enumerate() {
-        let lead = format!("{:>digits$} ", at + 1);
-        let symbol = writer.symbol(Symbol::Severity(finding.severity));
-        let symbol = Span::new(Style::of(finding.severity), symbol);
-        let used = 2 + digits + 3 + subject_width + 2 + check_width.max(columns(check)) + 2;
-        let room = writer.room(used);
-        if room < SUMMARY {
-            // No room for columns.
-            let text = Span::plain(format!(" {subject} "));
-            let spans = [Span::plain(lead), symbol, text, super::linked(Style::Bold, &finding.check)];
-            writer.flow(Indent(2, 6), &spans)?;
-            continue;
-        }
-        let subject = cut_end(subject, subject_width, writer.ascii);
-        let pad = " ".repeat(subject_width.saturating_sub(columns(&subject)));
-        let gap = " ".repeat(check_width.saturating_sub(columns(check)) + 2);
-        let summary = clean(writer, &finding.summary);
-        writer.whole(&[
-            Span::plain(format!("  {lead}")),
-            symbol,
-            Span::plain(format!(" {subject}{pad}  ")),
-            super::linked(Style::Bold, &finding.check),
-            Span::plain(format!("{gap}{}", cut_end(&summary, room, writer.ascii))),
-        ])?;
+/// One line for each further root cause: its number, where, and as much of its summary as fits.
+fn rows(writer: &mut ReportWriter<'_>, others: &[&Finding]) -> io::Result<()> {
+    for (number, finding) in (2..).zip(others.iter().take(LISTED)) {
+        let lead = format!("Cause {number} {} ", writer.symbol(Symbol::Severity(finding.severity)));
+        let text = writer.clean(&format!("{}: {}", finding.subject, finding.summary)).into_owned();
+        let text = cut_end(&text, writer.room(columns(&lead)), writer.ascii).into_owned();
+        writer.whole(&[Span::new(Style::of(finding.severity), lead), Span::plain(text)])?;
     }
-    match firsts.len().saturating_sub(LISTED) {
+    match others.len().saturating_sub(LISTED) {
         0 => Ok(()),
-        more => writer.flow(Indent(2, 4), &[Span::plain(format!("and {more} more"))]),
+        more => writer.flow(Indent(2, 4), &[Span::plain(format!("and {}", count(more, "more cause")))]),
     }
 }
 
-/// What to do first: the first command of the first remedy that has one, and where to run it.
-fn start(writer: &mut ReportWriter<'_>, first: &Finding) -> io::Result<()> {
-    let Some(step) = first.remedy.iter().flat_map(|remedy| &remedy.steps).next() else {
-        return Ok(());
-    };
-    let lead = format!("Start with 1, on {}:", writer.clean(&step.target().to_string()));
-    let Some(command) = step.commands().into_iter().next() else {
-        let spans = [Span::new(Style::Bold, lead), Span::plain(format!(" {}", step.text()))];
-        return writer.flow(Indent(0, 2), &spans);
-    };
-    if columns(&lead) + 2 + columns(&writer.clean(&command)) <= writer.room(0) {
-        return writer.whole(&[
-            Span::new(Style::Bold, lead),
-            Span::plain("  "),
-            Span::new(Style::Cyan, command),
-        ]);
+/// The whole sentence of the first root cause, and its first piece of evidence.
+fn cause(writer: &mut ReportWriter<'_>, first: &Finding, diagnosis: &Diagnosis) -> io::Result<()> {
+    let lead = format!("Cause 1 {} ", writer.symbol(Symbol::Severity(first.severity)));
+    let text = Span::new(Style::Bold, format!("{}: {}", first.subject, first.summary));
+    writer.flow(Indent(0, 2), &[Span::new(Style::of(first.severity), lead), text])?;
+    let detail = super::Detail { verbose: false, taken: diagnosis.header.taken };
+    evidence::write(writer, 2, first.evidence().get(..1).unwrap_or_default(), detail)
+}
+
+/// What to do first: `--fix` where it does that, or else the whole first step. A part of a step may do nothing, or harm.
+fn next(
+    writer: &mut ReportWriter<'_>,
+    remedy: &Remedy,
+    diagnosis: &Diagnosis,
+    page: &Page,
+) -> io::Result<()> {
+    let Some(step) = remedy.steps.first() else { return Ok(()) };
+    if page.here.is_some_and(|here| here.fixable) {
+        let text = Span::plain(format!(
+            "{} ({}). This shows the plan and asks first:",
+            remedy.title,
+            remedy.risk.as_str()
+        ));
+        writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Next: "), text])?;
+        let sudo = if diagnosis.header.unprivileged { "sudo " } else { "" };
+        return writer.line(2, Style::Cyan, &format!("{sudo}swarm-doctor run --fix"));
     }
-    writer.flow(Indent(0, 2), &[Span::new(Style::Bold, lead)])?;
-    writer.line(2, Style::Cyan, &command)
+    let mut notes = Vec::from_iter(super::remedy::first_of(remedy));
+    if matches!(remedy.risk, Risk::Disruptive | Risk::Destructive) {
+        notes.push(format!("{} remedy", remedy.risk.as_str()));
+    }
+    let notes = if notes.is_empty() { String::new() } else { format!(" ({})", notes.join(", ")) };
+    let lead = Span::new(Style::Bold, format!("Next, on {}{notes}: ", step.target()));
+    writer.flow(Indent(0, 2), &[lead, Span::plain(step.text())])?;
+    step.commands().iter().try_for_each(|command| writer.line(4, Style::Cyan, command))
 }

@@ -1,14 +1,14 @@
 //! The checks without a finding: those that are incomplete and, with `-v`, those that were skipped or passed.
 
-use crate::judge::NOT_EXAMINED;
-use crate::judge::{Diagnosis, Status, Verdict};
+use super::incomplete::{Reason, reasons};
+use crate::judge::{Diagnosis, NOT_EXAMINED, Status, Verdict};
 use crate::terminal::text::{count, cut};
 use crate::terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io;
 
-/// How many ids of checks one reason lists, and how many origins, unless `-v` asks for all.
-const LISTED: usize = 8;
+/// How many reasons are listed, unless `-v` asks for all.
+const LISTED: usize = 5;
 
 /// Writes what could not be checked, and why.
 pub(super) fn unknown(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, verbose: bool) -> io::Result<()> {
@@ -18,47 +18,26 @@ pub(super) fn unknown(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, verb
         return Ok(());
     }
     writer.blank()?;
-    let text = format!("{}, because these facts are missing", count(open.len(), "check"));
+    let text = format!("{}{}", count(open.len(), "check"), if verbose { "" } else { " (-v shows which)" });
     writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Incomplete: "), Span::plain(text)])?;
     if verbose {
         return open.iter().try_for_each(|verdict| one_by_one(writer, verdict));
     }
-    // One missing fact stops many checks, and takes one line.
-    let mut reasons: BTreeMap<String, (BTreeSet<&str>, Vec<&str>)> = BTreeMap::new();
-    for verdict in &open {
-        for (_, gap) in verdict.open() {
-            let (origins, ids) = reasons.entry(gap.why.to_string()).or_default();
-            origins.insert(&gap.source.origin);
-            if ids.last() != Some(&verdict.check.as_ref()) {
-                ids.push(&verdict.check);
-            }
-        }
-    }
-    let mut reasons: Vec<_> = reasons.into_iter().collect();
-    reasons.sort_by_key(|(_, (_, ids))| std::cmp::Reverse(ids.len()));
-    for (reason, (origins, ids)) in reasons {
-        let origins: Vec<&str> = origins.into_iter().collect();
-        let reason = cut(&writer.clean(&reason), writer.room(4) * 2, writer.ascii).into_owned();
+    let reasons = reasons(diagnosis);
+    for (Reason { what, advice }, checks) in reasons.iter().take(LISTED) {
+        let what = cut(&writer.clean(what), writer.room(4) * 2, writer.ascii).into_owned();
+        let number = if reasons.len() > 1 { format!("{}: ", count(*checks, "check")) } else { String::new() };
         let line = [
             Span::new(Style::Yellow, format!("{} ", writer.symbol(Symbol::Unknown))),
-            Span::plain(reason),
-            Span::new(Style::Faint, format!(" ({})", listed(&origins))),
+            Span::plain(format!("{number}{what}")),
+            Span::plain(advice.map(|advice| format!("; {advice}")).unwrap_or_default()),
         ];
         writer.flow(Indent(2, 4), &line)?;
-        let line = format!("{}: {}", count(ids.len(), "check"), listed(&ids));
-        writer.flow(Indent(4, 6), &[Span::plain(line)])?;
     }
-    Ok(())
-}
-
-fn listed(names: &[&str]) -> String {
-    // A line that says "1 more" takes as much room as the name it stands for.
-    let shown = if names.len() <= LISTED + 1 { names.len() } else { LISTED };
-    let mut text = names.iter().take(shown).copied().collect::<Vec<_>>().join(", ");
-    if names.len() > shown {
-        text.push_str(&format!(" and {} more", names.len() - shown));
+    match reasons.len().saturating_sub(LISTED) {
+        0 => Ok(()),
+        more => writer.flow(Indent(4, 4), &[Span::plain(format!("and {}", count(more, "more reason")))]),
     }
-    text
 }
 
 fn one_by_one(writer: &mut ReportWriter<'_>, verdict: &Verdict) -> io::Result<()> {

@@ -9,7 +9,7 @@ use checks::{Check, Findings, View};
 use std::path::{Path, PathBuf};
 
 fn snapshot() -> Snapshot {
-    ::facts::Snapshot::of(&crate::demo::bundle().unwrap())
+    ::facts::Snapshot::of(&crate::demo::without_leader().unwrap())
 }
 
 /// A rule with this subject and condition.
@@ -245,7 +245,7 @@ fn a_broken_file_leaves_the_other_checks_as_they_are() {
     std::fs::write(folder.path().join("works.toml"), TEMPLATE).unwrap();
     let catalogue = Catalogue::load(&[folder.path().to_owned()]).unwrap();
     assert_eq!(catalogue.faults.len(), 2);
-    let bundle = [Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/demo.tar.zst")];
+    let bundle = [Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/no-leader.tar.zst")];
     let (_, plain) = offline(&bundle, &Policy::default()).unwrap();
     let policy = Policy::of_checks(catalogue, Selection::default());
     let (_, diagnosis) = offline(&bundle, &policy).unwrap();
@@ -292,7 +292,7 @@ fn every_fact_that_a_rule_reads_is_in_the_schema_with_the_need_it_comes_from() {
 
 /// The snapshot of a manager whose swarm has nodes, services and tasks.
 fn healthy() -> Snapshot {
-    let mut bundle = crate::demo::bundle().unwrap();
+    let mut bundle = crate::demo::without_leader().unwrap();
     let recorded = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/healthy/one-manager/node1");
     for entry in &mut bundle.manifest.entries {
         if let Ok(content) = std::fs::read(recorded.join(&entry.artifact)) {

@@ -68,7 +68,7 @@ fn bottomless_json_is_only_malformed() {
     let deep = [b"{\"schema\":".as_slice(), &vec![b'['; 1 << 20]].concat();
     assert!(refused(&[("swarm-doctor/manifest.json", &deep)]).contains("malformed"));
     let mut bundle = read_from(&packed(&[("swarm-doctor/manifest.json", ONE)])[..]).unwrap();
-    for entry in crate::demo::bundle().unwrap().manifest.entries {
+    for entry in crate::demo::without_leader().unwrap().manifest.entries {
         bundle.artifacts.insert(entry.artifact.clone(), vec![b'['; 1 << 20]);
         bundle.manifest.entries.push(entry);
     }
@@ -121,7 +121,7 @@ impl Chance {
 /// done to the unpacked archive, which most damage to the packed one never reaches.
 #[test]
 fn damage_of_any_kind_is_survived() {
-    let whole = include_bytes!("../../../fixtures/demo.tar.zst");
+    let whole = include_bytes!("../../../fixtures/no-leader.tar.zst");
     let unpacked = zstd::decode_all(&whole[..]).unwrap();
     let began = Instant::now();
     let (mut taken, mut turned_down) = (0, 0);

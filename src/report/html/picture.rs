@@ -209,7 +209,8 @@ impl<'a> Picture<'a> {
                 )?;
                 if let Some(label) = self.labels.get(&(*from, *to)) {
                     let text = markup(label);
-                    let y = y + 24.0;
+                    // The diagonals of four nodes cross in the middle: the level one has its label above.
+                    let y = if (a.x - b.x).abs() > (a.y - b.y).abs() { y - 14.0 } else { y + 24.0 };
                     for class in ["edge halo", "edge"] {
                         writeln!(out, r#"<text class="{class}" x="{x:.1}" y="{y:.1}">{text}</text>"#)?;
                     }

@@ -137,7 +137,7 @@ fn proofs(pieces: &[Evidence], taken: Timestamp, out: &mut dyn Write) -> io::Res
 fn remedy_block(remedy: &Remedy, out: &mut dyn Write) -> io::Result<()> {
     writeln!(
         out,
-        "<h4>Remedy</h4>\n<p><strong>{}</strong></p>\n<p>Risk: {}</p>",
+        "<h4>Remedy</h4>\n<p><strong>{}</strong></p>\n<p>{}</p>",
         prose(&remedy.title),
         prose(&risk_of::risk(remedy))
     )?;

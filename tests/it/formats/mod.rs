@@ -38,7 +38,13 @@ fn rendered(diagnosis: &Diagnosis, format: Format) -> String {
 /// Recorded reports, and a hostile one.
 fn diagnoses() -> Vec<(String, Diagnosis)> {
     let demo = swarm_doctor::examine::diagnose(&swarm_doctor::demo::bundle().unwrap());
-    let mut all = vec![("demo".to_owned(), demo), ("hostile".to_owned(), hostile::diagnosis())];
+    let no_leader = [crate::support::fixtures().join("no-leader.tar.zst")];
+    let (_, no_leader) = swarm_doctor::examine::offline(&no_leader, &Policy::default()).unwrap();
+    let mut all = vec![
+        ("demo".to_owned(), demo),
+        ("no-leader".to_owned(), no_leader),
+        ("hostile".to_owned(), hostile::diagnosis()),
+    ];
     for (name, bundle) in crate::support::healthy().into_iter().take(2) {
         all.push((name, swarm_doctor::examine::diagnose(&bundle)));
     }
