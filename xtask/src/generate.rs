@@ -1,5 +1,6 @@
 //! `cargo xtask generate`: writes the pages that come from the code; `--check` compares them.
 
+use crate::check_page;
 use anyhow::{Context, bail};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -39,7 +40,8 @@ fn pages() -> anyhow::Result<BTreeMap<PathBuf, String>> {
         let needs: Vec<_> = meta.needs.iter().map(|need| need.name()).collect();
         let mut page = format!("# {}\n\n*{}: {}*\n\n", meta.id, meta.severity.as_str(), meta.title);
         let explain = meta.explain.lines().map(|line| line.strip_prefix(' ').unwrap_or(line));
-        explain.for_each(|line| page.push_str(&format!("{line}\n")));
+        explain.for_each(|line| page.push_str(&format!("{}\n", check_page::linked(line, &meta.id))));
+        page.push_str(&check_page::example(&meta.id)?);
         page.push_str(&format!("\nReads: {}.\n", needs.join(", ")));
         let broken: Vec<&str> = meta.role.broken().map(checks::Condition::text).collect();
         if !broken.is_empty() {
@@ -65,18 +67,13 @@ fn pages() -> anyhow::Result<BTreeMap<PathBuf, String>> {
 fn readme() -> anyhow::Result<String> {
     const BEGIN: &str = "<!-- demo -->\n";
     const END: &str = "<!-- /demo -->";
-    const LINES: usize = 28;
     let text = std::fs::read_to_string(crate::root().join("README.md"))?;
     let (before, rest) = text.split_once(BEGIN).context("README.md has no mark for the sample")?;
     let (_, after) = rest.split_once(END).context("README.md has no end of the sample")?;
-    let bundle = swarm_doctor::demo::bundle().map_err(anyhow::Error::msg)?;
-    let diagnosis = swarm_doctor::examine::diagnose(&bundle);
+    let diagnosis = swarm_doctor::demo::diagnosis().map_err(anyhow::Error::msg)?;
     let mut report = Vec::new();
     Human { page: Page::PLAIN }.render(&diagnosis, &mut report)?;
     let report = String::from_utf8(report)?;
-    let lines: Vec<&str> = report.lines().collect();
-    let end = &lines[lines.len().saturating_sub(LINES)..];
-    // The sample begins with a whole paragraph.
-    let first = end.iter().position(|line| line.is_empty()).map_or(0, |at| at + 1);
-    Ok(format!("{before}{BEGIN}```\n{}\n```\n{END}{after}", end[first..].join("\n")))
+    let end = report.rsplit("\n\n").next().unwrap_or_default();
+    Ok(format!("{before}{BEGIN}```\n{end}```\n{END}{after}"))
 }

@@ -2,6 +2,7 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command prints")]
 #![expect(clippy::disallowed_methods, reason = "the developer commands start cargo, apt-get and chroot")]
 
+mod check_page;
 mod consumers;
 mod deny;
 mod dist;
