@@ -347,7 +347,7 @@ mod tests {
     fn every_number_of_the_report_agrees() {
         let shown = shown(PLAIN, &sample::rich());
         assert!(shown.contains("2 root causes (9 findings)"), "{shown}");
-        assert!(shown.contains(" 2 checks incomplete."), "{shown}");
+        assert!(shown.replace("\n  ", " ").contains(" 2 checks incomplete."), "{shown}");
         assert!(shown.contains("\nIncomplete: 2 checks (-v"), "{shown}");
     }
 
