@@ -1,6 +1,7 @@
 //! One step of a remedy on one node.
 
 use crate::port_option;
+use crate::remedies::BACKUP;
 use crate::remedies::rejoin::join_command;
 use crate::remedies::remove_network::create_again;
 use crate::remedy::shell_quote;
@@ -12,9 +13,6 @@ use std::net::{IpAddr, SocketAddr};
 
 /// The file for the kernel settings of a swarm. The last file wins, and hardening scripts name theirs `99-*.conf`.
 pub const SYSCTL_FILE: &str = "/etc/sysctl.d/zz-swarm.conf";
-
-/// The command that saves the state of a manager before a step that may lose it.
-pub(crate) const BACKUP: &str = "swarm-doctor backup";
 
 /// One step of a remedy. The set is closed: each step can be displayed, backed up, applied, and either reverted or declared
 /// irreversible.

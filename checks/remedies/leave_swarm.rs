@@ -1,6 +1,6 @@
 //! How a member of a swarm leaves it to join another.
 
-use crate::step::BACKUP;
+use crate::remedies::BACKUP;
 use crate::{Remedy, Risk, Step, Target, shell_quote};
 use facts::Host;
 use facts::swarm::LocalState;

@@ -17,3 +17,6 @@ pub(crate) mod restore_address;
 pub(crate) mod retry_join;
 pub(crate) mod state_files;
 pub(crate) mod unmanage;
+
+/// The command that saves the state of a manager before a step that may lose it.
+pub(crate) const BACKUP: &str = "swarm-doctor backup";

@@ -83,7 +83,7 @@ fn quorum(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'_>) 
         ),
     };
     let shown = Evidence::value(nodes, format!("{all} managers, {up} reachable"));
-    let step = Step::manual(&node.name, text, [crate::step::BACKUP.to_owned()]);
+    let step = Step::manual(&node.name, text, [crate::remedies::BACKUP.to_owned()]);
     out.report(Subject::Node(node.name.clone()), summary, shown)
         .severity(if all == 1 { Severity::Warning } else { Severity::Error })
         .remedy(Remedy::by_hand("Protect the swarm state first", "Nothing is broken now.", vec![step]));

@@ -2,7 +2,7 @@
 
 use super::Change;
 use crate::model::task_slots::listed;
-use crate::step::BACKUP;
+use crate::remedies::BACKUP;
 use crate::{Step, Target, View, shell_quote};
 use facts::Gap;
 use facts::swarm::Node;

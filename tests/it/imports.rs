@@ -58,10 +58,10 @@ fn in_circles(mut imports: Imports) -> Imports {
 #[test]
 fn no_check_imports_another_check() {
     let import = Regex::new(r"\bsuper::([a-z_0-9]+)::").unwrap();
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("checks");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut wrong = BTreeSet::new();
-    for check in checks::built_in().map(|check| check.meta.id.replace('-', "_")) {
-        let text = fs::read_to_string(root.join(&check).with_extension("rs")).unwrap();
+    for (check, file) in checks::built_in().map(|check| (check.meta.id.replace('-', "_"), check.file)) {
+        let text = fs::read_to_string(root.join(file)).unwrap();
         let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
         let folder = check.split('/').next().unwrap();
         for found in import.captures_iter(code) {
