@@ -27,7 +27,8 @@ pub trait Check: Send + Sync {
 /// What is known of a check before it runs.
 #[derive(Clone, Debug)]
 pub struct Meta {
-    /// `swarm/stale-advertise-addr`, which is also `checks/swarm/stale_advertise_addr.rs`.
+    /// `swarm/stale-advertise-addr`, which is also `checks/swarm/stale_advertise_addr.rs`. A large category has a folder for
+    /// each topic in between.
     pub id: Str,
     /// The problem as a statement that reads after "because".
     pub title: Str,
@@ -147,7 +148,7 @@ macro_rules! check {
         for each $scope:ident: $run:path
     ) => {
         $(#[doc = $doc])+
-        pub(super) static CHECK: $crate::BuiltIn = $crate::BuiltIn {
+        pub(crate) static CHECK: $crate::BuiltIn = $crate::BuiltIn {
             meta: $crate::Meta {
                 id: std::borrow::Cow::Borrowed($id),
                 title: std::borrow::Cow::Borrowed($title),

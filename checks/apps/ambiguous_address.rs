@@ -1,4 +1,4 @@
-use crate::model::app_member::{Member, members};
+use crate::model::apps::app_member::{Member, members};
 use crate::remedies::app_address::configure;
 use crate::{Confidence, Findings, Judged, Severity, View};
 use facts::app::{Requirement, Setting};

@@ -1,4 +1,4 @@
-use crate::model::app_member::members;
+use crate::model::apps::app_member::members;
 use crate::remedies::app_address::configure;
 use crate::{Findings, Judged, View};
 use facts::app::Requirement;

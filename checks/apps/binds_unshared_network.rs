@@ -1,5 +1,5 @@
-use crate::model::app_member::{Member, members};
-use crate::model::gateway_bridge::gateway_subnet_of;
+use crate::model::apps::app_member::{Member, members};
+use crate::model::networks::gateway_bridge::gateway_subnet_of;
 use crate::remedies::app_address::configure;
 use crate::{Evidence, Findings, Judged, View};
 use facts::app::{App, Endpoint};

@@ -1,5 +1,5 @@
 use crate::catalogue::{Found, KnownErrors, Place, Row};
-use crate::model::app_member::members;
+use crate::model::apps::app_member::members;
 use crate::remedies::app_address::configure_in;
 use crate::{Confidence, Findings, Judged, View};
 

@@ -1,5 +1,5 @@
 use crate::catalogue::{Found, KnownErrors, Place};
-use crate::model::app_member::{Member, members};
+use crate::model::apps::app_member::{Member, members};
 use crate::{Findings, Judged, Remedy, Risk, Severity, Step, Target, View};
 use facts::app::Reply;
 

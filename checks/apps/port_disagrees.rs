@@ -1,4 +1,4 @@
-use crate::model::app_member::{Member, members};
+use crate::model::apps::app_member::{Member, members};
 use crate::remedies::host_mode::publish_in_host_mode;
 use crate::service_change::update;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, ServiceChange, Step, Target, View};

@@ -1,4 +1,4 @@
-use crate::model::app_member::{Member, first_per_service, members};
+use crate::model::apps::app_member::{Member, first_per_service, members};
 use crate::service_change::update;
 use crate::{Findings, Judged, Remedy, ServiceChange, Step, Target, View};
 use facts::app::{HttpProbe, Reply};

@@ -1,5 +1,5 @@
-use crate::model::app_member::members;
-use crate::model::workload::base_name;
+use crate::model::apps::app_member::members;
+use crate::model::apps::workload::base_name;
 use crate::remedies::host_mode::publish_in_host_mode;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Target, View};
 use facts::Host;

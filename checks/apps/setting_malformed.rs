@@ -1,4 +1,4 @@
-use crate::model::app_member::members;
+use crate::model::apps::app_member::members;
 use crate::remedy::shell_quote;
 use crate::service_change::update;
 use crate::{Findings, Judged, Remedy, ServiceChange, Step, Target, View};

@@ -1,7 +1,7 @@
-use crate::model::configured_hosts::{configured_hosts, contains_host, has_host_entry};
-use crate::model::health_output::Cause;
-use crate::model::last_words::{exited, is_unresolved_in};
-use crate::model::task_slots::listed;
+use crate::model::apps::configured_hosts::{configured_hosts, contains_host, has_host_entry};
+use crate::model::tasks::health_output::Cause;
+use crate::model::tasks::last_words::{exited, is_unresolved_in};
+use crate::model::tasks::task_slots::listed;
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::app::Apps;

@@ -1,5 +1,5 @@
-use crate::model::configured_hosts::{configured_hosts, has_host_entry};
-use crate::model::network_names::{network_name, network_names};
+use crate::model::apps::configured_hosts::{configured_hosts, has_host_entry};
+use crate::model::networks::network_names::{network_name, network_names};
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::service::Service;

@@ -1,4 +1,4 @@
-use crate::model::service_discovery::{Expected, examined_containers, is_live};
+use crate::model::gossip::service_discovery::{Expected, examined_containers, is_live};
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::container::{Container, Netns};

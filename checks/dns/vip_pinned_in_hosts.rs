@@ -1,4 +1,4 @@
-use crate::model::configured_hosts::contains_host;
+use crate::model::apps::configured_hosts::contains_host;
 use crate::remedies::host_entry::remove_entry;
 use crate::remedy::shell_quote;
 use crate::service_change::update;

@@ -1,4 +1,4 @@
-use crate::model::engine_version::EngineVersion;
+use crate::model::engine::engine_version::EngineVersion;
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Step, Subject, View};
 use facts::service::Service;

@@ -1,10 +1,10 @@
 use super::exit_cause::exit_cause;
 use super::exit_reason::{exit_reason, is_oom_kill, is_panic};
 use super::panic::{frames, package};
-use crate::model::copied_log::is_copy;
-use crate::model::engine_version::EngineVersion;
-use crate::model::regressions::fixed_panic;
-use crate::model::state_files::is_exhaustion;
+use crate::model::engine::copied_log::is_copy;
+use crate::model::engine::engine_version::EngineVersion;
+use crate::model::engine::regressions::fixed_panic;
+use crate::model::members::state_files::is_exhaustion;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
 use facts::log::{Line, Program};
 use facts::{Host, SignedDuration};

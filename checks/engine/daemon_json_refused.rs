@@ -1,6 +1,6 @@
 use super::directives::{DIRECTIVES, closest, directive, equally_close, flattened, known};
 use super::exit_reason::exit_message;
-use crate::model::engine_version::EngineVersion;
+use crate::model::engine::engine_version::EngineVersion;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
 use facts::engine::{DaemonJson, Process};
 use facts::log::Line;

@@ -1,6 +1,6 @@
 //! How a dockerd that does not run ended, from the log of the engine, of systemd and of the kernel.
 
-use crate::model::state_files::is_exhaustion;
+use crate::model::members::state_files::is_exhaustion;
 use facts::log::{Level, Line, Log, Program, has_part};
 
 /// How dockerd ended.

@@ -2,7 +2,7 @@
 //! judges.
 
 use crate::catalogue::{Kind, KnownErrors, Place};
-use crate::model::missing_image::is_missing_image;
+use crate::model::tasks::missing_image::is_missing_image;
 use facts::log::Line;
 
 /// What is known about an error line.

@@ -1,5 +1,5 @@
-use crate::model::regression_scope::{Concern, report_concerns};
-use crate::model::regressions::{Condition, REGRESSIONS};
+use crate::model::engine::regression_scope::{Concern, report_concerns};
+use crate::model::engine::regressions::{Condition, REGRESSIONS};
 use crate::{Finding, Findings, Judged, Subject, View};
 use facts::{Host, Snapshot};
 

@@ -1,5 +1,5 @@
 use super::exit_reason::exit_message;
-use crate::model::engine_version::EngineVersion;
+use crate::model::engine::engine_version::EngineVersion;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};
 use facts::engine::{DaemonJson, Process};
 use facts::swarm::LocalState;

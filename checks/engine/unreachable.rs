@@ -5,9 +5,9 @@ use super::exit_reason::{
 use super::lifecycle::{Phase, phase, unfinished_start};
 use super::panic::{frames, is_of_database, package};
 use crate::catalogue::Place;
-use crate::model::copied_log::is_copy;
-use crate::model::engine_version::EngineVersion;
-use crate::model::regressions::fixed_panic;
+use crate::model::engine::copied_log::is_copy;
+use crate::model::engine::engine_version::EngineVersion;
+use crate::model::engine::regressions::fixed_panic;
 use crate::remedy::shell_quote;
 use crate::{
     Condition, Confidence, Evidence, Finding, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View,

@@ -1,4 +1,4 @@
-use crate::model::engine_version::EngineVersion;
+use crate::model::engine::engine_version::EngineVersion;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};
 use facts::Seen;
 use facts::swarm::Node;

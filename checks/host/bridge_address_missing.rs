@@ -1,4 +1,4 @@
-use crate::model::gateway_bridge::GATEWAY;
+use crate::model::networks::gateway_bridge::GATEWAY;
 use crate::remedies::unmanage::unmanage;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};
 use facts::Host;

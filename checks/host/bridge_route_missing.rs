@@ -1,4 +1,4 @@
-use crate::model::gateway_bridge::{GATEWAY, ensure_set_up, working};
+use crate::model::networks::gateway_bridge::{GATEWAY, ensure_set_up, working};
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View, shell_quote};
 use facts::Host;
 

@@ -1,7 +1,7 @@
 use super::firewall::engine_rules::{RuleBackend, has_chain, jumps, rule_backend};
 use super::firewall::rule_owner::RuleOwner;
 use super::firewall::source_nat::without_nat;
-use crate::model::gateway_bridge::GATEWAY;
+use crate::model::networks::gateway_bridge::GATEWAY;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
 use facts::Host;
 use facts::host::Address;

@@ -1,7 +1,7 @@
 use super::firewall::forwarding::{Forwarding, on_bridge};
 use super::firewall::published::{Block, Published, published_ports};
 use super::firewall::rule_owner::{BanProgram, RuleOwner, render};
-use crate::model::gateway_bridge::{GATEWAY, working};
+use crate::model::networks::gateway_bridge::{GATEWAY, working};
 use crate::remedy::shell_quote;
 use crate::{
     Evidence, Findings, FirewallChange, Judged, Remedy, Risk, Severity, Step, Subject, Target, View,

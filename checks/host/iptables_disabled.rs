@@ -1,5 +1,5 @@
 use super::firewall::engine_rules::{RuleBackend, rule_backend};
-use crate::model::gateway_bridge::GATEWAY;
+use crate::model::networks::gateway_bridge::GATEWAY;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
 use facts::Host;
 use facts::firewall::{Expr, Ruleset};

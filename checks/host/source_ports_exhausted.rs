@@ -1,5 +1,5 @@
 use super::ephemeral_ports::{DEFAULT_END, DEFAULT_START, EphemeralPorts, RANGE, RESERVED};
-use crate::model::reachability::{Reach, by_peer, note_untested};
+use crate::model::links::reachability::{Reach, by_peer, note_untested};
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
 use facts::Host;
 use facts::errno::EADDRNOTAVAIL;

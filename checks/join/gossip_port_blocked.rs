@@ -1,4 +1,4 @@
-use crate::model::reachability::{describe_outcome, tested};
+use crate::model::links::reachability::{describe_outcome, tested};
 use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::link::Outcome;

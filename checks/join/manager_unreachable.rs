@@ -1,5 +1,5 @@
-use crate::model::join_failure::desktop_manager;
-use crate::model::reachability::{describe_outcome, tested};
+use crate::model::links::reachability::{describe_outcome, tested};
+use crate::model::members::join_failure::desktop_manager;
 use crate::remedies::join_token::name_a_manager;
 use crate::remedies::retry_join::retry_join;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Target, View};

@@ -11,7 +11,7 @@ mod root_ca_unavailable;
 mod token_malformed;
 mod token_of_another_swarm;
 
-use crate::model::open_port::{Direction, open_port};
+use crate::model::links::open_port::{Direction, open_port};
 use crate::{BuiltIn, Remedy, Subject};
 use facts::join::{Found, Greeting, Join, Manager, TlsAnswer};
 use facts::link::Outcome;

@@ -1,6 +1,6 @@
 //! Who connects: a service or a plain container, with its dependencies.
 
-use crate::model::network_names::network_name;
+use crate::model::networks::network_names::network_name;
 use crate::{Evidence, View};
 use facts::connection::{Client, Dependency, add_failures, of_settings};
 use facts::service::Service;
@@ -95,7 +95,9 @@ pub(crate) fn callers<'a>(view: &View<'a>, mut unseen: impl FnMut(&NodeName, Gap
                 .into_iter()
                 .flat_map(|it| view.tasks_of(it))
                 .filter(|it| it.state == TaskState::Running);
-            if running.any(|task| crate::model::task_slots::seconds_since(task.since, view) > RECOVERED) {
+            if running
+                .any(|task| crate::model::tasks::task_slots::seconds_since(task.since, view) > RECOVERED)
+            {
                 continue;
             }
             caller.exits = true;

@@ -2,7 +2,7 @@
 
 use super::listening::{self, Deaf};
 use super::{Fault, Server, Trace};
-use crate::model::network_names::network_name;
+use crate::model::networks::network_names::network_name;
 use crate::remedy::shell_quote;
 use crate::{Condition, Confidence, Evidence, Finding, Findings, Remedy, Risk, Step, Subject, Target, View};
 use facts::connection::{Origin, Proxy};

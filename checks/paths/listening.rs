@@ -1,7 +1,7 @@
 //! Whether the sockets of a container accept a connection to an address and port, and how to make them.
 
-use crate::model::loopback_servers::loopback_server;
-use crate::model::task_slots::listed;
+use crate::model::apps::loopback_servers::loopback_server;
+use crate::model::tasks::task_slots::listed;
 use crate::remedy::shell_quote;
 use crate::{Remedy, Step, Target};
 use facts::host::{Listener, Owner, Protocol};

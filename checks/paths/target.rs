@@ -2,7 +2,7 @@
 
 use super::Caller;
 use crate::View;
-use crate::model::task_slots::{is_on_down_node, seconds_since};
+use crate::model::tasks::task_slots::{is_on_down_node, seconds_since};
 use facts::container::{Container, Netns};
 use facts::network::{EndpointRecord, Network};
 use facts::service::Service;

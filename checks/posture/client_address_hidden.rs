@@ -1,5 +1,5 @@
 use super::advice;
-use crate::model::workload::base_name;
+use crate::model::apps::workload::base_name;
 use crate::remedies::host_mode::publish_in_host_mode;
 use crate::{Evidence, Findings, Judged, Subject, Target, View};
 

@@ -1,4 +1,4 @@
-use crate::model::regression_scope::report_concerns;
+use crate::model::engine::regression_scope::report_concerns;
 use crate::{Findings, Judged, View};
 use facts::Host;
 

@@ -1,5 +1,5 @@
 use super::advice;
-use crate::model::local_addresses::is_public;
+use crate::model::members::local_addresses::is_public;
 use crate::{Evidence, Findings, Judged, Subject, Target, View};
 
 check! {

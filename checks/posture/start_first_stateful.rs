@@ -1,5 +1,5 @@
 use super::advice;
-use crate::model::workload::is_stateful;
+use crate::model::apps::workload::is_stateful;
 use crate::shell_quote;
 use crate::{Evidence, Findings, Judged, Subject, Target, View};
 

@@ -1,5 +1,5 @@
 use super::advice;
-use crate::model::local_addresses::is_public;
+use crate::model::members::local_addresses::is_public;
 use crate::remedies::remove_network::create_again_in_use;
 use crate::{Evidence, Findings, Judged, Subject, Target, View};
 use facts::network::Network;

@@ -1,6 +1,6 @@
 //! The remedy for an application that advertises the wrong address.
 
-use crate::model::app_member::Member;
+use crate::model::apps::app_member::Member;
 use crate::remedy::shell_quote;
 use crate::{Remedy, Step, Target, View};
 

@@ -1,7 +1,7 @@
 //! An overlay that has too few addresses gets a larger subnet.
 
 use super::remove_network::{about_services, create_again_in_use};
-use crate::model::free_subnet::free_subnet;
+use crate::model::networks::free_subnet::free_subnet;
 use crate::{Remedy, Risk, Step, Target, View};
 use facts::network::Network;
 

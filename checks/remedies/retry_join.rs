@@ -2,8 +2,8 @@
 
 use super::rejoin::join_command;
 use crate::catalogue::{Kind, Node};
-use crate::model::join_failure::JoinFailure;
-use crate::model::open_port::allow;
+use crate::model::links::open_port::allow;
+use crate::model::members::join_failure::JoinFailure;
 use crate::{Remedy, Risk, Step, Target};
 use facts::Host;
 use facts::swarm::LocalState;

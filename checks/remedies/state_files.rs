@@ -1,8 +1,8 @@
 //! What to do about a damaged file of the engine's state.
 
 use super::rejoin::{demote, join_command, join_target, remove_old_entry};
-use crate::model::local_addresses::uplink_address;
-use crate::model::state_files::StateFile;
+use crate::model::members::local_addresses::uplink_address;
+use crate::model::members::state_files::StateFile;
 use crate::{Remedy, Risk, Step, Target, View, shell_quote};
 use facts::{Fact, Host, Source};
 

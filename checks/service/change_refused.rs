@@ -1,5 +1,5 @@
 use crate::catalogue::Place;
-use crate::model::refused_requests::{refused_requests, within_minutes};
+use crate::model::members::refused_requests::{refused_requests, within_minutes};
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Subject, Target, View};
 use facts::Host;
 use facts::log::{Program, split_at_part};

@@ -1,7 +1,7 @@
 use super::start_error::start_step;
 use crate::catalogue::{Found, Place};
-use crate::model::missing_image::is_missing_image;
-use crate::model::present::got_to_its_image;
+use crate::model::tasks::missing_image::is_missing_image;
+use crate::model::tasks::present::got_to_its_image;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::Host;
 use facts::log::Line;

@@ -1,10 +1,10 @@
 use super::needed_service::{Needed, needed};
 use crate::catalogue::Kind;
-use crate::model::health_output::{Cause, health_output};
-use crate::model::last_words::{
+use crate::model::tasks::health_output::{Cause, health_output};
+use crate::model::tasks::last_words::{
     Explained, exited as exited_container, explained, is_killed, last_error, last_lines, unhealthy,
 };
-use crate::model::task_slots::{Slot, listed, never_started, nodes_of, seconds_since, slots};
+use crate::model::tasks::task_slots::{Slot, listed, never_started, nodes_of, seconds_since, slots};
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::app::{Apps, Exited};

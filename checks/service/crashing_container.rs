@@ -1,4 +1,4 @@
-use crate::model::last_words::{exited, explained, last_error, last_lines};
+use crate::model::tasks::last_words::{exited, explained, last_error, last_lines};
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
 use facts::Host;

@@ -1,4 +1,4 @@
-use crate::model::single_server::is_single_server;
+use crate::model::apps::single_server::is_single_server;
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 

@@ -1,6 +1,6 @@
 use crate::catalogue::Kind;
-use crate::model::last_words::explained;
-use crate::model::workload::is_stateful;
+use crate::model::apps::workload::is_stateful;
+use crate::model::tasks::last_words::explained;
 use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
 use facts::Host;
 

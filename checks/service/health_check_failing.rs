@@ -1,5 +1,5 @@
-use crate::model::health_output::{Cause, command_line};
-use crate::model::last_words::unhealthy;
+use crate::model::tasks::health_output::{Cause, command_line};
+use crate::model::tasks::last_words::unhealthy;
 use crate::paths::listening::{self, Deaf, deaf};
 use crate::remedy::shell_quote;
 use crate::{

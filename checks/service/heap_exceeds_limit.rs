@@ -1,4 +1,4 @@
-use crate::model::workload::java_heap;
+use crate::model::apps::workload::java_heap;
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Step, Subject, Target, View};
 

@@ -1,5 +1,5 @@
 use crate::catalogue::{Found, Place, When};
-use crate::model::task_slots::{lacks_image, listed, nodes_of, slots};
+use crate::model::tasks::task_slots::{lacks_image, listed, nodes_of, slots};
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::service::{Service, Task};

@@ -1,8 +1,8 @@
 //! The service behind a host that a program reports as unreachable.
 
 use crate::catalogue::Kind;
-use crate::model::configured_hosts::configured_hosts;
-use crate::model::last_words::Explained;
+use crate::model::apps::configured_hosts::configured_hosts;
+use crate::model::tasks::last_words::Explained;
 use crate::remedy::shell_quote;
 use crate::{Evidence, Remedy, Risk, Step, Target, View};
 use facts::service::{Service, Task};

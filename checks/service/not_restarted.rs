@@ -1,4 +1,4 @@
-use crate::model::task_slots::{nodes_of, not_replaced, seconds_since, slots};
+use crate::model::tasks::task_slots::{nodes_of, not_replaced, seconds_since, slots};
 use crate::placement::has_to_run;
 use crate::{
     Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View, shell_quote,

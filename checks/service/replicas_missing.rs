@@ -1,5 +1,5 @@
 use super::unallocated::Unallocated;
-use crate::model::task_slots::{Slot, is_on_down_node, listed, nodes_of, seconds_since, slots};
+use crate::model::tasks::task_slots::{Slot, is_on_down_node, listed, nodes_of, seconds_since, slots};
 use crate::placement::has_to_run;
 use crate::remedy::shell_quote;
 use crate::{Condition, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};

@@ -1,4 +1,4 @@
-use crate::model::network_names::names_are_known;
+use crate::model::networks::network_names::names_are_known;
 use crate::remedy::shell_quote;
 use crate::workloads::{RULES, Workload};
 use crate::{Evidence, Finding, Findings, Judged, Remedy, Step, Subject, Target, View};

@@ -1,5 +1,5 @@
-use crate::model::service_discovery::taken_at_once;
-use crate::model::task_slots::{nodes_of, seconds_since};
+use crate::model::gossip::service_discovery::taken_at_once;
+use crate::model::tasks::task_slots::{nodes_of, seconds_since};
 use crate::placement::is_open;
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};

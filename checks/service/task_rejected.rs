@@ -1,7 +1,7 @@
 use super::port_holder::Holder;
 use super::start_error::start_step;
 use crate::catalogue::{Found, Place, When};
-use crate::model::task_slots::{is_superseded, lacks_image, listed, nodes_of, slots};
+use crate::model::tasks::task_slots::{is_superseded, lacks_image, listed, nodes_of, slots};
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Subject, Target, View};
 use facts::service::{Service, Task};
 use facts::{Seen, TaskState};

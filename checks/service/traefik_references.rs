@@ -1,7 +1,7 @@
 //! What a route of Traefik refers to has to exist: its entry points, its middlewares, its service.
 
-use crate::model::task_slots::listed;
-use crate::model::traefik::{is_routed, settings};
+use crate::model::apps::traefik::{is_routed, settings};
+use crate::model::tasks::task_slots::listed;
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Remedy, Risk, Step, Subject, Target};
 use facts::Seen;

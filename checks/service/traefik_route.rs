@@ -1,9 +1,9 @@
 use super::traefik_references::Defined;
 use super::traefik_tasks::{closed_port, on_worker};
-use crate::model::network_names::{names_are_known, network_name};
-use crate::model::traefik::{
+use crate::model::apps::traefik::{
     Flaw, Proxy, WrongOption, flaw, flaw_without_swarm, network_flaw, provider, proxy_flaw, wrong_option,
 };
+use crate::model::networks::network_names::{names_are_known, network_name};
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::Seen;

@@ -1,6 +1,6 @@
 //! Problems of Traefik's routes that only running tasks show.
 
-use crate::model::task_slots::{listed, seconds_since};
+use crate::model::tasks::task_slots::{listed, seconds_since};
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::TaskState;

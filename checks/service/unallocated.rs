@@ -1,6 +1,6 @@
 //! Why the managers do not allocate a service, so that its tasks stay New.
 
-use crate::model::address_demand::NO_ADDRESS;
+use crate::model::networks::address_demand::NO_ADDRESS;
 use crate::port_option;
 use crate::remedy::shell_quote;
 use crate::{Evidence, Finding, Remedy, Risk, Step, Subject, Target, View};

@@ -1,4 +1,4 @@
-use crate::model::task_slots::seconds_since;
+use crate::model::tasks::task_slots::seconds_since;
 use crate::placement::{is_open, satisfies};
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};

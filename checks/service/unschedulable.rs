@@ -1,4 +1,4 @@
-use crate::model::task_slots::{listed, seconds_since, slots};
+use crate::model::tasks::task_slots::{listed, seconds_since, slots};
 use crate::placement::{Constraint, closed_because, fits_platform, is_open, satisfies};
 use crate::port_option::free_port;
 use crate::remedies::host_mode::publish_in_host_mode;

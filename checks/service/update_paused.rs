@@ -1,6 +1,6 @@
 use crate::catalogue::Kind;
-use crate::model::last_words::{exited, explained, is_killed, last_lines};
-use crate::model::task_slots::{seconds_since, slots};
+use crate::model::tasks::last_words::{exited, explained, is_killed, last_lines};
+use crate::model::tasks::task_slots::{seconds_since, slots};
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View};
 use facts::TaskState;

@@ -1,4 +1,4 @@
-use crate::model::task_slots::{is_on_down_node, listed, nodes_of, seconds_since, slots};
+use crate::model::tasks::task_slots::{is_on_down_node, listed, nodes_of, seconds_since, slots};
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View};
 use facts::TaskState;

@@ -1,5 +1,5 @@
-use crate::model::task_slots::{nodes_of, slots};
-use crate::model::workload::is_stateful;
+use crate::model::apps::workload::is_stateful;
+use crate::model::tasks::task_slots::{nodes_of, slots};
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::service::{Mount, Service, Task};

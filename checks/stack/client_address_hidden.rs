@@ -1,6 +1,6 @@
 use super::{compose, edit_line, line, subject};
-use crate::model::stack_app::mounted;
-use crate::model::workload::base_name;
+use crate::model::apps::stack_app::mounted;
+use crate::model::apps::workload::base_name;
 use crate::{Confidence, Evidence, Findings, Judged, View};
 
 check! {

@@ -1,5 +1,5 @@
 use super::{compose, edit, line, subject};
-use crate::model::single_server::is_single_server;
+use crate::model::apps::single_server::is_single_server;
 use crate::{Findings, Judged, View};
 
 check! {

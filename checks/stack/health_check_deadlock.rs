@@ -1,5 +1,5 @@
 use super::{compose, edit_line, line, subject};
-use crate::model::configured_hosts::contains_host;
+use crate::model::apps::configured_hosts::contains_host;
 use crate::{Findings, Judged, View};
 
 check! {

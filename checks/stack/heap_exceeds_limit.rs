@@ -1,5 +1,5 @@
 use super::{compose, edit_line, line, subject};
-use crate::model::workload::java_heap;
+use crate::model::apps::workload::java_heap;
 use crate::{Findings, Judged, View};
 
 check! {

@@ -1,5 +1,5 @@
 use super::{compose, edit, line, subject};
-use crate::model::workload::is_stateful;
+use crate::model::apps::workload::is_stateful;
 use crate::placement::{is_open, satisfies};
 use crate::{Confidence, Evidence, Findings, Judged, View};
 use facts::stack::{Compose, Kind, StackMount, StackResource};

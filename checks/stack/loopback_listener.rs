@@ -1,5 +1,5 @@
 use super::{compose, edit, line, subject};
-use crate::model::loopback_servers::loopback_server;
+use crate::model::apps::loopback_servers::loopback_server;
 use crate::{Confidence, Findings, Judged, View};
 
 check! {
@@ -16,7 +16,7 @@ check! {
     /// ## When it is wrong
     /// A configuration file in the image sets another address.
     ///
-    /// Source: the manuals of the programs, listed in `checks/model/loopback_servers.rs`.
+    /// Source: the manuals of the programs, listed in `checks/model/apps/loopback_servers.rs`.
     "stack/loopback-listener": Error, "a published service listens only on the loopback address of its container";
     healthy "no published service of the stack listens only on its loopback address";
     needs Stack;

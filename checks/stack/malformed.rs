@@ -1,5 +1,5 @@
 use super::{edit_line, is_offline, line, place, surroundings, unset_variables};
-use crate::model::engine_version::EngineVersion;
+use crate::model::engine::engine_version::EngineVersion;
 use crate::{Finding, Findings, Judged, Severity, Subject, View};
 use facts::stack::{At, Compose, Kind, Refused, Stack};
 use facts::{Host, Seen};

@@ -43,8 +43,8 @@ mod variable_unset;
 mod volume_changed;
 mod volume_unmountable;
 
-use crate::model::stack_app::{self, Member, files, line};
-use crate::model::workload::base_name;
+use crate::model::apps::stack_app::{self, Member, files, line};
+use crate::model::apps::workload::base_name;
 use crate::workloads::{Rule, Workload};
 use crate::{BuiltIn, Finding, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::service::Service;

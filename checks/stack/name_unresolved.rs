@@ -1,7 +1,7 @@
 use super::{compose, edit_line, edit_of, line, members, subject};
-use crate::model::configured_hosts::hosts_in;
-use crate::model::stack_app::Member;
-use crate::model::traefik::only_stores_settings;
+use crate::model::apps::configured_hosts::hosts_in;
+use crate::model::apps::stack_app::Member;
+use crate::model::apps::traefik::only_stores_settings;
 use crate::{Confidence, Findings, Judged, View};
 use facts::Seen;
 use facts::app::Setting;

@@ -1,5 +1,5 @@
 use super::{compose, edit, is_offline, line, subject};
-use crate::model::engine_version::EngineVersion;
+use crate::model::engine::engine_version::EngineVersion;
 use crate::{Finding, Findings, Judged, Remedy, Severity, Subject, View};
 use facts::stack::{At, Ignored, Stack};
 use facts::{Host, Seen};

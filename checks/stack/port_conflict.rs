@@ -1,5 +1,5 @@
 use super::{compose, edit_line, line, place, subject};
-use crate::model::swarm_ports::is_swarm_port;
+use crate::model::links::swarm_ports::is_swarm_port;
 use crate::{Evidence, Findings, Judged, Severity, View};
 use facts::Host;
 use facts::host::{Listener, Owner, Protocol};

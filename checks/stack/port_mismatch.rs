@@ -1,5 +1,5 @@
 use super::{compose, edit_line, line, members, subject};
-use crate::model::workload::base_name;
+use crate::model::apps::workload::base_name;
 use crate::{Findings, Judged, View};
 use facts::Seen;
 use facts::host::Protocol;

@@ -1,5 +1,5 @@
 use super::{compose, edit, line, members, subject};
-use crate::model::stack_app::Member;
+use crate::model::apps::stack_app::Member;
 use crate::{Confidence, Findings, Judged, Severity, View};
 use facts::app::HostCheck;
 use facts::stack::{At, StackPort};

@@ -1,5 +1,5 @@
 use super::{compose, edit_line, line, subject};
-use crate::model::workload::is_stateful;
+use crate::model::apps::workload::is_stateful;
 use crate::{Findings, Judged, View};
 
 check! {

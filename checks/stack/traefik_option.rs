@@ -1,5 +1,5 @@
 use super::{compose, edit, line, subject};
-use crate::model::traefik::wrong_option;
+use crate::model::apps::traefik::wrong_option;
 use crate::{Confidence, Findings, Judged, View};
 
 check! {

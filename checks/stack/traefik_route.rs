@@ -1,6 +1,8 @@
 use super::{compose, edit, line, subject};
-use crate::model::network_names::{names_are_known, network_name};
-use crate::model::traefik::{Flaw, Proxy, flaw, flaw_without_swarm, network_flaw, provider, proxy_flaw};
+use crate::model::apps::traefik::{
+    Flaw, Proxy, flaw, flaw_without_swarm, network_flaw, provider, proxy_flaw,
+};
+use crate::model::networks::network_names::{names_are_known, network_name};
 use crate::{Confidence, Findings, Judged, View};
 use facts::stack::{At, Compose, Kind, Stack, StackService};
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-use crate::model::local_addresses::{is_private, private_side_of};
+use crate::model::members::local_addresses::{is_private, private_side_of};
 use crate::remedies::rejoin::rejoin_worker;
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View};

@@ -1,4 +1,4 @@
-use crate::model::refused_requests::{refused_requests, within_minutes};
+use crate::model::members::refused_requests::{refused_requests, within_minutes};
 use crate::remedies::leave_swarm::leave_first;
 use crate::{Evidence, Findings, Judged, Severity, Subject, View};
 use facts::Host;

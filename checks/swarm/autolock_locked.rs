@@ -1,4 +1,4 @@
-use crate::model::copied_log::{component_error, is_copy, is_locked};
+use crate::model::engine::copied_log::{component_error, is_copy, is_locked};
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::Host;
 use facts::swarm::LocalState;

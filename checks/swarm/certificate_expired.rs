@@ -1,4 +1,4 @@
-use crate::model::copied_log::{component_error, is_copy};
+use crate::model::engine::copied_log::{component_error, is_copy};
 use crate::remedies::init_flags::init_flags;
 use crate::remedies::rejoin::join_target;
 use crate::remedies::state_files::root;

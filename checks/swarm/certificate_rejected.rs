@@ -1,6 +1,6 @@
-use crate::model::copied_log::is_copy;
-use crate::model::engine_version::EngineVersion;
-use crate::model::moved_manager::addresses;
+use crate::model::engine::copied_log::is_copy;
+use crate::model::engine::engine_version::EngineVersion;
+use crate::model::members::moved_manager::addresses;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::log::{Line, split_at_part};
 use facts::swarm::NodeState;

@@ -1,7 +1,7 @@
 use crate::catalogue::{Found, Place};
-use crate::model::copied_log::{component_error, is_copy, is_locked};
-use crate::model::join_failure::{is_about_raft, join_failure};
-use crate::model::state_files::damaged_file;
+use crate::model::engine::copied_log::{component_error, is_copy, is_locked};
+use crate::model::members::join_failure::{is_about_raft, join_failure};
+use crate::model::members::state_files::damaged_file;
 use crate::{Evidence, Finding, Findings, Judged, Remedy, Risk, Step, Subject, View};
 use facts::engine::Info;
 use facts::join_progress::JoinProgress;

@@ -1,4 +1,4 @@
-use crate::model::local_addresses::uplink_without_address;
+use crate::model::members::local_addresses::uplink_without_address;
 use crate::remedies::restore_address::restore_address;
 use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
 use facts::Host;

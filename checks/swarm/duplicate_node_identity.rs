@@ -1,4 +1,4 @@
-use crate::model::copied_log::{agent_id, is_copy};
+use crate::model::engine::copied_log::{agent_id, is_copy};
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::log::{Line, Log, Program};
 use facts::{Host, Seen, Timestamp};

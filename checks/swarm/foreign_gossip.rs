@@ -1,5 +1,5 @@
-use crate::model::gossip_keys::undecrypted;
-use crate::model::moved_manager::addresses;
+use crate::model::gossip::gossip_keys::undecrypted;
+use crate::model::members::moved_manager::addresses;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::Host;
 use facts::log::Line;

@@ -1,5 +1,5 @@
-use crate::model::join_failure::{JoinFailure, is_about_raft, join_failure};
-use crate::model::refused_requests::{request_and_reason, within_minutes};
+use crate::model::members::join_failure::{JoinFailure, is_about_raft, join_failure};
+use crate::model::members::refused_requests::{request_and_reason, within_minutes};
 use crate::remedies::rejoin::join_target;
 use crate::remedies::retry_join::retry_join;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Subject, View};

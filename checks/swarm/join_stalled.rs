@@ -1,6 +1,6 @@
-use crate::model::copied_log::component_error;
-use crate::model::join_evidence::{add_evidence, message, progress};
-use crate::model::join_failure::{is_about_raft, join_failure};
+use crate::model::engine::copied_log::component_error;
+use crate::model::members::join_evidence::{add_evidence, message, progress};
+use crate::model::members::join_failure::{is_about_raft, join_failure};
 use crate::remedies::rejoin::{join_command, join_target};
 use crate::remedies::retry_join::retry_join;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};

@@ -1,4 +1,4 @@
-use crate::model::copied_log::may_be_manager;
+use crate::model::engine::copied_log::may_be_manager;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::Host;
 use facts::log::{Line, Program};

@@ -1,10 +1,10 @@
-use crate::model::gossip_datagrams::member_without_udp;
-use crate::model::local_addresses::{
+use crate::model::gossip::gossip_datagrams::member_without_udp;
+use crate::model::members::local_addresses::{
     is_beside_own, is_docker_bridge, is_hidden_by_bridge, is_routable, local_holder, routable_address,
     uplink_address,
 };
-use crate::model::moved_worker::moved_workers;
-use crate::model::node_entries::{is_former_self, replacement};
+use crate::model::members::moved_worker::moved_workers;
+use crate::model::members::node_entries::{is_former_self, replacement};
 use crate::remedies::rejoin::{rejoin_manager, rejoin_worker};
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View};
 use facts::host::Interface;

@@ -1,5 +1,5 @@
-use crate::model::copied_log::is_copy;
-use crate::model::managers::{Managers, Standing};
+use crate::model::engine::copied_log::is_copy;
+use crate::model::members::managers::{Managers, Standing};
 use crate::remedies::init_flags::init_flags;
 use crate::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::join_progress::since_start;

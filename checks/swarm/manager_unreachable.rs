@@ -1,6 +1,6 @@
-use crate::model::managers::Managers;
-use crate::model::moved_manager::unlisted_caller;
-use crate::model::node_entries::replacement;
+use crate::model::members::managers::Managers;
+use crate::model::members::moved_manager::unlisted_caller;
+use crate::model::members::node_entries::replacement;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::swarm::Node;
 

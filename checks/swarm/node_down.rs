@@ -1,4 +1,4 @@
-use crate::model::node_entries::{is_promoted, replacement};
+use crate::model::members::node_entries::{is_promoted, replacement};
 use crate::remedies::remove_node::remove_node;
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View};

@@ -1,4 +1,4 @@
-use crate::model::refused_requests::{refused_requests, within_minutes};
+use crate::model::members::refused_requests::{refused_requests, within_minutes};
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::Host;
 use facts::swarm::LocalState;

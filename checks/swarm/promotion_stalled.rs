@@ -1,4 +1,4 @@
-use crate::model::node_entries::is_promoted;
+use crate::model::members::node_entries::is_promoted;
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View};
 use facts::swarm::{Node, NodeState};

@@ -1,5 +1,5 @@
-use crate::model::copied_log::may_be_manager;
-use crate::model::engine_version::EngineVersion;
+use crate::model::engine::copied_log::may_be_manager;
+use crate::model::engine::engine_version::EngineVersion;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
 use facts::log::{Line, Program, split_at_part};
 use facts::{Gap, Host, Why};

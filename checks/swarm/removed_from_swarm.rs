@@ -1,4 +1,4 @@
-use crate::model::copied_log::{agent_id, is_copy};
+use crate::model::engine::copied_log::{agent_id, is_copy};
 use crate::remedies::rejoin::join_target;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
 use facts::Host;

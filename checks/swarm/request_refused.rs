@@ -1,5 +1,5 @@
 use crate::catalogue::{Found, Kind, Place};
-use crate::model::refused_requests::within_minutes;
+use crate::model::members::refused_requests::within_minutes;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Severity, Subject, View};
 use facts::Host;
 use facts::log::{Line, Program};

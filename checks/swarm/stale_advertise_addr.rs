@@ -1,9 +1,9 @@
-use crate::model::local_addresses::{
+use crate::model::members::local_addresses::{
     local_holder, private_side_of, stopped_uplink, uplink_address, uplink_without_address,
 };
-use crate::model::managers::Managers;
-use crate::model::moved_manager::moved_managers;
-use crate::model::moved_worker::{MovedWorker, moved_workers};
+use crate::model::members::managers::Managers;
+use crate::model::members::moved_manager::moved_managers;
+use crate::model::members::moved_worker::{MovedWorker, moved_workers};
 use crate::remedies::rejoin::{join_target, rejoin_manager, rejoin_worker};
 use crate::remedies::restore_address::{holder_of, move_address_back, restore_address, restore_network};
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};

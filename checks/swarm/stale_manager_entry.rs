@@ -1,4 +1,4 @@
-use crate::model::node_entries::{is_former_self, replacement};
+use crate::model::members::node_entries::{is_former_self, replacement};
 use crate::remedies::remove_node::remove_node;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::Host;

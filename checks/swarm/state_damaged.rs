@@ -1,5 +1,5 @@
-use crate::model::copied_log::{component_error, has_served, is_copy};
-use crate::model::state_files::{StateFile, crash, damaged_file, start_error};
+use crate::model::engine::copied_log::{component_error, has_served, is_copy};
+use crate::model::members::state_files::{StateFile, crash, damaged_file, start_error};
 use crate::remedies::state_files::replace_state_file;
 use crate::{Confidence, Evidence, Finding, Findings, Judged, Subject, View};
 use facts::engine::Info;

@@ -1,4 +1,4 @@
-use crate::model::node_entries::replacement;
+use crate::model::members::node_entries::replacement;
 use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 
 check! {

@@ -2,8 +2,8 @@
 
 use super::{Change, Kind, Prediction, meta};
 use crate::Condition::{Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions};
-use crate::model::engine_version::EngineVersion;
-use crate::model::task_slots::listed;
+use crate::model::engine::engine_version::EngineVersion;
+use crate::model::tasks::task_slots::listed;
 use crate::{
     Check, Evidence, Finding, Findings, Judged, Remedy, Severity, Step, Subject, Target, View, built_in,
 };

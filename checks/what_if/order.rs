@@ -1,7 +1,7 @@
 //! The safe order of the steps of a change.
 
 use super::Change;
-use crate::model::task_slots::listed;
+use crate::model::tasks::task_slots::listed;
 use crate::remedies::BACKUP;
 use crate::{Step, Target, View, shell_quote};
 use facts::Gap;

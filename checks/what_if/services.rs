@@ -2,7 +2,7 @@
 
 use super::schedule::{Fate, Obstacle, without};
 use super::{Kind, Prediction, meta};
-use crate::model::task_slots::listed;
+use crate::model::tasks::task_slots::listed;
 use crate::{Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View, shell_quote};
 use facts::service::Mount;
 use facts::swarm::Node;

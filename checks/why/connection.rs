@@ -1,8 +1,8 @@
 //! The hops of a connection from a container.
 
 use super::{Asking, State, Unknown};
-use crate::model::network_names::network_name;
-use crate::model::task_slots::listed;
+use crate::model::networks::network_names::network_name;
+use crate::model::tasks::task_slots::listed;
 use crate::paths::listening::deaf;
 use crate::paths::{Caller, Fault, Server, Trace, report};
 use crate::{Condition, Findings};

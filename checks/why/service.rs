@@ -1,7 +1,7 @@
 //! The hops of a service: its tasks, its published ports, and what it connects to.
 
 use super::{Asking, State, is_about};
-use crate::model::task_slots::listed;
+use crate::model::tasks::task_slots::listed;
 use crate::paths::listening::{self, deaf};
 use crate::paths::{Instance, Server};
 use crate::placement::has_to_run;

@@ -2,7 +2,7 @@
 
 use super::{Flaw, Setting, Workload};
 use crate::Confidence;
-use crate::model::workload::base_name;
+use crate::model::apps::workload::base_name;
 use crate::remedy::shell_quote;
 
 /// A route in the labels of a service that shares no network with Caddy.

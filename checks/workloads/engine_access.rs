@@ -3,7 +3,7 @@
 use super::view::Mount;
 use super::{Flaw, Setting, Workload};
 use crate::Confidence;
-use crate::model::traefik::provider;
+use crate::model::apps::traefik::provider;
 
 const SOCKET: &str = "/var/run/docker.sock";
 /// The variable with the name by which the agents of Portainer find each other.

@@ -1,7 +1,7 @@
 //! The settings that a stack file and a running service both have.
 
 use crate::View;
-use crate::model::network_names::network_name;
+use crate::model::networks::network_names::network_name;
 use facts::service::Service;
 use facts::stack::{At, StackService};
 use std::collections::BTreeMap;

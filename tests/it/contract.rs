@@ -30,7 +30,9 @@ fn the_id_is_the_path_of_the_check_its_fixtures_and_its_page() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     for check in built_in() {
         let id = check.meta.id.as_ref();
-        assert_eq!(check.file, format!("checks/{}.rs", id.replace('-', "_")));
+        let (category, name) = id.split_once('/').unwrap();
+        let (folder, file) = (format!("checks/{category}/"), format!("/{}.rs", name.replace('-', "_")));
+        assert!(check.file.starts_with(&folder) && check.file.ends_with(&file), "{id} is in {}", check.file);
         assert!(fixtures().join(id).is_dir(), "fixtures/{id} is missing");
         let page = root.join("docs/checks").join(format!("{id}.md"));
         assert!(page.is_file(), "docs/checks/{id}.md is missing: run `cargo xtask generate`");

@@ -1,6 +1,6 @@
 //! Reports rules that drop the ARP packets of other nodes. Without ARP a node does not learn the MAC address of another one.
 
-use crate::model::reachability::{Reach, by_peer};
+use crate::model::links::reachability::{Reach, by_peer};
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
 use facts::Host;

@@ -3,8 +3,8 @@
 use super::remedy::{BlockingRule, firewall_remedy};
 use super::required_flow::{FlowKind, Port, RequiredFlow};
 use super::rule_owner::{RuleOwner, render};
-use crate::model::overlay_echo::{OverlayEcho, by_node};
-use crate::model::reachability::by_peer;
+use crate::model::links::overlay_echo::{OverlayEcho, by_node};
+use crate::model::links::reachability::by_peer;
 use crate::remedies::forget_flows::forget_flows;
 use crate::remedy::shell_quote;
 use crate::{

@@ -1,7 +1,7 @@
 //! The packets that a node forwards between its containers on overlay networks and the outside.
 
-use crate::model::gateway_bridge::GATEWAY;
-use crate::model::local_addresses::OUTSIDE;
+use crate::model::members::local_addresses::OUTSIDE;
+use crate::model::networks::gateway_bridge::GATEWAY;
 use facts::firewall::{Direction, Expr, Flow, Link, Packet, Ruleset, Xt};
 use facts::host::{Address, Interface, Protocol};
 use facts::network::MeshPort;

@@ -1,8 +1,8 @@
 //! Packets of the swarm that the firewall of a node blocked and logged.
 
-use crate::model::gossip_members::joined_addr;
-use crate::model::local_addresses::is_private;
-use crate::model::open_port::{Direction, open_port};
+use crate::model::gossip::gossip_members::joined_addr;
+use crate::model::links::open_port::{Direction, open_port};
+use crate::model::members::local_addresses::is_private;
 use crate::{Confidence, Evidence, Findings, Flow, Subject, View};
 use facts::host::{Address, Protocol};
 use facts::log::{Line, Log, Program};

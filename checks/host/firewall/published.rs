@@ -4,7 +4,7 @@ use super::engine_rules::has_chain;
 use super::forwarding::{Forwarding, on_bridge, published};
 use super::rule_owner::render;
 use crate::View;
-use crate::model::gateway_bridge::working;
+use crate::model::networks::gateway_bridge::working;
 use facts::firewall::{
     Direction, Expr, Link, Load, Location, Outcome, Packet, Ruleset, Xt, evaluate, evaluate_before_routing,
 };

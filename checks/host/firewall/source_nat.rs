@@ -1,7 +1,7 @@
 //! Whether the packets of containers leave the node with its own address.
 
 use super::engine_rules::tables;
-use crate::model::gateway_bridge::GATEWAY;
+use crate::model::networks::gateway_bridge::GATEWAY;
 use facts::firewall::{Expr, Field, Rule, Ruleset, Table, conditions};
 use facts::host::Address;
 use facts::network::Network;

@@ -1,0 +1,182 @@
+//! Why a program exits, by the last lines that it wrote.
+
+mod command;
+
+use crate::catalogue::{Found, Kind, KnownErrors, Place, When};
+use crate::model::members::local_addresses::is_public;
+use crate::{Evidence, View};
+use facts::Seen;
+use facts::app::{Apps, Exited};
+use facts::service::Task;
+
+/// The container of a task that exited, where its node was examined.
+pub(crate) fn exited<'a>(
+    view: &View<'a>,
+    is_of: impl Fn(&Exited) -> bool,
+) -> Option<(&'a Seen<Apps>, &'a Exited)> {
+    let apps = view.snapshot.hosts.iter().filter_map(|host| host.apps.get().ok());
+    apps.filter_map(|apps| Some((apps, apps.exited.iter().find(|exited| is_of(exited))?))).next()
+}
+
+/// Whether a health check ended the task.
+pub(crate) fn unhealthy(task: &Task) -> bool {
+    task.error.contains("unhealthy container")
+}
+
+/// Whether something else ended the program, so that its last lines do not tell why.
+pub(crate) fn is_killed(task: &Task) -> bool {
+    unhealthy(task) || task.exit_code == Some(137)
+}
+
+/// Whether the OOM killer ended it, the line that names the cause, and the other last lines that it wrote.
+pub(crate) fn last_lines(
+    container: Option<(&Seen<Apps>, &Exited)>,
+    cause: Option<&Explained<'_>>,
+) -> Vec<Evidence> {
+    let Some((apps, exited)) = container else { return Vec::new() };
+    let cause = cause.map(|cause| cause.line);
+    let memory =
+        exited.oom_killed.then(|| Evidence::value(apps, format!("{}: OOMKilled is true", exited.name)));
+    let last = exited.lines.iter().skip(exited.lines.len().saturating_sub(LAST)).map(String::as_str);
+    let lines = cause.into_iter().chain(last.filter(|line| Some(*line) != cause));
+    let lines = lines.map(|line| Evidence::value(apps, format!("its log: {line}")));
+    memory.into_iter().chain(lines).collect()
+}
+
+/// A cause, with the line that shows it.
+pub(crate) struct Explained<'a> {
+    pub(crate) error: Found,
+    line: &'a str,
+}
+
+/// How many of the last lines may name any cause.
+const LAST: usize = 5;
+
+/// Whether a line is a part of an object that a program wrote with its error, as Node.js does.
+fn is_of_object(line: &str) -> bool {
+    // An error without a stack is on the line that opens its object: `[Error: ...] {`.
+    let is_error = line.ends_with('{') && line.contains("Error: ");
+    (line.ends_with(['{', '[', ',']) && !is_error) || line.starts_with(['}', ']'])
+}
+
+/// The cause that the last lines of a program name. The last line counts first.
+///
+/// Before them only the errors that end a program count: many programs report on their shutdown after the error.
+pub(crate) fn explained(lines: &[String], errors: KnownErrors) -> Option<Explained<'_>> {
+    let lines = lines.iter().map(|line| line.trim());
+    let lines: Vec<&str> = lines.filter(|line| !line.is_empty() && !is_of_object(line)).collect();
+    let (earlier, last) = lines.split_at(lines.len().saturating_sub(LAST));
+    let of_last = last.iter().rev().map(|line| (Place::Program, *line));
+    let before = earlier.iter().rev().filter(|line| !is_mild(line)).map(|line| (Place::ProgramExit, *line));
+    of_last.chain(before).find_map(|(place, line)| {
+        let error = errors.find(place, line)?;
+        // Packets to a public address pass no overlay.
+        let is_outside = error.value("name").and_then(|name| name.parse().ok()).is_some_and(is_public);
+        Some(Explained { error: error.when(When::PublicAddress, is_outside), line })
+    })
+}
+
+/// Whether a line of a program reports that this host does not resolve.
+pub(crate) fn is_unresolved_in(line: &str, host: &str) -> bool {
+    let row =
+        KnownErrors::BUILT_IN.matching(Place::Program, line).find(|row| row.kind == Some(Kind::Unresolved));
+    row.is_some_and(|row| Found::of(row, line.trim()).value("name") == Some(host))
+}
+
+/// The most characters of a line that are quoted.
+const QUOTED: usize = 160;
+
+/// The last error that a program wrote, for one whose cause is not known.
+pub(crate) fn last_error(lines: &[String]) -> Option<String> {
+    const ERRORS: &[&str] = &[
+        "error",
+        "fatal",
+        "exception",
+        "panic",
+        "fail",
+        "cannot",
+        "can't",
+        "unable",
+        "invalid",
+        "missing",
+        "denied",
+    ];
+    let is_error = |line: &&str| {
+        let lower = line.to_lowercase();
+        !is_mild(line) && !line.starts_with("at ") && ERRORS.iter().any(|word| lower.contains(word))
+    };
+    let line = lines.iter().rev().map(|line| line.trim()).find(is_error)?;
+    let mut quoted: String = line.chars().take(QUOTED).collect();
+    if quoted.len() < line.len() {
+        quoted.push('…');
+    }
+    Some(quoted)
+}
+
+/// Whether the program itself calls the line less than an error.
+fn is_mild(line: &str) -> bool {
+    const LEVELS: &[&str] = &[
+        "WARN",
+        "INFO",
+        "DEBUG",
+        "[Note]",
+        "[Warning]",
+        "[notice]",
+        "[info]",
+        "[warn",
+        "level=info",
+        "level=warn",
+    ];
+    const OF_MONGODB: &[&str] = &["\"s\":\"I\"", "\"s\":\"W\""];
+    LEVELS.iter().chain(OF_MONGODB).any(|level| line.contains(level))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Explained, KnownErrors, last_error};
+
+    fn explained(lines: &[String]) -> Option<Explained<'_>> {
+        super::explained(lines, KnownErrors::BUILT_IN)
+    }
+
+    #[test]
+    fn the_last_error_is_quoted_and_no_other_line() {
+        let lines = ["started", "Error: no FLAVOUR", "\tat main.js:7", "[info] cannot happen", "bye"]
+            .map(str::to_owned);
+        assert_eq!(last_error(&lines), Some("Error: no FLAVOUR".to_owned()));
+        assert_eq!(last_error(&["started".to_owned()]), None);
+    }
+
+    #[test]
+    fn an_error_counts_before_many_lines_about_the_shutdown() {
+        let log = |first: &str| {
+            let shutdown = (0..20).map(|step| {
+                format!("[2021-03-12 03:11:20,0{step}] INFO shutting down (kafka.server.KafkaServer)")
+            });
+            std::iter::once(first.to_owned()).chain(shutdown).collect::<Vec<String>>()
+        };
+        let lines = log(
+            "kafka.common.InconsistentClusterIdException: The Cluster ID gKMTPCdQ doesn't match stored clusterId Some(K6-IRRUx) in \
+             meta.properties.",
+        );
+        assert!(
+            explained(&lines).is_some_and(
+                |it| it.error.row.id == "program-exit/kafka-other-cluster" && it.line == lines[0]
+            )
+        );
+        // It went on after these.
+        assert!(explained(&log("dial tcp: lookup redis on 127.0.0.11:53: no such host")).is_none());
+        assert!(
+            explained(&log("[WARN ] max virtual memory areas vm.max_map_count [65530] is too low")).is_none()
+        );
+    }
+
+    #[test]
+    fn an_object_behind_an_error_does_not_hide_it() {
+        let log = "MongooseServerSelectionError: connect ECONNREFUSED 10.0.1.2:27017\nreason: TopologyDescription {\n\
+                   type: 'Unknown',\nservers: Map(1) {\n'mongo:27017' => [ServerDescription]\n},\nstale: false,\n\
+                   compatible: true,\n},\ncode: undefined\n}\nNode.js v18.19.0";
+        let lines: Vec<String> = log.lines().map(str::to_owned).collect();
+        assert!(explained(&lines).is_some_and(|it| it.error.value("name") == Some("10.0.1.2")));
+    }
+}

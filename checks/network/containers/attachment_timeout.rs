@@ -1,0 +1,82 @@
+use crate::model::members::refused_requests::{refused_requests, within_minutes};
+use crate::remedy::shell_quote;
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
+use facts::{Availability, Host};
+
+check! {
+    /// A container outside of a service got no address on an overlay network in time.
+    ///
+    /// ## Why it matters
+    /// For `docker run --network` and Compose on an attachable overlay, the managers create a task that reserves an address on this
+    /// node. If they do not assign it within 20 s, the engine answers "attaching to network failed, make sure your network
+    /// options are correct and check manager logs: context deadline exceeded". The managers assign nothing to a node that is
+    /// drained or paused, without a leader, if the network has no free address, or if the requested address is in use.
+    ///
+    /// ## How to fix it
+    /// Set the node active. If it is, check the free addresses of the network, and start the container without `--ip`.
+    ///
+    /// ## When it is wrong
+    /// If the managers were busy for a moment and the container has started since. The failure is reported for ten minutes.
+    ///
+    /// Source: moby `daemon/cluster/networks.go` (`AttachNetwork`); swarmkit `manager/resourceapi/allocator.go`; moby#35888, #41841.
+    "network/attachment-timeout": Warning, "a container got no address on an overlay in time";
+    healthy "no container waits for an address on an overlay";
+    needs EngineLog, Info, Nodes;
+    shows Attachment;
+    for each Host: run
+}
+
+/// For how many minutes a failure is reported.
+const MINUTES: i64 = 10;
+const TIMED_OUT: &str = "attaching to network failed, make sure your network options are correct";
+
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let log = host.log.get()?;
+    let now = log.now(view.snapshot.taken);
+    let failed = refused_requests(log)
+        .rfind(|request| request.reason.contains(TIMED_OUT) && within_minutes(request.at, now, MINUTES));
+    let Some(failed) = failed else { return Ok(()) };
+    let node = host.info.get().ok().map(|info| &info.swarm.node_id);
+    // A worker has no node list; then the availability is one cause of several.
+    let closed = view.snapshot.nodes.get().ok().and_then(|nodes| {
+        let own = nodes.iter().find(|it| Some(&it.id) == node && it.availability != Availability::Active)?;
+        Some((nodes, own))
+    });
+    let why = closed.map(|(_, own)| format!(": the node has the availability {}", own.availability));
+    let summary = format!(
+        "a container on {} got no address on its overlay network within 20 s{}",
+        host.name,
+        why.unwrap_or_default()
+    );
+    let finding = out.report(Subject::Node(host.name.clone()), summary, Evidence::log(log, failed.line));
+    let name = shell_quote(host.name.as_str());
+    let activate = format!("docker node update --availability active {name}");
+    let manual = |text: &str, commands: Vec<String>| Step::Manual {
+        node: Target::AnyManager,
+        text: text.into(),
+        commands,
+    };
+    let steps = if let Some((nodes, own)) = closed {
+        finding.with(Evidence::value(nodes, format!("{}: Spec.Availability {}", own.name, own.availability)));
+        vec![manual("let the node take tasks again, then start the container", vec![activate])]
+    } else {
+        finding.confidence(Confidence::Medium);
+        vec![
+            manual(
+                "check that there is a leader and that the node is active; a drained node gets no address",
+                vec!["docker node ls".into(), activate],
+            ),
+            manual(
+                "check that the network has free addresses, and that no other container has the requested one",
+                vec!["docker network inspect --verbose NETWORK".into()],
+            ),
+        ]
+    };
+    finding.remedy(Remedy {
+        title: format!("Let the managers assign addresses to {}", host.name).into(),
+        risk: Risk::Safe,
+        impact: "Running tasks are not affected. New tasks may start on the node.".into(),
+        steps,
+    });
+    Ok(())
+}

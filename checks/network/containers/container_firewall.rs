@@ -1,0 +1,128 @@
+use crate::host::firewall::rule_owner::{removal, render};
+use crate::model::members::local_addresses::OUTSIDE;
+use crate::paths::listening::deaf;
+use crate::paths::{Caller, Server, callers};
+use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
+use facts::Host;
+use facts::container::{Container, Netns};
+use facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
+use facts::host::{Protocol, Route};
+use std::net::IpAddr;
+
+check! {
+    /// A firewall rule inside a container drops connections that the swarm needs.
+    ///
+    /// ## Why it matters
+    /// Each container has a separate firewall, which `iptables -S` on the node does not show. VPN clients and fail2ban write rules
+    /// there. The check follows the connections to the published ports of the task, those of the services that name it, and its own
+    /// connections to other services.
+    ///
+    /// ## How to fix it
+    /// Delete the rule, and configure the program that wrote it to allow the port or the subnet of the network.
+    ///
+    /// ## When it is wrong
+    /// A setting names the port, and no program uses that setting.
+    ///
+    /// Source: Linux `network_namespaces(7)`.
+    "network/container-firewall": Error, "a firewall rule inside a container drops connections of the swarm";
+    healthy "no firewall inside a container drops connections of the swarm";
+    needs Containers, TaskNetns, Connections, Services, Nodes, Apps, Tasks;
+    explains Overlay, Reach, Published;
+    for each Host: run
+}
+
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let mut all = None;
+    for container in host.containers.get()?.iter().filter(|container| container.pid != 0) {
+        let subject = Subject::Service(container.service_name.clone());
+        let Ok(netns) = container.netns.get().map_err(|gap| out.inconclusive(subject.clone(), gap)) else {
+            continue;
+        };
+        let Some(firewall) = &netns.firewall else { continue };
+        let callers = all.get_or_insert_with(|| callers(view, |_, _| {}));
+        let blocked = expected(container, netns, callers, view).into_iter().find_map(|(what, packet)| {
+            let Outcome::Blocked { location, .. } = evaluate(firewall, &packet) else { return None };
+            Some((what, location))
+        });
+        let Some((what, location)) = blocked else { continue };
+        let (name, rule) = (&container.name, render(&location));
+        let summary = format!("a firewall rule inside {name} on {} drops {what}: {rule}", host.name);
+        out.report(subject, summary, Evidence::value(netns, rule))
+            .on_nodes([host.name.clone()])
+            .remedy(Remedy {
+            title: format!("Allow {what} inside {}", container.service_name).into(),
+            risk: Risk::Manual,
+            impact:
+                "Running tasks are not affected. A VPN may rely on the rule to keep traffic in its tunnel."
+                    .into(),
+            steps: vec![Step::Manual {
+                node: host.name.clone().into(),
+                text:
+                    "remove the rule, and configure the program that wrote it, or the next task has it again"
+                        .into(),
+                commands: vec![format!("nsenter -t {} -n {}", container.pid, removal(&location, firewall))],
+            }],
+        });
+    }
+    Ok(())
+}
+
+/// The first packets of the connections to and from a container, each with its description.
+fn expected(
+    container: &Container,
+    netns: &Netns,
+    callers: &[Caller<'_>],
+    view: &View<'_>,
+) -> Vec<(String, Packet)> {
+    let mut flows = Vec::new();
+    let mut add = |what: String, direction, other: IpAddr, port| {
+        let packet = packet(netns, direction, other, port);
+        let listens = |it: &Packet| {
+            direction == Direction::Out || deaf(&netns.listeners, &[it.destination], port).is_none()
+        };
+        flows.extend(packet.filter(listens).map(|packet| (what, packet)));
+    };
+    for port in &container.ports {
+        add(
+            format!("connections to the published port {}", port.published),
+            Direction::In,
+            OUTSIDE,
+            port.target,
+        );
+    }
+    for caller in callers {
+        for (dependency, port) in caller.dependencies.iter().filter_map(|it| Some((it, it.port?))) {
+            let Some(server) = Server::behind(&dependency.host, caller, view) else { continue };
+            let Some(network) = server.network else { continue };
+            if server.name == container.service_name {
+                let attachments = caller.container.iter().flat_map(|(client, _)| &client.attachments);
+                let of_tasks =
+                    caller.service.into_iter().flat_map(|it| Server::of(it, &[network], view).instances);
+                let own = attachments.filter(|it| it.network.as_str() == network).filter_map(|it| it.addr);
+                if let Some(addr) = own.chain(of_tasks.flat_map(|it| it.addrs)).next() {
+                    add(
+                        format!("connections from {} to port {port}", caller.name),
+                        Direction::In,
+                        addr,
+                        port,
+                    );
+                }
+            } else if caller.name == container.service_name
+                && let Some(addr) = server.instances.iter().flat_map(|it| &it.addrs).next()
+            {
+                add(format!("connections to {dependency}"), Direction::Out, *addr, port);
+            }
+        }
+    }
+    flows
+}
+
+/// The packet between the container and another address, on the interface of its route there.
+fn packet(netns: &Netns, direction: Direction, other: IpAddr, port: u16) -> Option<Packet> {
+    let route = Route::to(other, netns.routes.as_ref()?)?;
+    let interface = netns.interfaces.iter().find(|one| route.interface.as_ref() == Some(&one.name))?;
+    let own = interface.addresses.iter().find(|own| own.addr.is_ipv4())?.addr;
+    let (source, destination) = if direction == Direction::In { (other, own) } else { (own, other) };
+    let link = Some(Link { name: interface.name.clone(), index: interface.index });
+    Some(Packet { link, ..Packet::first(direction, Protocol::Tcp, source, destination, Some(port)) })
+}

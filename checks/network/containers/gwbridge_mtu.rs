@@ -1,0 +1,90 @@
+use crate::model::members::local_addresses::OUTSIDE;
+use crate::model::networks::gateway_bridge::{GATEWAY, working};
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, View};
+use facts::Host;
+use facts::firewall::{Expr, Ruleset};
+use facts::host::{Interface, Route};
+
+check! {
+    /// Tasks use a larger MTU than docker_gwbridge, or than the interface of the default route.
+    ///
+    /// ## Why it matters
+    /// Tasks reach the outside through docker_gwbridge, with MTU 1500 by default, and servers answer with packets of that size.
+    /// Where they do not fit, the server has to receive an ICMP error, and many networks drop it. Then connections open, and TLS
+    /// handshakes and downloads hang. This is common on OpenStack and behind a VPN. `mtu` in daemon.json does not apply here.
+    ///
+    /// ## How to fix it
+    /// Give the bridge the MTU of its ports. If the default route has the smaller MTU, clamp the TCP MSS, or leave the swarm and
+    /// create docker_gwbridge with `--opt com.docker.network.driver.mtu=SIZE`.
+    ///
+    /// ## When it is wrong
+    /// Where path MTU discovery works, or a router or a native nftables rule clamps the MSS. No packet is sent to the outside, so a
+    /// smaller MTU of the default route has the severity info. Any iptables rule with the target TCPMSS counts as a remedy.
+    ///
+    /// Source: moby#41406, moby#22028, moby#20178.
+    "network/gwbridge-mtu": Warning, "the MTU of tasks is too large for their path to the outside";
+    healthy "the MTU of tasks fits docker_gwbridge and the default route";
+    needs Interfaces, Routes, Firewall;
+    for each Host: run
+}
+
+fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let Some((bridge, _)) = working(host)? else { return Ok(()) };
+    let interfaces = host.interfaces.get()?;
+    // The engine sets the MTU of the network on the veth pairs; before 25.0 it does not set that of the bridge.
+    let ports = interfaces.iter().filter(|one| one.running && one.master == Some(bridge.index));
+    let Some(port) = ports.min_by_key(|one| one.mtu) else { return Ok(()) };
+    let route = Route::to(OUTSIDE, &host.routes.get()?.value).filter(|route| route.prefix <= 1);
+    let name = route.and_then(|route| route.interface.as_ref());
+    let uplink = interfaces.iter().find(|one| Some(&one.name) == name && one.mtu <= bridge.mtu);
+    let smallest = uplink.unwrap_or(bridge);
+    if smallest.mtu >= port.mtu || clamps_mss(&host.firewall.get()?.value) {
+        return Ok(());
+    }
+    let summary = format!(
+        "{} on {} has MTU {}, and tasks use {} to the outside: TLS handshakes and large transfers may hang",
+        smallest.name, host.name, smallest.mtu, port.mtu
+    );
+    let sizes =
+        format!("{}: mtu {}; {}: mtu {} master {GATEWAY}", smallest.name, smallest.mtu, port.name, port.mtu);
+    let finding = out.report(Subject::Node(host.name.clone()), summary, Evidence::value(interfaces, sizes));
+    if uplink.is_some() {
+        finding.severity(Severity::Info).confidence(Confidence::Medium).remedy(clamp_mss(host));
+    } else {
+        finding.remedy(raise_mtu(host, port));
+    }
+    Ok(())
+}
+
+fn clamps_mss(firewall: &Ruleset) -> bool {
+    let rules = firewall.tables.iter().flat_map(|table| &table.chains).flat_map(|chain| &chain.rules);
+    rules.flat_map(|rule| &rule.exprs).any(|expr| matches!(expr, Expr::Aside { name } if name == "tcpmss"))
+}
+
+fn clamp_mss(host: &Host) -> Remedy {
+    Remedy {
+        title: format!("Clamp the TCP MSS of forwarded connections on {}", host.name).into(),
+        risk: Risk::Safe,
+        impact: "Running tasks are not affected.".into(),
+        steps: vec![Step::Manual {
+            node: (&host.name).into(),
+            text: "if downloads hang in tasks and work on the node, add this rule, and save it for the next boot".into(),
+            commands: vec![
+                "iptables -t mangle -A FORWARD -p tcp --tcp-flags SYN,RST SYN -j TCPMSS --clamp-mss-to-pmtu".into(),
+            ],
+        }],
+    }
+}
+
+fn raise_mtu(host: &Host, port: &Interface) -> Remedy {
+    Remedy {
+        title: format!("Set the MTU of {GATEWAY} to {} on {}", port.mtu, host.name).into(),
+        risk: Risk::Safe,
+        impact: "Running tasks are not affected.".into(),
+        steps: vec![Step::Manual {
+            node: (&host.name).into(),
+            text: "set it, and find what lowered it: tasks do not take their MTU from the bridge".into(),
+            commands: vec![format!("ip link set dev {GATEWAY} mtu {}", port.mtu)],
+        }],
+    }
+}

@@ -1,0 +1,102 @@
+use crate::model::gossip::gossip_members::addresses;
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
+use facts::Host;
+use facts::log::{Line, Program};
+use std::collections::BTreeMap;
+
+check! {
+    /// Gossip declares a node failed again and again.
+    ///
+    /// ## Why it matters
+    /// Each time gossip declares a node failed, all nodes remove the records of its tasks, and add them again when it
+    /// comes back. In between names and VIPs lack tasks that run, and connections fail for seconds. Engines 29.0 to
+    /// 29.7.2 may not add the records again.
+    ///
+    /// ## How to fix it
+    /// Find what interrupts 7946/udp between the nodes: packet loss, an overloaded node, a duplicate address, or a
+    /// firewall that limits the rate of UDP.
+    ///
+    /// ## When it is wrong
+    /// A node whose engine restarts has another gossip name after each start and is not counted. Failures that had
+    /// separate causes are reported until the node was active for longer than between any two of them.
+    ///
+    /// Source: moby `daemon/libnetwork/networkdb/nodemgmt.go`, `changeNodeState`; moby#33589, moby#35288.
+    "network/gossip-flapping": Warning, "gossip declares a node failed again and again";
+    healthy "gossip is stable";
+    needs EngineLog, Networks, Nodes;
+    shows GossipHealth;
+    for each Host: run
+}
+
+/// Changes older than this do not count, in seconds.
+const WINDOW_SECONDS: i64 = 600;
+/// How many failures of one node count.
+const FAILURES: usize = 3;
+
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let log = host.log.get()?;
+    let now = log.now(view.snapshot.taken).as_second();
+    let in_window =
+        |line: &&Line| line.at.is_some_and(|at| (0..=WINDOW_SECONDS).contains(&(now - at.as_second())));
+    let mut failures: BTreeMap<&str, Vec<&Line>> = BTreeMap::new();
+    for line in log.lines.iter().filter(in_window) {
+        match change(line) {
+            Some((node, Change::Failed)) => failures.entry(node).or_default().push(line),
+            Some((node, Change::Replaced)) => drop(failures.entry(node).or_default().pop()),
+            None => {}
+        }
+    }
+    let addrs = addresses(host, &log.lines);
+    let flapping = |lines: &[&Line]| lines.len() >= FAILURES && !is_over(lines, now);
+    for (gossip_name, lines) in failures.into_iter().filter(|(_, lines)| flapping(lines)) {
+        let addr = addrs.get(gossip_name);
+        let name = addr.map_or_else(|| gossip_name.into(), |addr| view.name_of(*addr));
+        let summary = format!(
+            "gossip of {} declared {name} failed {} times in 10 min, and active again in between",
+            host.name,
+            lines.len()
+        );
+        let subject = Subject::Link { from: host.name.clone(), to: name.clone() };
+        let [first, .., last] = lines.as_slice() else { continue };
+        out.report(subject, summary, Evidence::log(log, last))
+            .confidence(Confidence::Medium)
+            .with(Evidence::log(log, first))
+            .remedy(Remedy {
+                title: format!("Find what interrupts 7946/udp between {} and {name}", host.name).into(),
+                risk: Risk::Safe,
+                impact: "Running tasks are not affected.".into(),
+                steps: vec![Step::Manual {
+                    node: name.clone().into(),
+                    text: "check the CPU load of the node, packet loss, duplicate addresses and rate limits for UDP".into(),
+                    commands: vec!["uptime".into(), "ip -s link".into()],
+                }],
+            });
+    }
+    Ok(())
+}
+
+/// Whether the last failure is longer ago than any two of them are apart.
+fn is_over(failures: &[&Line], now: i64) -> bool {
+    let at: Vec<i64> = failures.iter().filter_map(|line| line.at).map(|at| at.as_second()).collect();
+    let longest = at.windows(2).map(|pair| pair[1] - pair[0]).max();
+    at.last().zip(longest).is_some_and(|(last, longest)| now - last > longest)
+}
+
+/// What gossip logs about a node.
+enum Change {
+    /// It stopped answering.
+    Failed,
+    /// It is back under another gossip name, so its last failure was a restart of its engine.
+    Replaced,
+}
+
+/// The gossip name and the change in `Node ca2a97533ba0 change state NodeActive --> NodeFailed`.
+fn change(line: &Line) -> Option<(&str, Change)> {
+    let message = (line.program == Program::Engine).then_some(line.message.as_str())?;
+    let (node, states) = message.strip_prefix("Node ")?.split_once(" change state ")?;
+    match states.trim_end() {
+        "NodeActive --> NodeFailed" => Some((node, Change::Failed)),
+        "NodeFailed --> NodeLeft" => Some((node, Change::Replaced)),
+        _ => None,
+    }
+}

@@ -1,0 +1,116 @@
+use crate::model::engine::engine_version::EngineVersion;
+use crate::model::gossip::gossip_members::addresses;
+use crate::model::links::open_port::{Direction, open_port};
+use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
+use facts::join_progress::since_start;
+use facts::log::{BULK_SYNC, Line, Program};
+use facts::{Host, NodeName, Timestamp};
+use std::collections::BTreeMap;
+
+check! {
+    /// Another node does not answer when gossip of this node sends it its tables.
+    ///
+    /// ## Why it matters
+    /// Each node exchanges the tables of service discovery with another one every 30 s. It sends them over a connection to
+    /// 7946/tcp of the other node, and the answer comes over a new connection to 7946/tcp of this node. If only the second one
+    /// fails, each probe from this node succeeds, and names and VIPs still lack tasks: this node learns of changes late or
+    /// never.
+    ///
+    /// ## How to fix it
+    /// Open 7946/tcp of this node for the other one. If it is open, compare the MTU of both: small packets pass and the tables do
+    /// not.
+    ///
+    /// ## When it is wrong
+    /// If the other engine is overloaded or hangs. Engines 29.0 to 29.5 log the line in healthy swarms, too, and are not judged.
+    /// Two healthy nodes whose timers are a few milliseconds apart log it as well. So a node is not reported if conntrack has a
+    /// completed connection from it to 7946/tcp. A copied log lacks that fact.
+    ///
+    /// Source: moby `daemon/libnetwork/networkdb/cluster.go` (`bulkSyncNode`), `delegate.go` (`handleBulkSync`).
+    "network/gossip-sync-unanswered": Warning, "a node does not answer the table exchange of gossip";
+    healthy "the other nodes answer the table exchange of gossip";
+    needs EngineLog, Conntrack, Networks, Nodes, Version, Firewall;
+    shows GossipHealth;
+    for each Host: run
+}
+
+/// Lines older than this do not count, in seconds.
+const WINDOW_SECONDS: i64 = 900;
+/// The last line must not be older than this, in seconds: each of a few nodes has its turn every two minutes.
+const FRESH_SECONDS: i64 = 300;
+/// How many lines about one node count.
+const TIMES: usize = 3;
+/// The versions that wait for more answers than there are: the first with the fault, and the first without it.
+const WAITS_FOR_TOO_MANY: std::ops::Range<EngineVersion> = EngineVersion(29, 0, 0)..EngineVersion(29, 6, 0);
+
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let log = host.log.get()?;
+    let now = log.now(view.snapshot.taken);
+    let mut silent: BTreeMap<&str, Vec<&Line>> = BTreeMap::new();
+    for line in since_start(log).iter().filter(|line| (0..=WINDOW_SECONDS).contains(&line.age(now))) {
+        if let Some(member) = unanswered(line) {
+            silent.entry(member).or_default().push(line);
+        }
+    }
+    silent.retain(|_, lines| {
+        is_persistent(lines, now) && lines.last().is_some_and(|last| last.age(now) <= FRESH_SECONDS)
+    });
+    if silent.is_empty() {
+        return Ok(());
+    }
+    // The engine logs its version when it starts.
+    let version = match host.version.get() {
+        Ok(version) => EngineVersion::parse(&version.engine),
+        Err(gap) => Some(EngineVersion::of_log(log).ok_or(gap)?),
+    };
+    if version.is_some_and(|version| WAITS_FOR_TOO_MANY.contains(&version)) {
+        return Ok(());
+    }
+    let clients = match host.gossip_clients.get() {
+        Err(gap) if !gap.why.leaves_open() => None,
+        clients => Some(clients?),
+    };
+    let known = addresses(host, &log.lines);
+    for (member, lines) in silent {
+        let [first, .., last] = lines.as_slice() else { continue };
+        let addr = known.get(member).copied();
+        let tracked = clients.zip(addr);
+        if tracked.is_some_and(|(clients, addr)| clients.contains(&addr)) {
+            continue;
+        }
+        let name = addr.map_or_else(|| NodeName(member.to_owned()), |addr| view.name_of(addr));
+        let summary = format!(
+            "{name} did not answer the gossip of {} {} times in {} min: its connections to 7946/tcp of {} do not arrive",
+            host.name,
+            lines.len(),
+            WINDOW_SECONDS / 60,
+            host.name
+        );
+        let link = Subject::Link { from: name, to: host.name.clone() };
+        let finding = out.report(link, summary, Evidence::log(log, last));
+        finding.with(Evidence::log(log, first)).confidence(Confidence::Medium);
+        if let Some((clients, addr)) = tracked {
+            let none = format!("conntrack has no completed connection from {addr} to 7946/tcp");
+            finding.with(Evidence::value(clients, none));
+        }
+        finding.remedy(open_port(host.name.clone(), "7946/tcp", Direction::In, host));
+    }
+    Ok(())
+}
+
+/// Whether the periodic exchange fails, or more exchanges than deployments explain.
+///
+/// Two healthy nodes that join a network together may lose an answer: `bulkSyncNode` keeps one waiting exchange for each node, and
+/// its own answer to that node replaces it. Such lines do not follow the timer.
+fn is_persistent(lines: &[&Line], now: Timestamp) -> bool {
+    const PERIOD_SECONDS: i64 = 30;
+    let on_timer = |one: &&Line| {
+        lines.iter().filter(|other| (other.age(now) - one.age(now)).rem_euclid(PERIOD_SECONDS) <= 1).count()
+    };
+    lines.len() >= 3 * TIMES || lines.iter().any(|line| on_timer(line) >= TIMES)
+}
+
+/// The gossip name of the node in `Bulk sync to node 65de0ea72bfb timed out`.
+fn unanswered(line: &Line) -> Option<&str> {
+    let message = (line.program == Program::Engine).then_some(line.message.as_str())?;
+    message.strip_prefix(BULK_SYNC)?.strip_prefix(' ')?.strip_suffix(" timed out")
+}

@@ -1,0 +1,143 @@
+use crate::model::networks::gateway_bridge::{ensure_set_up, working};
+use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View, shell_quote};
+use facts::Host;
+use facts::host::{Interface, Sandbox};
+use facts::network::Network;
+
+check! {
+    /// An interface in the network namespace of a load balancer is down or has no address, or its default route is missing.
+    ///
+    /// ## Why it matters
+    /// Each overlay has a namespace on the node that holds its VIPs: `lb_` and the ID of the network, or `ingress_sbox` for published
+    /// ports. With an interface down there, tasks run and names resolve, and connections through this node get no answer.
+    ///
+    /// ## How to fix it
+    /// Set the interface up, and add the default route that the kernel deleted with it. If an address is missing, restart the engine.
+    ///
+    /// ## When it is wrong
+    /// In the moment in which the engine removes the network from the node.
+    ///
+    /// Source: moby `libnetwork/network.go` (`createLoadBalancerSandbox`).
+    "network/load-balancer-down": Error, "an interface of a load balancer is down";
+    healthy "the interfaces of the load balancers are up";
+    needs Sysctls, Networks, Interfaces;
+    explains Vip, Overlay;
+    for each Host: run
+}
+
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let sandboxes = host.sandboxes.get()?;
+    let is_down = |one: &&Interface| one.kind == "veth" && !one.up && !one.addresses.is_empty();
+    for sandbox in sandboxes.iter() {
+        let Some(interface) = sandbox.interfaces.iter().find(is_down) else {
+            lost_address(host, sandbox, view, out)?;
+            default_route(host, sandbox, view, out)?;
+            continue;
+        };
+        let networks = host.networks.get()?;
+        let Some(network) = networks.iter().find(|network| serves(sandbox, network)) else { continue };
+        ensure_set_up(network, networks, view)?;
+        let lost = served(network);
+        let summary = format!(
+            "interface {} of the load balancer of {} is down on {}: {lost} do not answer there",
+            interface.name, network.name, host.name
+        );
+        let shown = format!("{}: {} state DOWN", sandbox.name, interface.name);
+        let inside = inside(sandbox);
+        let mut commands = vec![format!("{inside} ip link set {} up", shell_quote(&interface.name))];
+        if let Some((_, gateway)) = working(host)?
+            && interface.addresses.iter().any(|own| gateway.covers(own.addr))
+        {
+            commands.push(format!("{inside} ip route replace default via {}", gateway.addr));
+        }
+        out.report(Subject::Node(host.name.clone()), summary, Evidence::value(sandboxes, shown)).remedy(
+            Remedy {
+                title: format!("Set {} of {} up on {}", interface.name, sandbox.name, host.name).into(),
+                risk: Risk::Safe,
+                impact: "Running tasks are not affected.".into(),
+                steps: vec![Step::Manual {
+                    node: (&host.name).into(),
+                    text: "set it up, and find what set it down".into(),
+                    commands,
+                }],
+            },
+        );
+    }
+    Ok(())
+}
+
+/// The engine assigns the address before it sets an interface up. VIPs have the prefix 32, and give no route to the tasks.
+fn lost_address(host: &Host, sandbox: &Sandbox, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let lacks_address = |one: &&Interface| {
+        one.kind == "veth" && one.up && !one.addresses.iter().any(|own| own.addr.is_ipv4() && own.prefix < 32)
+    };
+    let Some(interface) = sandbox.interfaces.iter().find(lacks_address) else { return Ok(()) };
+    let networks = host.networks.get()?;
+    let Some(network) = networks.iter().find(|network| serves(sandbox, network)) else { return Ok(()) };
+    ensure_set_up(network, networks, view)?;
+    let summary = format!(
+        "interface {} of the load balancer of {} has lost its address on {}: {} do not answer there",
+        interface.name,
+        network.name,
+        host.name,
+        served(network)
+    );
+    let state = format!("{}: {} is up and has no address with an IPv4 subnet", sandbox.name, interface.name);
+    let evidence = Evidence::value(host.sandboxes.get()?, state);
+    out.report(Subject::Node(host.name.clone()), summary, evidence).remedy(Remedy {
+        title: format!("Restart the engine of {}", host.name).into(),
+        risk: Risk::Disruptive,
+        impact: "All tasks on this node restart.".into(),
+        steps: vec![Step::RestartEngine { node: host.name.clone().into() }],
+    });
+    Ok(())
+}
+
+/// What depends on the load balancer of the network.
+fn served(network: &Network) -> &'static str {
+    if network.ingress { "published ports" } else { "its VIPs" }
+}
+
+/// Answers to the clients of published ports leave `ingress_sbox` by its default route. Other load balancers have none.
+fn default_route(host: &Host, sandbox: &Sandbox, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    if sandbox.has_default_route != Some(false) {
+        return Ok(());
+    }
+    let Some((_, gateway)) = working(host)? else { return Ok(()) };
+    if !sandbox.interfaces.iter().flat_map(|one| &one.addresses).any(|own| gateway.covers(own.addr)) {
+        return Ok(());
+    }
+    let networks = host.networks.get()?;
+    let Some(ingress) = networks.iter().find(|one| one.ingress && serves(sandbox, one)) else {
+        return Ok(());
+    };
+    ensure_set_up(ingress, networks, view)?;
+    let (name, node) = (&sandbox.name, &host.name);
+    let summary =
+        format!("{name} has no default route on {node}: published ports do not answer other hosts there");
+    let evidence = Evidence::value(host.sandboxes.get()?, format!("{name}: no route to 0.0.0.0/0"));
+    out.report(Subject::Node(node.clone()), summary, evidence).remedy(Remedy {
+        title: format!("Add the default route of {name} on {node}").into(),
+        risk: Risk::Safe,
+        impact: "Running tasks are not affected.".into(),
+        steps: vec![Step::Manual {
+            node: node.into(),
+            text: "add it, and find what deleted it".into(),
+            commands: vec![format!("{} ip route replace default via {}", inside(sandbox), gateway.addr)],
+        }],
+    });
+    Ok(())
+}
+
+/// The beginning of a command that runs in the namespace.
+fn inside(sandbox: &Sandbox) -> String {
+    format!("nsenter --net=/run/docker/netns/{}", shell_quote(&sandbox.name))
+}
+
+/// Whether the namespace balances for the network. The engine removes that of an overlay after the last container there.
+fn serves(sandbox: &Sandbox, network: &Network) -> bool {
+    match sandbox.name.strip_prefix("lb_") {
+        Some(id) => network.id.as_str().starts_with(id) && network.endpoints.len() > 1,
+        None => network.ingress,
+    }
+}

@@ -1,0 +1,126 @@
+use crate::model::links::overlay_echo::{
+    NodeEchoes, by_node, data_path_addr, is_on_underlay, is_up, without_entry,
+};
+use crate::model::links::reachability::by_peer;
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
+use facts::{Host, NodeName};
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+check! {
+    /// This node does not reach the address to which the overlay packets for another node go.
+    ///
+    /// ## Why it matters
+    /// A node that joined with `--data-path-addr` receives the packets of all overlays at that address. Where another node has no
+    /// path to it, the swarm looks healthy, and tasks and published ports on the two nodes do not reach one another.
+    ///
+    /// ## How to fix it
+    /// Give both nodes an address in the same data path network and a route to it. A node cannot change its data path address while it is a
+    /// member: it leaves the swarm and joins again with an address that all nodes reach, or without the option.
+    ///
+    /// ## When it is wrong
+    /// When the host drops ICMP echoes at that address and its tasks drop them too.
+    ///
+    /// Source: Docker CLI `swarm join --data-path-addr`; moby `libnetwork/drivers/overlay/peerdb.go`.
+    "network/data-path-unreachable": Error, "the data path address of another node is unreachable";
+    healthy "the data path addresses of the other nodes are reachable";
+    needs Overlays, Probes, Networks, Interfaces, SwarmState, Info, Nodes;
+    shows DataPort;
+    for each Host: run
+}
+
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let overlays = host.overlays.get()?;
+    let nodes = by_node(overlays);
+    let unreached = |node: &&NodeEchoes<'_>| node.is_silent() && !node.answers_on_underlay();
+    if !nodes.iter().any(|node| unreached(&node)) {
+        return Ok(());
+    }
+    let reaches = by_peer(host.probes.get()?);
+    // A host that is down is another finding.
+    if !reaches.iter().all(is_up) {
+        return Ok(());
+    }
+    let is_advertised = |addr: IpAddr| reaches.iter().any(|reach| reach.peer.addr == addr);
+    let separate = data_path_addr(host)?.is_some();
+    for node in nodes.iter().filter(unreached).filter(|node| !is_advertised(node.node)) {
+        // On the network of the swarm an unknown address is the former one of some node.
+        if !separate && is_on_underlay(host, node.node)? {
+            continue;
+        }
+        let Some(echo) = node.echoes.first() else { continue };
+        // The nodes that have no entry by their advertised address; as many have one by another address. Where there are fewer, the entry
+        // is left from a node that is gone.
+        let apart = without_entry(host.networks.get()?, echo.overlay, echo.plane, is_advertised);
+        let entered: BTreeSet<IpAddr> = echo.plane.peers.iter().map(|peer| peer.node).collect();
+        let unknown = entered.iter().filter(|addr| !is_advertised(**addr)).count();
+        if apart.len() < unknown {
+            continue;
+        }
+        let (here, addr) = (&host.name, node.node);
+        let (to, owner) = match apart.as_slice() {
+            [one] => (view.name_of(*one), view.name_of(*one).to_string()),
+            _ => (view.name_of(addr), "another node".to_owned()),
+        };
+        let held_here = host.interfaces.get()?.iter().any(|interface| interface.holds(addr));
+        let summary = if held_here {
+            format!(
+                "{here} itself has {addr}, the data path address of {owner}: overlay packets for that node do not leave {here}"
+            )
+        } else {
+            format!(
+                "{here} does not reach {addr}, the data path address of {owner}: overlay packets between the two nodes are lost"
+            )
+        };
+        out.report(
+            Subject::Link { from: here.clone(), to: to.clone() },
+            summary,
+            Evidence::value(overlays, echo.describe()),
+        )
+        .confidence(Confidence::Medium)
+        .remedy(if held_here { other_address(&to, addr) } else { restore(here, &to, addr) });
+    }
+    Ok(())
+}
+
+fn restore(here: &NodeName, to: &NodeName, addr: IpAddr) -> Remedy {
+    Remedy {
+        title: format!("Restore the path from {here} to {addr}").into(),
+        risk: Risk::Manual,
+        impact: "Running tasks are not affected, unless a node has to join again.".into(),
+        steps: vec![
+            Step::Manual {
+                node: to.clone().into(),
+                text: format!(
+                    "check that an interface that is up has {addr}; if not all nodes are meant to reach that network, drain the node, let it \
+                     leave the swarm, and join it again with a --data-path-addr that they reach"
+                ),
+                commands: vec!["ip -brief address".into()],
+            },
+            Step::Manual {
+                node: here.into(),
+                text: format!(
+                    "check the route to {addr}: this node needs an address in that network, or a router to it"
+                ),
+                commands: vec![format!("ip route get {addr}"), format!("ping -c 3 {addr}")],
+            },
+        ],
+    }
+}
+
+/// For an address that several hosts have, such as 10.0.2.15 in each virtual machine of VirtualBox.
+fn other_address(to: &NodeName, addr: IpAddr) -> Remedy {
+    Remedy {
+        title: format!("Give the node with {addr} a data path address of its own").into(),
+        risk: Risk::Manual,
+        impact: "The tasks of that node move to other nodes while it joins again.".into(),
+        steps: vec![Step::Manual {
+            node: to.clone().into(),
+            text: format!(
+                "every virtual machine behind the NAT of a hypervisor may have {addr}: drain the node, let it leave the swarm, and join it \
+                 again with --advertise-addr and --data-path-addr on a network that the nodes share"
+            ),
+            commands: vec!["ip -brief address".into()],
+        }],
+    }
+}

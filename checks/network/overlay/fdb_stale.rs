@@ -1,0 +1,272 @@
+use crate::model::links::overlay_echo::{
+    Joins, OverlayEcho, data_path_addr, gaps, is_on_underlay, is_up, too_early, without_entry,
+};
+use crate::model::links::reachability::by_peer;
+use crate::remedy::shell_quote;
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
+use facts::host::mac_bytes;
+use facts::join_progress::since_start;
+use facts::log::Line;
+use facts::network::Network;
+use facts::overlay::{DataPlane, Overlay};
+use facts::{Host, NodeName, Seen};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr};
+
+check! {
+    /// The kernel of this node has no forwarding entry for another node on an overlay, or has one with an address that
+    /// belongs to no node.
+    ///
+    /// ## Why it matters
+    /// For each endpoint on another node the engine adds a neighbour entry and a forwarding (FDB) entry with the address
+    /// of that node. An entry is wrong or missing after a node changed its address, after a lost update, or after the
+    /// VXLAN device is down. Tasks on the other node are then unreachable from this node alone, while all nodes are
+    /// Ready and names resolve. Engines from 29.0 fail to add an entry that the kernel has learned from packets of the task,
+    /// after its node was cut off for some seconds, and the learned one expires.
+    ///
+    /// ## How to fix it
+    /// Restart the engine of this node: it adds the entries again.
+    ///
+    /// ## When it is wrong
+    /// If nodes send overlay packets over a separate network (`--data-path-addr`), the managers do not know those
+    /// addresses; the check does not run on a node that does so, and accepts those that gossip announces. A missing entry is only reported for nodes
+    /// that have an endpoint on the network and joined the swarm more than two minutes ago.
+    ///
+    /// Source: moby#33721, moby#53663; moby `libnetwork/drivers/overlay/peerdb.go`.
+    "network/fdb-stale": Error, "forwarding entries of an overlay are missing or wrong";
+    healthy "the forwarding entries of the overlays lead to every node";
+    needs Overlays, Probes, Networks, SwarmState, Info, Interfaces, Nodes, EngineLog;
+    shows Fdb;
+    for each Host: run
+}
+
+/// After how many seconds every node knows every endpoint. A lost update is repeated by the bulk sync that each node does
+/// with one other node every 30 s.
+const SYNC_SECONDS: i64 = 120;
+
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let overlays = host.overlays.get()?;
+    gaps(overlays).for_each(|gap| out.inconclusive(Subject::Node(host.name.clone()), gap));
+    let planes: Vec<_> =
+        overlays.iter().filter_map(|overlay| Some((overlay, overlay.data_plane.as_ref().ok()?))).collect();
+    if data_path_addr(host)?.is_some() {
+        return Ok(());
+    }
+    let networks = host.networks.get()?;
+    refused_entries(host, view, networks, out);
+    unknown_endpoints(host, view, networks, out);
+    let probes = host.probes.get()?;
+    let known: BTreeSet<IpAddr> = probes.iter().map(|probe| probe.peer.addr).collect();
+    for (overlay, plane) in planes {
+        let network = networks.iter().find(|network| network.id == overlay.id);
+        let entered: BTreeSet<IpAddr> = plane.peers.iter().map(|peer| peer.node).collect();
+        // Nodes that gossip lists on this network and that have no entry. If every node has an entry, an unknown
+        // address is a second address of some node.
+        let lacking = without_entry(networks, overlay, plane, |addr| known.contains(&addr));
+        let Some(intended) = lacking.first() else { continue };
+        // The data-path addresses that gossip has for the endpoints.
+        let records = network.and_then(|network| network.records.as_ref()).into_iter().flatten();
+        let announced: BTreeSet<IpAddr> = records.filter_map(|record| record.host).collect();
+        // Every node has an endpoint on the ingress network. On another overlay one that left is listed for a while.
+        let expected: Vec<IpAddr> =
+            lacking.iter().filter(|addr| overlay.ingress || announced.contains(addr)).copied().collect();
+        // The entry of a node with a separate data-path address has an address that the swarm does not list.
+        if plane.not_probed == 0 && entered.is_subset(&known) {
+            missing(host, view, (overlay, plane), &expected, out)?;
+        }
+        let is_astray = |addr: &IpAddr| !known.contains(addr) && !announced.contains(addr);
+        for peer in plane.peers.iter().filter(|peer| !peer.answers() && is_astray(&peer.node)) {
+            // `data-path-unreachable` reports an address on another network.
+            if !is_on_underlay(host, peer.node)? {
+                continue;
+            }
+            let to = view.name_of(*intended);
+            let (subject, name) = match lacking.as_slice() {
+                [_] => (Subject::Link { from: host.name.clone(), to: to.clone() }, to),
+                _ => (Subject::Node(host.name.clone()), NodeName("one of the nodes without an entry".into())),
+            };
+            let summary = format!(
+                "{} sends packets for {} on the network {} to {}, an address of no node; {name} has no forwarding entry",
+                host.name, peer.endpoint, overlay.name, peer.node
+            );
+            let echo = OverlayEcho { overlay, plane, peer };
+            let listed: Vec<_> = lacking.iter().map(ToString::to_string).collect();
+            out.report(subject, summary, Evidence::value(overlays, echo.describe()))
+                .confidence(Confidence::Medium)
+                .with(Evidence::value(
+                    networks,
+                    format!("Peers without a forwarding entry: {}", listed.join(", ")),
+                ))
+                .remedy(remedy(host));
+        }
+    }
+    Ok(())
+}
+
+/// The error of an engine that could not add the permanent entry, because the kernel had learned one. That one expires.
+const REFUSED: &str = "could not add fdb entry into the sandbox: neighbor entry already present";
+
+/// Reports tasks on other nodes for which the engine could not add an entry since its last start.
+fn refused_entries(host: &Host, view: &View<'_>, networks: &Seen<Vec<Network>>, out: &mut Findings<'_>) {
+    let log = match host.log.get() {
+        Ok(log) => log,
+        Err(gap) => return out.inconclusive(Subject::Node(host.name.clone()), gap),
+    };
+    let lines = since_start(log);
+    let mut reported = BTreeSet::new();
+    for (at, line) in lines.iter().enumerate().filter(|(_, line)| line.error().contains(REFUSED)) {
+        // The line before it names the MAC address, which contains the address of the endpoint.
+        let before = lines.get(..at).and_then(<[Line]>::last).and_then(|line| line.fields.get("mac"));
+        let Some(endpoint) = before.and_then(|mac| endpoint_of(mac)) else { continue };
+        let records =
+            networks.iter().flat_map(|network| network.records.iter().flatten().map(move |it| (network, it)));
+        let Some((network, record)) =
+            records.into_iter().find(|(_, record)| record.addr == IpAddr::V4(endpoint))
+        else {
+            continue;
+        };
+        let Some(node) = record.host.filter(|_| reported.insert(endpoint)) else { continue };
+        let to = view.name_of(node);
+        let summary = format!(
+            "{} has no permanent forwarding entry for {endpoint} ({}) on {to}, on the network {}: dockerd could not add it",
+            host.name, record.name, network.name
+        );
+        out.report(Subject::Link { from: host.name.clone(), to }, summary, Evidence::log(log, line))
+            .with(Evidence::value(networks, format!("{}: {} at {endpoint}", network.name, record.name)))
+            .confidence(Confidence::Medium)
+            .remedy(Remedy {
+                title: format!("Replace the tasks of {}", record.service).into(),
+                risk: Risk::Disruptive,
+                impact: format!("The tasks of {} restart, one after the other.", record.service).into(),
+                steps: vec![Step::Manual {
+                    node: Target::AnyManager,
+                    text: "new tasks get new entries; a restart of the engine of this node adds the entries again, too".into(),
+                    commands: vec![format!("docker service update --force {}", shell_quote(&record.service))],
+                }],
+            });
+    }
+}
+
+/// How many times an engine reports an address within [`MISSED_SECONDS`], if connections to it go on.
+const MISSES: u32 = 5;
+const MISSED_SECONDS: i64 = 300;
+/// The last report must not be older than this, in seconds: the kernel asks again with each connection.
+const LAST_MISS_SECONDS: i64 = 60;
+
+/// Reports addresses of overlays to which containers send, and for which the engine knows no endpoint. Only engines before 17.12
+/// log them.
+fn unknown_endpoints(host: &Host, view: &View<'_>, networks: &Seen<Vec<Network>>, out: &mut Findings<'_>) {
+    let Ok(log) = host.log.get() else { return };
+    let now = log.now(view.snapshot.taken);
+    let age = |line: &Line| line.at.map_or(i64::MAX, |at| now.duration_since(at).as_secs());
+    let mut missed: BTreeMap<Ipv4Addr, (u32, &Line)> = BTreeMap::new();
+    for line in since_start(log).iter().filter(|line| age(line) <= MISSED_SECONDS) {
+        let Some(addr) = missed_address(&line.message) else { continue };
+        let (count, last) = missed.entry(addr).or_insert((0, line));
+        *count = count.saturating_add(line.repeated);
+        *last = line;
+    }
+    let lasting =
+        missed.into_iter().filter(|(_, (count, last))| *count >= MISSES && age(last) <= LAST_MISS_SECONDS);
+    for (addr, (_, last)) in lasting {
+        let network =
+            networks.iter().find(|it| it.driver == "overlay" && it.subnet_of(addr.into()).is_some());
+        let Some(network) = network else { continue };
+        let record = network.records.iter().flatten().find(|record| record.addr == IpAddr::V4(addr));
+        let owner = match record {
+            Some(record) => format!("the address of {}", record.name),
+            None => "an address that no task has".to_owned(),
+        };
+        let summary = format!(
+            "containers on {} send packets to {addr} on the network {}, {owner}: dockerd has no forwarding entry for it",
+            host.name, network.name
+        );
+        out.report(Subject::Node(host.name.clone()), summary, Evidence::log(log, last))
+            .also_affects(Subject::Network(network.name.clone()))
+            .confidence(Confidence::Medium)
+            .remedy(remedy(host));
+    }
+}
+
+/// The address in the line of an engine that knows no endpoint for it: `Reprogramming on L3 miss failed for 10.0.1.9, no peer
+/// entry` in 17.06 to 17.10, and `could not resolve peer "10.0.1.9"` before.
+fn missed_address(message: &str) -> Option<Ipv4Addr> {
+    let rest = message
+        .strip_prefix("Reprogramming on L3 miss failed for ")
+        .or_else(|| message.strip_prefix("could not resolve peer \""))?;
+    rest.split([',', '"']).next()?.parse().ok()
+}
+
+/// The address in a MAC address of the overlay driver: `02:42:` and the four bytes.
+fn endpoint_of(mac: &str) -> Option<Ipv4Addr> {
+    let [2, 0x42, a, b, c, d] = mac_bytes(mac)? else { return None };
+    Some(Ipv4Addr::new(a, b, c, d))
+}
+
+/// Reports the nodes that have an endpoint on the overlay, that are up, and that have no forwarding entry.
+fn missing(
+    host: &Host,
+    view: &View<'_>,
+    (overlay, plane): (&Overlay, &DataPlane),
+    lacking: &[IpAddr],
+    out: &mut Findings<'_>,
+) -> Judged {
+    let (overlays, networks, probes) = (host.overlays.get()?, host.networks.get()?, host.probes.get()?);
+    let up: BTreeSet<IpAddr> =
+        by_peer(probes).iter().filter(|reach| is_up(reach)).map(|reach| reach.peer.addr).collect();
+    let lacking: Vec<IpAddr> = lacking.iter().filter(|addr| up.contains(addr)).copied().collect();
+    if lacking.is_empty() {
+        return Ok(());
+    }
+    let log = match host.log.get() {
+        Ok(log) => log,
+        Err(gap) => {
+            out.inconclusive(Subject::Node(host.name.clone()), gap);
+            return Ok(());
+        }
+    };
+    let joined = Joins::lately(log, view.snapshot.taken, SYNC_SECONDS, SYNC_SECONDS);
+    let (early, lacking): (Vec<IpAddr>, Vec<IpAddr>) =
+        lacking.into_iter().partition(|addr| joined.ago(*addr).is_some());
+    for addr in early {
+        let to = view.name_of(addr);
+        let seconds = joined.ago(addr).unwrap_or_default();
+        out.inconclusive(Subject::Link { from: host.name.clone(), to }, too_early(log, seconds));
+    }
+    let names: Vec<NodeName> = lacking.iter().map(|addr| view.name_of(*addr)).collect();
+    let here = host.name.clone();
+    let subject = match names.as_slice() {
+        [] => return Ok(()),
+        [one] => Subject::Link { from: here, to: one.clone() },
+        _ => Subject::Node(here),
+    };
+    let name = &overlay.name;
+    let listed = names.iter().map(NodeName::as_str).collect::<Vec<_>>().join(", ");
+    let (summary, entries) = match plane.peers.as_slice() {
+        [] => {
+            let summary = format!(
+                "{} has no forwarding entry for {listed} on the network {name}: the entries for other nodes are missing",
+                host.name
+            );
+            (summary, format!("{name}: no forwarding entries"))
+        }
+        some => {
+            let have: Vec<_> = some.iter().map(|peer| peer.node.to_string()).collect();
+            let summary = format!(
+                "{} has no forwarding entry for {listed} on the network {name}: packets for that node are dropped",
+                host.name
+            );
+            (summary, format!("{name}: forwarding entries for {}", have.join(", ")))
+        }
+    };
+    let lacking: Vec<_> = lacking.iter().map(ToString::to_string).collect();
+    out.report(subject, summary, Evidence::value(overlays, entries))
+        .confidence(Confidence::Medium)
+        .with(Evidence::value(networks, format!("Peers without a forwarding entry: {}", lacking.join(", "))))
+        .remedy(remedy(host));
+    Ok(())
+}
+
+fn remedy(host: &Host) -> Remedy {
+    Remedy::restarting_engine(format!("Restart the engine of {}", host.name), &host.name)
+}

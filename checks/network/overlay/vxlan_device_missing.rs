@@ -1,0 +1,72 @@
+use crate::model::tasks::task_slots::seconds_since;
+use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
+use facts::Host;
+use facts::network::Network;
+
+check! {
+    /// An overlay network has tasks on this node, and its namespace has no VXLAN device that is up.
+    ///
+    /// ## Why it matters
+    /// All packets to other nodes pass that device. Without it the tasks on this node reach only each other. The node is Ready,
+    /// and the engine logs nothing, because it does not look at the device again.
+    ///
+    /// ## How to fix it
+    /// Restart the engine of this node: it creates the devices of all overlay networks again.
+    ///
+    /// ## When it is wrong
+    /// While the engine sets the network up, which takes less than a second.
+    ///
+    /// Source: moby `libnetwork/drivers/overlay/ov_network.go`, `setupSubnetSandbox`.
+    "network/vxlan-device-missing": Error, "an overlay network has no VXLAN device on this node";
+    healthy "every overlay network with tasks here has its VXLAN device";
+    needs Networks, Overlays;
+    explains Overlay;
+    for each Host: run
+}
+
+/// How old a network has to be, in seconds.
+const SET_UP_SECONDS: i64 = 10;
+
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let networks = host.networks.get()?;
+    let overlays = host.overlays.get()?;
+    let namespaces = host.engine_namespaces.get()?;
+    let has_namespace = |network: &Network| {
+        namespaces.names.iter().any(|name| name.starts_with("1-") && network.has_namespace(name))
+    };
+    // The data plane was read at another moment: a network that is being set up is not without device both times.
+    let is_unread = |network: &Network| {
+        overlays.iter().any(|overlay| overlay.id == network.id && overlay.data_plane.is_err())
+    };
+    let is_used = |network: &&Network| {
+        network.driver == "overlay"
+            && !network.endpoints.is_empty()
+            && has_namespace(network)
+            && is_unread(network)
+    };
+    for network in networks.iter().filter(is_used) {
+        let mut devices = namespaces.vxlans.iter().filter(|device| device.belongs_to(network));
+        if devices.any(|device| device.up) || seconds_since(network.created, view) < SET_UP_SECONDS {
+            continue;
+        }
+        let name = &network.name;
+        let summary = format!(
+            "the overlay network {name} has no VXLAN device on {}: its tasks there do not reach other nodes",
+            host.name
+        );
+        let shown = format!("the namespace of {name} has no VXLAN device that is up");
+        out.report(Subject::Node(host.name.clone()), summary, Evidence::absent(namespaces, shown))
+            .with(Evidence::value(
+                networks,
+                format!("{name}: endpoints here: {}", network.endpoints.join(", ")),
+            ))
+            .also_affects(Subject::Network(name.clone()))
+            .remedy(Remedy {
+                title: format!("Restart the engine of {} to create the device again", host.name).into(),
+                risk: Risk::Disruptive,
+                impact: "All tasks on this node restart.".into(),
+                steps: vec![Step::RestartEngine { node: host.name.clone().into() }],
+            });
+    }
+    Ok(())
+}

@@ -1,0 +1,294 @@
+use crate::model::networks::free_subnet::free_subnet;
+use crate::model::tasks::present::{got_to_its_image, starts_tasks_again};
+use crate::remedies::remove_network::{create_with_subnet, save_and_remove};
+use crate::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
+use facts::host::{Address, Route};
+use facts::log::{Line, Program};
+use facts::network::Network;
+use facts::{Gap, Host, Seen, Timestamp};
+use std::net::Ipv4Addr;
+
+check! {
+    /// The engine of this node cannot create a network for a task, because its subnet is in use on the node.
+    ///
+    /// ## Why it matters
+    /// Each node creates the overlay of a task and the bridge docker_gwbridge when the first task arrives. If a bridge network of
+    /// Compose or docker0 has the subnet of the overlay, or if the engine has no free address pool, the task is rejected on this
+    /// node and runs on others. A pool is not free where the routes of a VPN cover it, and `default-address-pools` in daemon.json
+    /// may have room for a few networks only.
+    ///
+    /// ## How to fix it
+    /// Re-create the bridge network with another subnet; that of docker0 is `bip` in daemon.json. If no pool is free, create
+    /// docker_gwbridge with a subnet.
+    ///
+    /// ## When it is wrong
+    /// When a network is removed and its subnet given to a new one: the next attempt works. Only errors that repeat are reported.
+    ///
+    /// Source: docker/for-linux#599, moby#50011, moby#33626; moby `daemon/libnetwork/ipams/defaultipam`.
+    "network/address-pool-conflict": Error, "the subnet of a task's network is in use on the node";
+    healthy "the engine can create the networks of its tasks";
+    needs EngineLog, Networks, Routes, Interfaces, DaemonJson, Services, Containers, Tasks, Info;
+    shows Network;
+    for each Host: run
+}
+
+/// The errors of an engine without a free address pool, older and newer.
+const NO_POOL: [&str; 2] =
+    ["non-overlapping IPv4 address pool", "predefined address pools have been fully subnetted"];
+/// Another network of the engine has the subnet.
+const POOL_OVERLAPS: &str = "Pool overlaps with other one";
+/// How many times the error has to be logged, within how many seconds before the end of the log.
+const TIMES: usize = 2;
+const WINDOW_SECONDS: i64 = 600;
+/// The private ranges from which the engine takes its bridge networks.
+const POOLS: [(Ipv4Addr, u8); 2] = [(Ipv4Addr::new(172, 16, 0, 0), 12), (Ipv4Addr::new(192, 168, 0, 0), 16)];
+/// The range from which the swarm takes its overlays, unless `--default-addr-pool` names another.
+const SWARM_POOL: (Ipv4Addr, u8) = (Ipv4Addr::new(10, 0, 0, 0), 8);
+
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let log = host.log.get()?;
+    let networks = host.networks.get()?;
+    let now = log.now(view.snapshot.taken);
+    let lines: Vec<&Line> = log.lines.iter().filter(|line| is_recent(line, now)).collect();
+    let no_pool = |line: &Line| NO_POOL.iter().any(|words| line.error().contains(words));
+    let conflicts = |line: &&&Line| no_pool(line) || line.error().contains(POOL_OVERLAPS);
+    let Some(last) = lines.iter().rev().find(conflicts) else { return Ok(()) };
+    if lines.iter().filter(|line| line.error() == last.error()).count() < TIMES {
+        return Ok(());
+    }
+    let proof = Evidence::log(log, last);
+    if has_started_since(last, host) || starts_tasks_again(host, last, view) {
+        return Ok(());
+    }
+    // docker_gwbridge is created only when a container starts.
+    if !no_pool(last) && got_to_its_image(log, last) {
+        return Ok(());
+    }
+    let finding = if no_pool(last) {
+        without_pool(host, networks, proof, out)?
+    } else {
+        overlap(host, networks, proof, out)
+    };
+    let services = view.snapshot.services.get();
+    let service = last.fields.get("service.id").filter(|_| services.is_ok());
+    let rejected = services.iter().flat_map(|all| all.iter()).find(|it| Some(&it.id.0) == service);
+    if let Some(service) = rejected {
+        finding.also_affects(Subject::Service(service.name.clone()));
+    }
+    Ok(())
+}
+
+/// Whether a task of the service started on the node after the error.
+fn has_started_since(error: &Line, host: &Host) -> bool {
+    let Some(service) = error.fields.get("service.id") else { return false };
+    let containers = host.containers.get();
+    containers.is_ok_and(|all| {
+        all.iter().any(|it| it.service.as_str() == service && it.created > error.at && it.pid != 0)
+    })
+}
+
+/// The engine has no free pool for docker_gwbridge.
+fn without_pool<'f>(
+    host: &Host,
+    networks: &Seen<Vec<Network>>,
+    proof: Evidence,
+    out: &'f mut Findings<'_>,
+) -> Result<&'f mut Finding, Gap> {
+    let routes = host.routes.get()?;
+    let interfaces = host.interfaces.get()?;
+    let file = host.daemon_json.get()?;
+    let taken: Vec<Address> = interfaces.iter().flat_map(|one| one.addresses.iter().copied()).collect();
+    let free = free_subnet(networks, &taken, 24);
+    let pools = file.value.as_ref().and_then(|file| file.key("default-address-pools"));
+    let wide: Vec<String> = routes.iter().filter(|route| covers_a_pool(route)).map(describe).collect();
+    let reason = match (wide.as_slice(), pools) {
+        ([], Some(_)) => {
+            "default-address-pools in daemon.json has no free subnet for docker_gwbridge".to_owned()
+        }
+        ([], None) => "no address pool is free for docker_gwbridge".to_owned(),
+        (routes, _) => {
+            format!("the routes {} cover the address pools for docker_gwbridge", routes.join(", "))
+        }
+    };
+    let summary = format!("{} cannot start tasks: {reason}", host.name);
+    let finding = out.report(Subject::Node(host.name.clone()), summary, proof);
+    if !wide.is_empty() {
+        finding.with(Evidence::value(routes, wide.join(", ")));
+    }
+    if let Some(pools) = pools {
+        finding.with(Evidence::value(file, format!("\"default-address-pools\": {pools}")));
+    }
+    Ok(finding.remedy(Remedy {
+        title: format!("Create docker_gwbridge of {} with a free subnet", host.name).into(),
+        risk: Risk::Safe,
+        impact: "Running tasks are not affected. Rejected tasks start at the next attempt.".into(),
+        steps: vec![Step::Manual {
+            node: host.name.clone().into(),
+            text: "create the bridge; if it exists already, remove bridge networks that are not used".into(),
+            commands: vec![
+                format!(
+                    "docker network create --subnet {free} --opt com.docker.network.bridge.name=docker_gwbridge --opt \
+                     com.docker.network.bridge.enable_icc=false --opt \
+                     com.docker.network.bridge.enable_ip_masquerade=true docker_gwbridge"
+                ),
+                "docker network ls --filter driver=bridge --filter dangling=true".into(),
+            ],
+        }],
+    }))
+}
+
+/// A bridge network of the node has the subnet of an overlay.
+fn overlap<'f>(
+    host: &Host,
+    networks: &Seen<Vec<Network>>,
+    proof: Evidence,
+    out: &'f mut Findings<'_>,
+) -> &'f mut Finding {
+    let in_swarm_pool: Vec<&Network> = networks.iter().filter(|network| is_in_swarm_pool(network)).collect();
+    let listed: Vec<String> = in_swarm_pool
+        .iter()
+        .map(|network| format!("{} ({})", network.name, network.subnets.join(", ")))
+        .collect();
+    if let (true, Some(pair)) = (listed.is_empty(), overlapping_overlays(networks)) {
+        return shared(host, networks, pair, proof, out);
+    }
+    if listed.is_empty() {
+        return left_behind(host, networks, proof, out);
+    }
+    let summary = format!(
+        "{} cannot start tasks: the subnet of their overlay network overlaps a bridge network of the node: {}",
+        host.name,
+        listed.join(", ")
+    );
+    let node = || host.name.clone();
+    let (predefined, own): (Vec<&Network>, Vec<_>) =
+        in_swarm_pool.iter().copied().partition(|network| network.name == "bridge");
+    let mut steps = Vec::new();
+    if !own.is_empty() {
+        steps.push(Step::Manual {
+            node: node().into(),
+            text: "stop the containers on the bridge network, remove it, and create it again outside 10.0.0.0/8; set \
+                   `default-address-pools` in daemon.json to keep new ones out of it"
+                .into(),
+            commands: own.iter().map(|it| save_and_remove(&it.name)).collect(),
+        });
+    }
+    // The engine refuses to remove its network `bridge`.
+    if !predefined.is_empty() {
+        let text = format!(
+            "give docker0 a subnet outside 10.0.0.0/8 with \"bip\" in {}, and take the range of the swarm out of \
+             \"default-address-pools\" there",
+            host.daemon_json_path()
+        );
+        steps.push(Step::Manual { node: node().into(), text, commands: Vec::new() });
+        steps.push(Step::RestartEngine { node: node().into() });
+    }
+    let finding = out.report(Subject::Node(node()), summary, proof);
+    finding.with(Evidence::value(networks, format!("bridge networks in 10.0.0.0/8: {}", listed.join(", "))));
+    finding.remedy(Remedy {
+        title: format!("Re-create the bridge network of {} with another subnet", host.name).into(),
+        risk: Risk::Disruptive,
+        impact: if predefined.is_empty() {
+            "Containers on the bridge network stop until it is created again."
+        } else {
+            "All tasks on this node restart."
+        }
+        .into(),
+        steps,
+    })
+}
+
+/// Two overlays with addresses in common. Engines 27.0.0 to 27.0.2 give a subnet out twice (moby#48069).
+fn overlapping_overlays(networks: &[Network]) -> Option<[&Network; 2]> {
+    let overlays = networks.iter().filter(|network| network.driver == "overlay");
+    let subnets =
+        overlays.flat_map(|it| it.subnets.iter().filter_map(move |subnet| Some((it, subnet.parse().ok()?))));
+    let mut subnets: Vec<(&Network, Address)> = subnets.collect();
+    subnets.sort_by_key(|(network, subnet)| (subnet.addr, subnet.prefix, !network.ingress, network.created));
+    subnets.windows(2).find_map(|pair| match pair {
+        [(one, first), (other, second)] if one.id != other.id && first.overlaps(second) => {
+            Some([*one, *other])
+        }
+        _ => None,
+    })
+}
+
+/// A node can have only one of two overlays with the same subnet.
+fn shared<'f>(
+    host: &Host,
+    networks: &Seen<Vec<Network>>,
+    pair: [&Network; 2],
+    proof: Evidence,
+    out: &'f mut Findings<'_>,
+) -> &'f mut Finding {
+    let both = pair.map(|network| format!("{} ({})", network.name, network.subnets.join(", "))).join(" and ");
+    let summary =
+        format!("{} cannot start tasks: the subnets of the overlay networks {both} overlap", host.name);
+    let [one, other] = pair;
+    let moved = if other.ingress { one } else { other };
+    let name = &moved.name;
+    out.report(Subject::Node(host.name.clone()), summary, proof).with(Evidence::value(networks, both)).remedy(Remedy {
+        title: format!("Re-create {name} with another subnet").into(),
+        risk: Risk::Disruptive,
+        impact: format!("The tasks on {name} restart.").into(),
+        steps: vec![Step::Manual {
+            node: Target::AnyManager,
+            text: "detach its services, re-create it, and attach them again. Upgrade managers with engine 27.0.0 to 27.0.2: they \
+                   assign subnets twice".into(),
+            commands: create_with_subnet(moved, "SUBNET"),
+        }],
+    })
+}
+
+/// No bridge network is in the range of the swarm. An engine can keep the subnet of a removed overlay, which the managers give out again.
+fn left_behind<'f>(
+    host: &Host,
+    networks: &Seen<Vec<Network>>,
+    proof: Evidence,
+    out: &'f mut Findings<'_>,
+) -> &'f mut Finding {
+    let summary =
+        format!("{} cannot start tasks: the subnet of their network is in use on the node", host.name);
+    let list = "docker network inspect --format '{{.Name}} {{range .IPAM.Config}}{{.Subnet}}{{end}}' $(docker network ls -q)";
+    out.report(Subject::Node(host.name.clone()), summary, proof)
+        .with(Evidence::absent(networks, "a bridge network in 10.0.0.0/8"))
+        .confidence(Confidence::Medium)
+        .remedy(Remedy {
+            title: format!("Free the subnet on {}", host.name).into(),
+            risk: Risk::Disruptive,
+            impact: "If the engine has to restart, all tasks on this node restart.".into(),
+            steps: vec![
+                Step::Manual {
+                    node: (&host.name).into(),
+                    text: "remove the network that has the subnet here; if none has it, or an overlay that the managers have removed, \
+                           only a restart frees it"
+                        .into(),
+                    commands: vec![list.into()],
+                },
+                Step::RestartEngine { node: (&host.name).into() },
+            ],
+        })
+}
+
+fn is_recent(line: &Line, now: Timestamp) -> bool {
+    let age = line.at.map(|at| now.as_second() - at.as_second());
+    line.program == Program::Engine && age.is_some_and(|age| (0..=WINDOW_SECONDS).contains(&age))
+}
+
+/// Whether a route other than the default route covers a pool of the engine: VPN clients set `0.0.0.0/1` and `128.0.0.0/1`.
+fn covers_a_pool(route: &Route) -> bool {
+    let leads = Address { addr: route.network, prefix: route.prefix };
+    route.prefix > 0
+        && POOLS.iter().any(|(pool, prefix)| route.prefix <= *prefix && leads.covers((*pool).into()))
+}
+
+fn describe(route: &Route) -> String {
+    let interface = route.interface.as_deref().map(|name| format!(" of {name}")).unwrap_or_default();
+    format!("{}/{}{interface}", route.network, route.prefix)
+}
+
+fn is_in_swarm_pool(network: &Network) -> bool {
+    let pool = Address { addr: SWARM_POOL.0.into(), prefix: SWARM_POOL.1 };
+    let subnets = network.cidrs();
+    network.driver == "bridge" && subnets.into_iter().any(|subnet| pool.overlaps(&subnet))
+}

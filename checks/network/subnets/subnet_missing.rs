@@ -1,0 +1,110 @@
+use crate::model::engine::engine_version::EngineVersion;
+use crate::model::networks::free_subnet::free_subnet;
+use crate::remedies::remove_network::create_again_in_use;
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
+use facts::Host;
+use facts::network::Network;
+
+check! {
+    /// The swarm assigned no subnet to a network, so that no task on the network ever starts.
+    ///
+    /// ## Why it matters
+    /// `docker network create` succeeds with any subnet. If the subnet overlaps the subnet of another overlay, or if the
+    /// address pool of the swarm is exhausted, the leader cannot allocate the network: its tasks stay New permanently,
+    /// without an error.
+    ///
+    /// ## How to fix it
+    /// Remove the network and create it again with a subnet that no other network uses.
+    ///
+    /// ## When it is wrong
+    /// While the swarm has no leader, or in the first seconds after the network was created.
+    ///
+    /// Source: swarmkit `manager/allocator/network.go`.
+    "network/subnet-missing": Error, "the swarm assigned no subnet to a network";
+    healthy "every overlay has a subnet";
+    needs Networks, Services, EngineLog, Version, Info;
+    shows Subnet;
+    for each Host: run
+}
+
+/// How many seconds the allocation may take.
+const ALLOCATION_SECONDS: i64 = 10;
+
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let networks = host.networks.get()?;
+    let young = |network: &Network| {
+        let now = view.snapshot.taken.as_second();
+        network.created.is_some_and(|created| now - created.as_second() < ALLOCATION_SECONDS)
+    };
+    // A network that was not allocated has neither a subnet nor a driver.
+    let lacks = |network: &&Network| {
+        network.scope == "swarm"
+            && matches!(network.driver.as_str(), "overlay" | "")
+            && network.subnets.is_empty()
+    };
+    for network in networks.iter().filter(lacks).filter(|network| !young(network)) {
+        let services = view.snapshot.services.get();
+        let asks = |name: &String| *name == network.name || *name == network.id.0;
+        let waiting: Vec<_> = services
+            .iter()
+            .flat_map(|services| services.iter())
+            .filter(|service| service.networks.iter().any(asks))
+            .map(|service| service.name.as_str())
+            .collect();
+        let log = host.log.get();
+        let logged = log.iter().find_map(|log| {
+            let of_network =
+                |line: &&facts::log::Line| line.message.contains(&format!("for network {}", network.id));
+            Some((log, log.lines.iter().rev().find(of_network)?))
+        });
+        let error = logged.and_then(|(_, line)| line.fields.get("error"));
+        // The managers allocate IPv4 subnets only, and engines from 29 fail at an IPv6 one: `poolID:fd00::/64/invalid Prefix`.
+        let is_ipv6 = error.is_some_and(|error| error.contains("/invalid Prefix") && error.contains("::"));
+        let reason = match error {
+            Some(_) if is_ipv6 => {
+                ": it has an IPv6 subnet, and the managers assign only IPv4 subnets".to_owned()
+            }
+            Some(error) => format!(": {error}"),
+            None => ": its subnet overlaps the subnet of another network, or the address pool is exhausted"
+                .to_owned(),
+        };
+        let stay = if waiting.is_empty() {
+            String::new()
+        } else {
+            format!("; tasks of {} stay New", waiting.join(", "))
+        };
+        let summary = format!("the swarm assigned no subnet to the network {}{reason}{stay}", network.name);
+        let first = Evidence::absent(networks, format!("{}: IPAM.Config is empty", network.name));
+        let finding = out.report(Subject::Network(network.name.clone()), summary, first);
+        match logged {
+            Some((log, line)) => drop(finding.with(Evidence::log(log, line))),
+            None => drop(finding.confidence(Confidence::Medium)),
+        }
+        for service in waiting {
+            finding.also_affects(Subject::Service(service.to_owned()));
+        }
+        finding.remedy(remedy(host, network, networks, is_ipv6, view));
+    }
+    Ok(())
+}
+
+fn remedy(host: &Host, network: &Network, all: &[Network], is_ipv6: bool, view: &View<'_>) -> Remedy {
+    let text = if is_ipv6 {
+        "re-create the network without --ipv6 and its IPv6 subnet, in the stack file too"
+    } else {
+        "re-create the network with a free subnet, in the stack file too"
+    };
+    let mut commands =
+        create_again_in_use(&[Network { subnets: vec![free_subnet(all, &[], 24)], ..network.clone() }], view);
+    // From API 1.52 on, inspecting a network without a subnet fails with "not found", and the client inspects what it detaches.
+    if EngineVersion::of_host(host).is_some_and(|version| version.0 >= 29) {
+        commands.insert(0, "export DOCKER_API_VERSION=1.51".into());
+        commands.push("unset DOCKER_API_VERSION".into());
+    }
+    Remedy {
+        title: format!("Re-create {} with a free subnet", network.name).into(),
+        risk: Risk::Safe,
+        impact: "no task runs on the network".into(),
+        steps: vec![Step::manual(Target::manager(view.manager()), text, commands)],
+    }
+}

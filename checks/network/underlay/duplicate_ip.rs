@@ -1,0 +1,103 @@
+use crate::model::members::local_addresses::{is_beside_own, is_hidden_by_bridge};
+use crate::remedies::rejoin::rejoin_worker;
+use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
+use facts::Host;
+use facts::host::Address;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+check! {
+    /// An interface of this node has the IP address of another node.
+    ///
+    /// ## Why it matters
+    /// Two hosts answer ARP for one address, and each neighbour uses whichever answered last. The node that owns the
+    /// address loses connections at random, or to some nodes only. This node takes packets for that node as its own and
+    /// never reaches it.
+    ///
+    /// ## How to fix it
+    /// Remove the address from the host that does not own it, and from its network configuration. Usual origins: a cloned
+    /// virtual machine, a manually added address, a floating address (VRRP, keepalived) that two hosts hold. An address that
+    /// every virtual machine of a hypervisor has (`10.0.2.15`) stays: let the other node join again with another one.
+    ///
+    /// ## When it is wrong
+    /// If the other node left within the last seconds and this node took over its address.
+    ///
+    /// Source: RFC 5227; moby `libnetwork/networkdb`.
+    "network/duplicate-ip": Error, "a node has the IP address of another node";
+    healthy "no interface has the IP address of another node";
+    needs Info, Interfaces, Networks, Nodes;
+    explains Link;
+    for each Host: run
+}
+
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    // Without an advertised address, or if no interface holds it, the node moved: that is another finding.
+    let info = host.info.get()?;
+    let Some(own) = info.swarm.node_addr else { return Ok(()) };
+    let interfaces = host.interfaces.get()?;
+    if !interfaces.iter().any(|interface| interface.holds(own)) {
+        return Ok(());
+    }
+    let networks = host.networks.get()?;
+    let ingress = networks.iter().filter(|network| network.ingress);
+    let peers = ingress.flat_map(|network| network.peers.iter().flatten());
+    let shown =
+        |addr: IpAddr, name: &str| Evidence::value(networks, format!("ingress: peer {name} at {addr}"));
+    let mut others: BTreeMap<IpAddr, Evidence> =
+        peers.map(|peer| (peer.addr, shown(peer.addr, &peer.name))).collect();
+    // If gossip does not know this node by its advertised address, it may know it by another one.
+    if others.remove(&own).is_none() {
+        others.clear();
+    }
+    // Gossip loses the other node after a while, and the list of managers stays.
+    for manager in info.swarm.managers.iter().filter(|manager| manager.node_id != info.swarm.node_id) {
+        let addr = manager.addr.ip();
+        if is_beside_own(host, addr)? {
+            let shown = format!("Swarm.RemoteManagers: {} at {}", manager.node_id, manager.addr);
+            others.entry(addr).or_insert_with(|| Evidence::value(info, shown));
+        }
+    }
+    for (addr, proof_of_owner) in others {
+        // subnet-overlap reports the bridge.
+        if is_hidden_by_bridge(host, addr)? {
+            continue;
+        }
+        let held = |Address { addr: held, .. }: &&Address| *held == addr;
+        let taken = interfaces.iter().find_map(|one| Some((one, one.addresses.iter().find(held)?)));
+        let Some((interface, address)) = taken else { continue };
+        let owner = match view.name_of(addr) {
+            name if name.as_str() == addr.to_string() => "another node".to_owned(),
+            name => name.to_string(),
+        };
+        let name = &interface.name;
+        let beside = is_beside_own(host, addr)?;
+        let summary = match beside {
+            true => format!("{name} of {} has {addr}, the address of {owner}", host.name),
+            false => format!("{owner} advertises {addr}, which {name} of {} has as well", host.name),
+        };
+        let proof = Evidence::value(interfaces, format!("{name}: {addr}/{}", address.prefix));
+        let finding = out.report(Subject::Node(host.name.clone()), summary, proof);
+        finding.also_affects(Subject::Node(view.name_of(addr))).with(proof_of_owner);
+        finding.remedy(match beside {
+            true => remove(addr, address.prefix, name, host),
+            false => Remedy {
+                title: format!("Rejoin {owner} with an address that no other machine has").into(),
+                ..rejoin_worker(&view.name_of(addr), "ADDRESS", view)
+            },
+        });
+    }
+    Ok(())
+}
+
+fn remove(addr: IpAddr, prefix: u8, interface: &str, host: &Host) -> Remedy {
+    Remedy {
+        title: format!("Remove {addr} from {interface} of {}", host.name).into(),
+        risk: Risk::Manual,
+        impact: "connections to that address on this node end".into(),
+        steps: vec![Step::Manual {
+            node: host.name.clone().into(),
+            text: "remove the address now, and from the network configuration of the system".into(),
+            commands: vec![format!("ip address delete {addr}/{prefix} dev {interface}")],
+        }],
+    }
+}

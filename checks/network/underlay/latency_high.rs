@@ -1,0 +1,42 @@
+use crate::model::links::bursts::{Affected, Problem, paths, report};
+use crate::{Findings, Judged, Severity, View};
+use facts::Host;
+use facts::link::Burst;
+
+check! {
+    /// Packets between this node and another node take so long that gossip or raft times out.
+    ///
+    /// ## Why it matters
+    /// A node that does not acknowledge a gossip probe within 500 ms is asked again through other nodes, then suspected and
+    /// removed: its tasks disappear from service discovery until it joins again. Managers write to raft only as fast as
+    /// a majority of them replies.
+    ///
+    /// ## How to fix it
+    /// Check what delays the packets: a queueing discipline (`tc qdisc`), a full link, an overloaded host, a VPN or a relay
+    /// on the way. Keep managers in one region. Nodes in distant regions are better a swarm of their own.
+    ///
+    /// ## When it is wrong
+    /// If the delay comes from a short burst of traffic. Run the doctor again.
+    ///
+    /// Source: memberlist `config.go` (`DefaultLANConfig`: `ProbeTimeout`), which moby `libnetwork/networkdb/cluster.go` uses.
+    "network/latency-high": Warning, "packets between nodes take too long";
+    healthy "packets between the nodes are fast enough for gossip";
+    needs Probes, Overlays, Nodes;
+    shows Quality;
+    for each Host: run
+}
+
+/// The timeout of a gossip probe in microseconds.
+const PROBE_TIMEOUT_US: u64 = 500_000;
+
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let paths = paths(host)?;
+    let slow = paths.iter().filter_map(|path| {
+        let burst = path.bursts().max_by_key(|burst: &Burst| burst.rtt_us)?;
+        let severity = if burst.rtt_us >= PROBE_TIMEOUT_US { Severity::Error } else { Severity::Warning };
+        burst.is_slow().then_some(Affected { path, burst, severity })
+    });
+    let problem = Problem { packets: "take too long", name: "latency" };
+    report(host, view, paths.len(), &slow.collect::<Vec<_>>(), &problem, out);
+    host.overlays.get().map(drop)
+}

@@ -1,0 +1,45 @@
+use crate::model::links::bursts::{Affected, LOSSY_PERCENT, Problem, paths, report};
+use crate::{Findings, Judged, Severity, View};
+use facts::Host;
+use facts::link::Burst;
+
+check! {
+    /// Packets between this node and another node are lost.
+    ///
+    /// ## Why it matters
+    /// TCP retransmits lost packets, so that connections become slow instead of failing. Gossip and raft run into
+    /// timeouts: nodes change between Ready and Down, leaders change, and service discovery loses updates. The doctor
+    /// sends ten small echoes to each node within a second, over the ingress network. Unless all of them return, it sends ten on the
+    /// underlay, too.
+    ///
+    /// ## How to fix it
+    /// Loss on the underlay: check the interface counters (`ip -s link`), duplex and cabling, the load of the hypervisor and
+    /// the bandwidth of the link. Loss on the overlay alone: check rate limits for UDP and the receive buffers of the node.
+    ///
+    /// ## When it is wrong
+    /// If the other host limits the rate of ICMP replies. The threshold is configurable (`network/packet-loss = "20%"`).
+    ///
+    /// Source: Linux `icmp(7)` (icmp_ratelimit does not cover echo replies by default); memberlist `config.go` (timeouts).
+    "network/packet-loss": Warning, "packets between nodes are lost";
+    healthy "no packets between the nodes are lost";
+    needs Probes, Overlays, Nodes;
+    shows Quality;
+    for each Host: run
+}
+
+/// The loss in percent from which it is an error.
+const SEVERE_PERCENT: u32 = 50;
+
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let threshold = view.thresholds.packet_loss_percent.map_or(LOSSY_PERCENT, u32::from);
+    let paths = paths(host)?;
+    let lossy = paths.iter().filter_map(|path| {
+        let burst = path.bursts().max_by_key(Burst::loss_percent)?;
+        let lost = burst.loss_percent();
+        let severity = if lost >= SEVERE_PERCENT { Severity::Error } else { Severity::Warning };
+        (lost >= threshold).then_some(Affected { path, burst, severity })
+    });
+    let problem = Problem { packets: "are lost", name: "packet loss" };
+    report(host, view, paths.len(), &lossy.collect::<Vec<_>>(), &problem, out);
+    host.overlays.get().map(drop)
+}

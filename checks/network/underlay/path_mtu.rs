@@ -1,0 +1,178 @@
+use crate::model::links::overlay_echo::{NodeEchoes, OverlayEcho, by_node, gaps, underlay};
+use crate::remedies::remove_network::{about_services, create_again_in_use};
+use crate::remedy::shell_quote;
+use crate::{Evidence, Finding, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View};
+use facts::Host;
+use facts::host::Interface;
+use facts::network::Network;
+use facts::overlay::{Limit, Overlay};
+
+check! {
+    /// Small overlay packets pass between two nodes, and packets of the overlay's MTU do not.
+    ///
+    /// ## Why it matters
+    /// Connections open and then hang as soon as one side sends much data: logins stall, pages load partly, transfers
+    /// never finish, and only between tasks on different nodes. VXLAN adds 50 bytes to each overlay packet, and the
+    /// network between the nodes or an interface of one of them does not carry packets of that size. An MTU below 1500 is
+    /// common in clouds, tunnels and VPNs.
+    ///
+    /// ## How to fix it
+    /// Raise the MTU of the network and of the interface on every node, or create the overlays with a smaller MTU: `--opt
+    /// com.docker.network.driver.mtu=N`, where N is the MTU of the network between the nodes. The MTU of an existing
+    /// overlay cannot be changed; the ingress network has to be re-created as well.
+    ///
+    /// ## When it is wrong
+    /// If every interface has the same small MTU and the kernels are recent, the kernel reports the limit to senders and
+    /// most connections work; then the finding is a warning.
+    ///
+    /// Source: moby#41775; Docker docs "Overlay network driver".
+    "network/path-mtu": Error, "overlay packets are larger than the MTU of the path between the nodes";
+    healthy "packets of the overlay MTU pass between the nodes";
+    needs Overlays, Interfaces, Info, SwarmState, Nodes, Networks, Services;
+    shows Payload;
+    explains PathMtu;
+    for each Host: run
+}
+
+/// The overhead of VXLAN over IPv4 in bytes.
+const OVERHEAD: u32 = 50;
+
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let overlays = host.overlays.get()?;
+    gaps(overlays).for_each(|gap| out.inconclusive(Subject::Node(host.name.clone()), gap));
+    let nodes = by_node(overlays);
+    let mut stopped = Vec::new();
+    for node in &nodes {
+        // Encrypted overlays come last: ESP adds more overhead.
+        let echoes = node.over(false).chain(node.over(true));
+        if let Some((echo, limit)) =
+            echoes.filter_map(|echo| Some((*echo, echo.peer.limit(echo.plane.mtu)?))).next()
+        {
+            stopped.push((node.node, echo, limit));
+        }
+    }
+    if stopped.is_empty() {
+        return Ok(());
+    }
+    let underlay = underlay(host)?;
+    let interfaces = host.interfaces.get()?;
+    let all = stopped.len() == nodes.len()
+        && (stopped.len() > 1 || stopped.iter().all(|(_, _, limit)| limit.reported));
+    let mut reported: Option<&mut Finding> = None;
+    for (node, echo, limit) in stopped {
+        let evidence = Evidence::value(overlays, echo.describe());
+        if all && let Some(finding) = reported.take() {
+            reported = Some(finding.with(evidence));
+            continue;
+        }
+        let to = view.name_of(node);
+        let (peers, subject) = if all {
+            ("every other node".to_owned(), Subject::Node(host.name.clone()))
+        } else {
+            (to.to_string(), Subject::Link { from: host.name.clone(), to })
+        };
+        let (network, mtu) = (&echo.overlay.name, echo.plane.mtu);
+        let passes = match limit.passes {
+            Some(passes) => format!("{passes} bytes pass, {} bytes do not", limit.stops),
+            None => format!("{} bytes do not pass, small packets do", limit.stops),
+        };
+        let summary = format!(
+            "packets of {mtu} bytes, the MTU of the network {network}, do not pass between {} and {peers}: {passes}",
+            host.name
+        );
+        let finding = out.report(subject, summary, evidence);
+        if let Some(shown) = echo.describe_sizes() {
+            finding.with(Evidence::value(overlays, shown));
+        }
+        if let Some(interface) = underlay {
+            finding.with(Evidence::value(interfaces, format!("{}: mtu {}", interface.name, interface.mtu)));
+        }
+        if limit.reported {
+            finding.severity(Severity::Warning);
+        }
+        finding.remedy(remedy(host, &echo, limit, underlay, &too_large(&nodes), view));
+        reported = Some(finding);
+    }
+    Ok(())
+}
+
+/// The overlays with packets that do not pass to some node, the ingress network first.
+fn too_large<'a>(nodes: &[NodeEchoes<'a>]) -> Vec<&'a Overlay> {
+    let mut overlays: Vec<&Overlay> = Vec::new();
+    let stops = |echo: &&OverlayEcho<'a>| echo.peer.limit(echo.plane.mtu).is_some();
+    for echo in nodes.iter().flat_map(|node| &node.echoes).filter(stops) {
+        if !overlays.iter().any(|other| other.id == echo.overlay.id) {
+            overlays.push(echo.overlay);
+        }
+    }
+    overlays.sort_by_key(|overlay| (!overlay.ingress, &overlay.name));
+    overlays
+}
+
+/// An overlay with another MTU.
+fn with_mtu(host: &Host, overlay: &Overlay, mtu: u32) -> Network {
+    let listed = host.networks.get().ok().and_then(|all| all.iter().find(|it| it.id == overlay.id).cloned());
+    let (name, ingress, encrypted) = (overlay.name.clone(), overlay.ingress, overlay.encrypted);
+    Network { id: overlay.id.clone(), name, ingress, encrypted, mtu: Some(mtu), ..listed.unwrap_or_default() }
+}
+
+fn remedy(
+    host: &Host,
+    echo: &OverlayEcho<'_>,
+    limit: Limit,
+    underlay: Option<&Interface>,
+    overlays: &[&Overlay],
+    view: &View<'_>,
+) -> Remedy {
+    let wanted = echo.plane.mtu + OVERHEAD;
+    let names: Vec<&str> = overlays.iter().map(|overlay| overlay.name.as_str()).collect();
+    let mut steps = Vec::new();
+    let narrow = underlay.filter(|interface| interface.mtu < wanted);
+    let text = match narrow {
+        Some(Interface { name, mtu, .. }) => format!(
+            "{name} has MTU {mtu} and VXLAN packets need {wanted}: raise the MTU on every node only if the network between \
+             them carries such packets"
+        ),
+        None => {
+            format!(
+                "find the interface or network on the path with an MTU below {wanted} bytes, and raise it"
+            )
+        }
+    };
+    let commands = match narrow {
+        Some(interface) => vec![format!("ip link set dev {} mtu {wanted}", shell_quote(&interface.name))],
+        None => vec!["ip -br link".into(), format!("ping -M do -s {} {}", wanted - 28, echo.peer.node)],
+    };
+    let raise = Step::Manual { node: host.name.clone().into(), text, commands };
+    if let Some(passes) = limit.passes {
+        let text = format!(
+            "re-create the networks with a smaller MTU, in the stack files too; {}",
+            about_services(view)
+        );
+        let wanted: Vec<_> =
+            overlays.iter().map(|overlay| with_mtu(host, overlay, passes + OVERHEAD)).collect();
+        steps.push(Step::Manual {
+            node: Target::AnyManager,
+            text,
+            commands: create_again_in_use(&wanted, view),
+        });
+    }
+    // A tunnel has its MTU because of the packets around its own. The network of a provider can seldom be changed.
+    if !narrow.is_some_and(is_tunnel) {
+        steps.push(raise);
+    }
+    let other = steps.split_off(steps.len().min(1));
+    steps.extend(other.into_iter().map(Step::instead));
+    Remedy {
+        title: format!("Align the MTU of {} and of the path", names.join(", ")).into(),
+        risk: Risk::Manual,
+        impact: "re-creating a network interrupts its services".into(),
+        steps,
+    }
+}
+
+fn is_tunnel(interface: &Interface) -> bool {
+    let by_kind = ["wireguard", "tun", "gre", "gretap", "ipip", "sit", "vti", "xfrm", "ppp"];
+    let by_name = ["wg", "tun", "tap", "tailscale", "zt", "ppp"];
+    by_kind.contains(&interface.kind.as_str()) || by_name.iter().any(|name| interface.name.starts_with(name))
+}

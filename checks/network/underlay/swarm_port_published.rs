@@ -1,0 +1,97 @@
+use crate::model::links::swarm_ports::is_swarm_port;
+use crate::port_option;
+use crate::remedy::shell_quote;
+use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
+use facts::Gap;
+use facts::host::Protocol;
+use facts::service::PublishedPort;
+use facts::swarm::GOSSIP_PORT;
+
+check! {
+    /// A service publishes a port that the swarm itself uses.
+    ///
+    /// ## Why it matters
+    /// The routing mesh takes every connection to a published port on every node before the programs of the node. If a service
+    /// publishes 7946, the gossip of all nodes goes to its containers: nodes lose one another, and names and VIPs lose tasks. If
+    /// it publishes 2377, workers lose the managers. The engine accepts such a port without a warning.
+    ///
+    /// ## How to fix it
+    /// Remove the published port. Clusters such as Consul, Serf or Kong use 7946 between their own members; these reach one another
+    /// over an overlay network without a published port.
+    ///
+    /// ## When it is wrong
+    /// A worker does not know the protocol of a published port, and assumes TCP.
+    ///
+    /// Source: moby#27237; moby `daemon/libnetwork/service_linux.go`, `programIngress`.
+    "network/swarm-port-published": Error, "a service publishes a port that the swarm uses";
+    healthy "no service publishes a port that the swarm uses";
+    needs Services, Networks;
+    explains PortsFree, ManagerPort, GossipPort;
+    for each Cluster: run
+}
+
+fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let mut published: Vec<(String, PublishedPort, Evidence)> = Vec::new();
+    match view.snapshot.services.get() {
+        Ok(services) => {
+            for service in services.iter() {
+                let ports = service.ports.iter().filter(|port| port.ingress);
+                for port in ports.filter(|port| is_swarm_port(port.published, port.protocol)) {
+                    let shown =
+                        format!("{}: PublishedPort {} -> {}", service.name, port.published, port.target);
+                    let proof = Evidence::value(services, shown);
+                    published.push((service.name.clone(), port.clone(), proof));
+                }
+            }
+        }
+        // A worker knows the ports of the routing mesh.
+        Err(gap) if !gap.why.leaves_open() => of_mesh(view, &mut published)?,
+        Err(gap) => return Err(gap),
+    }
+    for (service, old, proof) in published {
+        let (port, removed) = (old.published, port_option::removed(&old));
+        let protocol = old.protocol.unwrap_or(Protocol::Tcp);
+        let use_of = if port == GOSSIP_PORT { "gossip" } else { "the managers" };
+        let summary = format!(
+            "{service} publishes {port}/{protocol}, the port of {use_of}: the routing mesh sends the connections of the nodes to {service}"
+        );
+        let finding = out.report(Subject::Service(service.clone()), summary, proof);
+        for host in &view.snapshot.hosts {
+            finding.also_affects(Subject::Node(host.name.clone()));
+        }
+        finding.remedy(Remedy {
+            title: format!("Remove the published port {port} from {service}").into(),
+            risk: Risk::Disruptive,
+            impact: format!("The tasks of {service} restart; clients outside the swarm lose port {port}.")
+                .into(),
+            steps: vec![Step::Manual {
+                node: Target::AnyManager,
+                text: "remove the port, here and in the stack file; publish another one if clients need it"
+                    .into(),
+                commands: vec![format!(
+                    "docker service update --publish-rm {removed} {}",
+                    shell_quote(&service)
+                )],
+            }],
+        });
+    }
+    Ok(())
+}
+
+fn of_mesh(view: &View<'_>, published: &mut Vec<(String, PublishedPort, Evidence)>) -> Result<(), Gap> {
+    // The ingress network lists its ports without a protocol; TCP is the default.
+    let protocol = Some(Protocol::Tcp);
+    for host in &view.snapshot.hosts {
+        let networks = host.networks.get()?;
+        let ports = networks.iter().filter(|network| network.ingress).flat_map(|network| &network.ports);
+        for port in ports.filter(|port| is_swarm_port(port.published, protocol)) {
+            let shown = format!("ingress: {} -> {}:{}", port.published, port.service, port.target);
+            published.push((
+                port.service.clone(),
+                PublishedPort { protocol, published: port.published, target: port.target, ingress: true },
+                Evidence::value(networks, shown),
+            ));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,72 @@
+use crate::model::links::bursts::{Path, paths};
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
+use facts::Host;
+use facts::host::{Interface, NeighbourState};
+
+check! {
+    /// A queueing discipline of the interface drops or delays the packets to all other nodes.
+    ///
+    /// ## Why it matters
+    /// A rate below what gossip, raft and the overlays need looks like a bad network: nodes are lost and return, leaders change,
+    /// and connections between tasks stall.
+    ///
+    /// ## How to fix it
+    /// Delete the queueing discipline, or raise its rate. Find what sets it: a script for tests (`netem`), a tool for
+    /// bandwidth limits, or the hosting provider.
+    ///
+    /// ## When it is wrong
+    /// If the limit is intended and wide enough, and the network behind it is what loses the packets.
+    ///
+    /// Source: `tc(8)`, `tc-netem(8)`, `tc-tbf(8)`.
+    "network/traffic-shaping": Error, "the host limits or delays the traffic to the other nodes";
+    healthy "no queueing discipline slows the traffic between the nodes";
+    needs Interfaces, Probes, Neighbours, Overlays;
+    explains Link;
+    for each Host: run
+}
+
+/// Queueing disciplines that drop or delay packets, or limit their rate.
+const SHAPING: [&str; 5] = ["netem", "tbf", "htb", "hfsc", "cbq"];
+
+fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let interfaces = host.interfaces.get()?;
+    let shaped = |interface: &&Interface| SHAPING.contains(&interface.qdisc.as_str());
+    if !interfaces.iter().any(|interface| shaped(&interface)) {
+        return Ok(());
+    }
+    let paths = paths(host)?;
+    let neighbours = host.neighbours.get()?;
+    for interface in interfaces.iter().filter(shaped) {
+        let through: Vec<&Path> =
+            paths.iter().filter(|path| interface.addresses.iter().any(|own| own.covers(path.addr))).collect();
+        let answers_arp = |path: &&Path| {
+            neighbours.iter().any(|it| it.addr == path.addr && it.state == NeighbourState::Reachable)
+        };
+        // A host that answers ARP runs, although nothing else arrives.
+        let is_seen = through.iter().any(|path| path.is_bad() || (path.is_silent() && answers_arp(path)));
+        if !is_seen || !through.iter().all(|path| path.is_bad() || path.is_silent()) {
+            continue;
+        }
+        let Interface { name, qdisc, .. } = interface;
+        let finding = out.report(
+            Subject::Node(host.name.clone()),
+            format!("the queueing discipline {qdisc} of {name} drops or delays packets to every other node"),
+            Evidence::value(interfaces, format!("{name} has the queueing discipline {qdisc}")),
+        );
+        through.iter().flat_map(|path| path.evidence(host)).fold(&mut *finding, crate::Finding::with);
+        finding.confidence(Confidence::Medium).remedy(Remedy {
+            title: format!("Remove the traffic limit of {name}").into(),
+            risk: Risk::Manual,
+            impact: "programs that relied on the limit can use the whole interface".into(),
+            steps: vec![Step::Manual {
+                node: host.name.clone().into(),
+                text: "look at its rate and its drops, then delete it, and find what set it".into(),
+                commands: vec![
+                    format!("tc -s qdisc show dev {name}"),
+                    format!("tc qdisc delete dev {name} root"),
+                ],
+            }],
+        });
+    }
+    Ok(())
+}
