@@ -32,7 +32,7 @@ check! {
     /// Source: swarmkit `ca/certificates.go`, moby `daemon/cluster/swarm.go`, `noderunner.go`; moby#45934.
     "swarm/join-failed": Error, "the join to a swarm failed";
     healthy "no join to a swarm failed on this host";
-    needs Info, Nodes, EngineLog, SwarmState;
+    needs Info, Nodes, EngineLog, SwarmState, Firewall;
     shows Join;
     for each Host: run
 }

@@ -104,7 +104,10 @@ fn the_causes_of_what_is_asked_are_judged_and_what_is_left_out_is_not() {
 fn only_what_the_chosen_checks_need_is_collected() {
     let disk = chosen(&["host/disk-full"]).unwrap();
     let needs: Vec<Need> = Need::ALL.into_iter().filter(|need| disk.needs(*need)).collect();
-    assert_eq!(needs, [Need::Info, Need::Version, Need::OsRelease, Need::Disk, Need::EngineLog]);
+    assert_eq!(
+        needs,
+        [Need::Info, Need::Version, Need::Containers, Need::OsRelease, Need::Disk, Need::EngineLog]
+    );
 }
 
 #[test]

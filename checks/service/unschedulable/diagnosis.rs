@@ -1,0 +1,604 @@
+//! Which requirement of a service no node meets, and the commands that change that.
+
+use crate::model::tasks::task_slots::listed;
+use crate::placement::{Constraint, closed_because, fits_platform, is_open, satisfies};
+use crate::port_option::free_port;
+use crate::remedies::host_mode::publish_in_host_mode;
+use crate::remedies::remove_service::save_and_remove;
+use crate::remedy::shell_quote;
+use crate::{Risk, Step, Target, View};
+use facts::service::{Service, Task};
+use facts::swarm::Node;
+use facts::{Availability, NodeId, NodeName, TaskState};
+
+/// Why the scheduler finds no node, and what to do about it.
+pub(super) struct Diagnosis {
+    pub(super) reason: String,
+    pub(super) nodes: Vec<String>,
+    /// The nodes that are drained or paused and would fit.
+    closed: Vec<(NodeName, NodeId)>,
+    instruction: String,
+    commands: Vec<String>,
+    /// Another way, with its command.
+    other: Option<(&'static str, String)>,
+    pub(super) risk: Risk,
+}
+
+impl Diagnosis {
+    /// The effect of the commands on the tasks that run.
+    pub(super) fn impact(&self) -> &'static str {
+        match self.risk {
+            Risk::Safe | Risk::Manual => "Running tasks are not affected.",
+            Risk::Disruptive => "Running tasks may restart.",
+            Risk::Destructive => "All running tasks of the service stop, and their logs are deleted.",
+        }
+    }
+
+    pub(super) fn steps(self, view: &View<'_>) -> Vec<Step> {
+        if self.closed.is_empty() {
+            let other =
+                self.other.map(|(text, command)| Step::manual(Target::AnyManager, text, [command]).instead());
+            return [Step::manual(Target::AnyManager, self.instruction, self.commands)]
+                .into_iter()
+                .chain(other)
+                .collect();
+        }
+        // Only a manager lists services, so that this is one.
+        let here = view.snapshot.hosts.first();
+        let here = here.map_or(Target::AnyManager, |host| Target::Node(host.name.clone()));
+        let open = |(name, id): (NodeName, NodeId)| Step::ActivateNode {
+            node: here.clone(),
+            name,
+            id: id.to_string(),
+        };
+        self.closed.into_iter().map(open).collect()
+    }
+}
+
+/// What the scheduler works with.
+pub(super) struct Scheduling<'a> {
+    pub(super) service: &'a Service,
+    pub(super) nodes: &'a [Node],
+    pub(super) tasks: &'a [Task],
+    pub(super) others: &'a [Service],
+}
+
+impl Scheduling<'_> {
+    pub(super) fn diagnosis(&self, task: &Task) -> Diagnosis {
+        let constraints = &self.service.placement.constraints;
+        let fit: Vec<&Node> = self.nodes.iter().filter(|node| satisfies(constraints, node)).collect();
+        let open: Vec<&Node> = fit.iter().copied().filter(|node| is_open(node)).collect();
+        if fit.is_empty() {
+            self.constraints()
+        } else if open.is_empty() {
+            self.closed(&fit)
+        } else if task.error.contains("insufficient resources") {
+            self.resources(&open)
+        } else if task.error.contains("max replicas per node") {
+            self.too_many(&fit, open.len())
+        } else if task.error.contains("host-mode port") {
+            self.host_port(open.len())
+        } else if task.error.contains("unsupported platform") {
+            self.platform(&open)
+        } else if task.error.contains("missing plugin") {
+            self.plugin()
+        } else if task.error.contains("CSI volume mounts") {
+            self.cluster_volume()
+        } else {
+            Diagnosis {
+                reason: task.error.clone(),
+                nodes: Vec::new(),
+                instruction: "check what the service requires".into(),
+                commands: vec![format!(
+                    "docker service inspect --pretty {}",
+                    shell_quote(&self.service.name)
+                )],
+                closed: Vec::new(),
+                other: None,
+                risk: Risk::Manual,
+            }
+        }
+    }
+
+    pub(super) fn constraints(&self) -> Diagnosis {
+        let all = &self.service.placement.constraints;
+        let holds_nowhere = |text: &&String| {
+            Constraint::parse(text)
+                .is_none_or(|constraint| !self.nodes.iter().any(|node| constraint.holds(node)))
+        };
+        let count = self.nodes.len();
+        let nodes = if count == 1 { "the only node".to_owned() } else { format!("none of {count} nodes") };
+        let name = shell_quote(&self.service.name);
+        let Some(text) = all.iter().find(holds_nowhere) else {
+            let reason = format!("no node satisfies all of {}", all.join(", "));
+            let commands = vec![format!("docker service inspect --pretty {name}")];
+            let instruction =
+                "each constraint holds on some node, and no node satisfies all of them: give one node what it lacks"
+                    .into();
+            return Diagnosis {
+                reason,
+                nodes: self.compared(all),
+                instruction,
+                commands,
+                closed: Vec::new(),
+                other: None,
+                risk: Risk::Safe,
+            };
+        };
+        let remove = format!("docker service update --constraint-rm {} {name}", shell_quote(text));
+        let constraint = Constraint::parse(text);
+        let known = constraint.as_ref().is_some_and(Constraint::is_known);
+        let reason = match (known, count) {
+            (false, _) => format!("swarm does not know the key of constraint {text}"),
+            (true, 1) => format!("constraint {text} does not hold on {nodes}"),
+            (true, _) => format!("constraint {text} holds on {nodes}"),
+        };
+        let is_bare_label = |constraint: &Constraint<'_>| {
+            !known && self.nodes.iter().any(|node| node.labels.contains_key(constraint.key))
+        };
+        let wanted =
+            constraint.as_ref().filter(|it| it.equal).and_then(|it| Some((it.node_label()?, it.value)));
+        let (instruction, command, other) = match wanted.zip(self.candidate(text)) {
+            Some(((label, value), node)) => (
+                format!("add the label to the node that should run it, such as {}", node.name),
+                format!(
+                    "docker node update --label-add {} {}",
+                    shell_quote(&format!("{label}={value}")),
+                    shell_quote(node.name.as_str())
+                ),
+                Some(("remove the constraint, in the stack file too", remove)),
+            ),
+            None if constraint.as_ref().is_some_and(is_bare_label) => (
+                "write node.labels. before the name of the label, in the stack file too".to_owned(),
+                format!(
+                    "docker service update --constraint-rm {} --constraint-add {} {name}",
+                    shell_quote(text),
+                    shell_quote(&format!("node.labels.{}", text.trim()))
+                ),
+                None,
+            ),
+            None => (
+                "remove the constraint or name a node that exists, in the stack file too".to_owned(),
+                remove,
+                None,
+            ),
+        };
+        let nodes = self.compared(std::slice::from_ref(text));
+        Diagnosis {
+            reason,
+            nodes,
+            instruction,
+            commands: vec![command],
+            closed: Vec::new(),
+            other,
+            risk: Risk::Safe,
+        }
+    }
+
+    /// The node that lacks only this constraint. One on which the service ran before may have its data.
+    fn candidate(&self, lacking: &str) -> Option<&Node> {
+        let others: Vec<String> =
+            self.service.placement.constraints.iter().filter(|it| *it != lacking).cloned().collect();
+        let ran = |node: &&Node| {
+            self.tasks.iter().any(|it| it.service == self.service.id && it.node.as_ref() == Some(&node.id))
+        };
+        let fitting = self.nodes.iter().filter(|node| is_open(node) && satisfies(&others, node));
+        fitting.min_by_key(|node| (!ran(node), &node.name))
+    }
+
+    /// What the nodes have in place of what is required.
+    fn compared(&self, constraints: &[String]) -> Vec<String> {
+        let mut shown = Vec::new();
+        for constraint in constraints.iter().filter_map(|text| Constraint::parse(text)) {
+            for node in self.nodes.iter().take(8) {
+                let found = match constraint.found_on(node) {
+                    Some("") => "not set",
+                    Some(found) => found,
+                    None => continue,
+                };
+                shown.push(format!("{}: {}: {found}", node.name, constraint.key));
+            }
+        }
+        shown
+    }
+
+    pub(super) fn closed(&self, fit: &[&Node]) -> Diagnosis {
+        let standing: Vec<String> = fit
+            .iter()
+            .filter_map(|node| Some(format!("{} is {}", node.name, closed_because(node)?)))
+            .collect();
+        let constrained = !self.service.placement.constraints.is_empty();
+        let reason = match constrained {
+            true => format!("the nodes that satisfy its constraints accept no tasks: {}", listed(&standing)),
+            false => listed(&standing),
+        };
+        let closed = fit.iter().filter(|node| node.availability != Availability::Active);
+        let closed = closed.map(|node| (node.name.clone(), node.id.clone())).collect();
+        let instruction = "bring a node back, or remove the constraint".into();
+        Diagnosis {
+            reason,
+            nodes: standing,
+            instruction,
+            commands: Vec::new(),
+            closed,
+            other: None,
+            risk: Risk::Safe,
+        }
+    }
+
+    fn resources(&self, open: &[&Node]) -> Diagnosis {
+        let asked = self.service.reserved;
+        let mut reason = Vec::new();
+        let lacks = |(kind, count): &(&String, &u64)| {
+            !open.iter().any(|node| node.kinds.get(*kind).is_some_and(|has| has >= count))
+        };
+        let lacking: Vec<_> = self.service.reserved_kinds.iter().filter(lacks).collect();
+        if !lacking.is_empty() {
+            return self.kinds(&lacking, open);
+        }
+        let most = |of: fn(&Node) -> i64| open.iter().map(|node| of(node)).max().unwrap_or(0);
+        let (memory, cpus) =
+            (most(|node| node.resources.memory_bytes), most(|node| node.resources.nano_cpus));
+        if asked.memory_bytes > memory {
+            reason.push(format!(
+                "{} of memory, and no node has more than {}",
+                bytes(asked.memory_bytes),
+                bytes(memory)
+            ));
+        }
+        if asked.nano_cpus > cpus {
+            reason.push(format!(
+                "{} CPUs, and no node has more than {}",
+                cores(asked.nano_cpus),
+                cores(cpus)
+            ));
+        }
+        let reason = match reason.is_empty() {
+            false => format!("each task reserves {}", reason.join("; ")),
+            true => {
+                let asked = format!("{} and {} CPUs", bytes(asked.memory_bytes), cores(asked.nano_cpus));
+                format!(
+                    "each task reserves {asked}, and the reservations of other tasks leave no node that much"
+                )
+            }
+        };
+        let nodes = open.iter().take(8).map(|node| {
+            let reserved = self.reserved_on(node);
+            let (memory, cpus) = (node.resources.memory_bytes, node.resources.nano_cpus);
+            format!(
+                "{}: {} of {} memory and {} of {} CPUs reserved",
+                node.name,
+                bytes(reserved.0),
+                bytes(memory),
+                cores(reserved.1),
+                cores(cpus)
+            )
+        });
+        Diagnosis {
+            reason,
+            nodes: nodes.collect(),
+            instruction: "reserve less, or add a node".into(),
+            commands: vec![format!(
+                "docker service update {} {}",
+                self.what_fits(open),
+                shell_quote(&self.service.name)
+            )],
+            closed: Vec::new(),
+            other: None,
+            risk: Risk::Disruptive,
+        }
+    }
+
+    /// The options with reservations that leave room for all tasks on the node with the most free memory.
+    fn what_fits(&self, open: &[&Node]) -> String {
+        let free = |node: &&Node| {
+            let (memory, cpus) = self.reserved_on(node);
+            (
+                node.resources.memory_bytes.saturating_sub(memory),
+                node.resources.nano_cpus.saturating_sub(cpus),
+            )
+        };
+        let (memory, cpus) = open.iter().map(free).max().unwrap_or_default();
+        let tasks = i64::try_from(self.service.replicas.unwrap_or(1)).unwrap_or(i64::MAX).max(1);
+        let (asked, memory, cpus) = (self.service.reserved, memory.max(0) / tasks, cpus.max(0) / tasks);
+        // The engine takes no reservation below 4 MiB; 0 is none.
+        let mib = Some(memory >> 20).filter(|mib| *mib >= 4).unwrap_or(0);
+        let options = [
+            (asked.memory_bytes > memory).then(|| format!("--reserve-memory {mib}M")),
+            (asked.nano_cpus > cpus).then(|| format!("--reserve-cpu {}", cores(cpus - cpus % 100_000_000))),
+        ];
+        options.into_iter().flatten().collect::<Vec<_>>().join(" ")
+    }
+
+    /// Generic resources, which a node only has where its configuration names them.
+    fn kinds(&self, lacking: &[(&String, &u64)], open: &[&Node]) -> Diagnosis {
+        let asked: Vec<String> = lacking.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
+        let has = |node: &&Node| {
+            let kinds = lacking
+                .iter()
+                .map(|(kind, _)| format!("{} {kind}", node.kinds.get(*kind).copied().unwrap_or_default()));
+            format!("{}: {}", node.name, kinds.collect::<Vec<_>>().join(", "))
+        };
+        let name = shell_quote(&self.service.name);
+        let remove = lacking.iter().map(|(kind, _)| format!("--generic-resource-rm {}", shell_quote(kind)));
+        Diagnosis {
+            reason: format!("each task reserves {}, and no node has that much", listed(&asked)),
+            nodes: open.iter().take(8).map(has).collect(),
+            instruction: "list the node's devices under `node-generic-resources` in its daemon.json and restart its engine, or \
+                     reserve less"
+                .into(),
+            commands: vec![format!("docker service update {} {name}", remove.collect::<Vec<_>>().join(" "))],
+            closed: Vec::new(), other: None,
+            risk: Risk::Disruptive,
+        }
+    }
+
+    /// Memory and CPUs that the tasks of a node reserve.
+    fn reserved_on(&self, node: &Node) -> (i64, i64) {
+        let here = self.tasks.iter().filter(|task| {
+            task.node.as_ref() == Some(&node.id)
+                && matches!(task.desired, TaskState::Running | TaskState::Ready)
+                && !matches!(
+                    task.state,
+                    TaskState::Failed
+                        | TaskState::Rejected
+                        | TaskState::Complete
+                        | TaskState::Shutdown
+                        | TaskState::Pending
+                )
+        });
+        here.filter_map(|task| self.others.iter().find(|service| service.id == task.service)).fold(
+            (0, 0),
+            |(memory, cpus), s| {
+                (memory.saturating_add(s.reserved.memory_bytes), cpus.saturating_add(s.reserved.nano_cpus))
+            },
+        )
+    }
+
+    fn too_many(&self, fit: &[&Node], open: usize) -> Diagnosis {
+        let most = self.service.placement.max_replicas;
+        let wanted = self.service.replicas.unwrap_or(0);
+        let name = shell_quote(&self.service.name);
+        let room = most.saturating_mul(open as u64);
+        let standing =
+            fit.iter().filter_map(|node| Some(format!("{} is {}", node.name, closed_because(node)?)));
+        let standing: Vec<String> = standing.collect();
+        let closed = match standing.is_empty() {
+            true => String::new(),
+            false => format!("; {}", listed(&standing)),
+        };
+        if wanted <= room && self.service.update_config.start_first {
+            return Diagnosis {
+                reason: format!(
+                    "an update starts the new task before it stops the old one, and the {open} open nodes run the {most} that \
+                     each may run{closed}"
+                ),
+                nodes: standing,
+                instruction: "allow one more task on each node, in the stack file too".into(),
+                commands: vec![format!(
+                    "docker service update --replicas-max-per-node {} {name}",
+                    most.saturating_add(1)
+                )],
+                closed: Vec::new(),
+                other: Some((
+                    "let updates stop the old task first",
+                    format!("docker service update --force --update-order stop-first {name}"),
+                )),
+                risk: Risk::Disruptive,
+            };
+        }
+        Diagnosis {
+            reason: format!("{wanted} tasks are wanted, and {open} nodes may run {most} each{closed}"),
+            nodes: standing,
+            instruction: "allow more tasks on one node, in the stack file too".into(),
+            commands: vec![format!(
+                "docker service update --replicas-max-per-node {} {name}",
+                wanted.div_ceil(open.max(1) as u64)
+            )],
+            closed: Vec::new(),
+            other: Some(("run only the tasks that fit", format!("docker service scale {name}={room}"))),
+            risk: Risk::Disruptive,
+        }
+    }
+
+    fn host_port(&self, open: usize) -> Diagnosis {
+        let own: Vec<u16> =
+            self.service.ports.iter().filter(|port| !port.ingress).map(|port| port.published).collect();
+        let holder = self.others.iter().find(|other| {
+            other.id != self.service.id
+                && other.ports.iter().any(|port| !port.ingress && own.contains(&port.published))
+        });
+        let ports = listed(&own);
+        let fewer = self
+            .service
+            .replicas
+            .filter(|wanted| *wanted > open as u64)
+            .map(|_| format!("--replicas {open} "));
+        let fewer = fewer.unwrap_or_default();
+        let reason = match holder {
+            Some(other) => format!("service {} holds host port {ports} on the nodes", other.name),
+            None => format!("other tasks of this service hold host port {ports} on the nodes"),
+        };
+        Diagnosis {
+            reason,
+            nodes: Vec::new(),
+            instruction: match holder {
+                Some(_) => "publish another host port",
+                None => "run no more tasks than nodes, and let updates stop the old task before they start the new one",
+            }
+            .into(),
+            commands: match holder {
+                Some(_) => self
+                    .service
+                    .ports
+                    .iter()
+                    .filter(|port| !port.ingress)
+                    .map(|port| publish_in_host_mode(&self.service.name, port, free_port(port.published, self.others), port.target))
+                    .collect(),
+                None => vec![format!(
+                    "docker service update --update-order stop-first {fewer}{}",
+                    shell_quote(&self.service.name)
+                )],
+            },
+            closed: Vec::new(), other: None,
+            risk: Risk::Disruptive,
+        }
+    }
+
+    fn platform(&self, open: &[&Node]) -> Diagnosis {
+        let built: Vec<String> =
+            self.service.placement.platforms.iter().map(|p| format!("{}/{}", p.os, p.architecture)).collect();
+        let unfit = open.iter().filter(|node| !fits_platform(&self.service.placement.platforms, node));
+        let nodes = unfit
+            .map(|node| format!("{}: {}/{}", node.name, node.platform.os, node.platform.architecture))
+            .collect();
+        // Images call all 32-bit ARM processors `arm`, and the scheduler compares that with `uname -m` (swarmkit#2294).
+        let for_arm = self.service.placement.platforms.iter().any(|platform| platform.architecture == "arm");
+        let mut names = open.iter().map(|node| node.platform.architecture.as_str());
+        if let Some(name) = names.find(|name| for_arm && name.starts_with("armv")) {
+            let (instruction, commands, risk) = match self.service.stack() {
+                // A deployment replaces the whole specification, and only the registry's answer adds platforms to it.
+                Some(stack) => (
+                    "deploy the stack again with --resolve-image never, which removes the platforms from its services",
+                    vec![format!(
+                        "docker stack deploy --resolve-image never --compose-file FILE {}",
+                        shell_quote(stack)
+                    )],
+                    Risk::Disruptive,
+                ),
+                // `docker service update` has no option for the platforms.
+                None => (
+                    "save the specification, remove the service, and create it with the same options and --no-resolve-image",
+                    vec![
+                        save_and_remove(&self.service.name),
+                        format!(
+                            "docker service create --no-resolve-image --name {} OPTIONS {}",
+                            shell_quote(&self.service.name),
+                            shell_quote(&self.service.image)
+                        ),
+                    ],
+                    Risk::Destructive,
+                ),
+            };
+            let reason =
+                format!("the image is built for arm, and the scheduler does not match that name with {name}");
+            return Diagnosis {
+                reason,
+                nodes,
+                instruction: instruction.into(),
+                commands,
+                closed: Vec::new(),
+                other: None,
+                risk,
+            };
+        }
+        Diagnosis {
+            reason: format!("the image is built only for {}", listed(&built)),
+            nodes,
+            instruction: "build the image for the platform of the nodes too".into(),
+            commands: vec![format!("docker manifest inspect {}", shell_quote(&self.service.image))],
+            closed: Vec::new(),
+            other: None,
+            risk: Risk::Manual,
+        }
+    }
+
+    /// A cluster volume, which the managers create through its CSI plugin and give to a node.
+    fn cluster_volume(&self) -> Diagnosis {
+        let mounts = self.service.mounts.iter().filter(|mount| mount.kind == "cluster");
+        let volumes: Vec<&str> = mounts.map(|mount| mount.source.as_str()).collect();
+        let create = volumes.iter().filter(|volume| !volume.starts_with("group:")).map(|volume| {
+            format!(
+                "docker volume create --driver PLUGIN --type mount --scope multi --sharing all {}",
+                shell_quote(volume)
+            )
+        });
+        Diagnosis {
+            reason: format!("no node can use its cluster volume {}", listed(&volumes)),
+            nodes: Vec::new(),
+            instruction: "check that the volume exists, that it is active, and that its CSI plugin is enabled on the nodes. The driver \
+                          options of a stack file create no cluster volume: create it before the deployment"
+                .into(),
+            commands: std::iter::once("docker volume ls --cluster".to_owned()).chain(create).collect(),
+            closed: Vec::new(), other: None,
+            risk: Risk::Manual,
+        }
+    }
+
+    fn plugin(&self) -> Diagnosis {
+        let drivers =
+            self.service.mounts.iter().map(|mount| mount.driver.as_str()).filter(|driver| !driver.is_empty());
+        let missing = |driver: &&str| {
+            !self.nodes.iter().any(|node| {
+                let bare = |name: &str| name.trim_end_matches(":latest").to_owned();
+                node.plugins.iter().any(|(_, name)| bare(name) == bare(driver))
+            })
+        };
+        let lacking: Vec<&str> = drivers.filter(missing).collect();
+        let log = self.service.log_driver.as_deref().filter(|driver| !matches!(*driver, "" | "none"));
+        let log = log.filter(missing);
+        if let (Some(driver), true) = (log, lacking.is_empty()) {
+            let name = shell_quote(&self.service.name);
+            return Diagnosis {
+                reason: format!("no node has the log driver {driver}"),
+                nodes: Vec::new(),
+                instruction: "set a log driver that the nodes have, in the stack file too".into(),
+                commands: vec![format!("docker service update --log-driver json-file {name}")],
+                closed: Vec::new(),
+                other: Some((
+                    "install the plugin on each node",
+                    format!("docker plugin install {}", shell_quote(driver)),
+                )),
+                risk: Risk::Disruptive,
+            };
+        }
+        // Fixed in 17.09.1 by moby/swarmkit@9608c637.
+        let faulty = self.nodes.iter().find(|node| node.wants_manager && node.engine.starts_with("17.09.0"));
+        if let (Some(manager), true) = (faulty, lacking.is_empty()) {
+            let name = shell_quote(&self.service.name);
+            return Diagnosis {
+                reason: format!(
+                    "engine 17.09.0 on {} looks for a log plugin where the service names no log driver, or the driver none",
+                    manager.name
+                ),
+                nodes: Vec::new(),
+                instruction: "upgrade the managers to 17.09.1 or later; until then, name a log driver".into(),
+                commands: vec![format!("docker service update --log-driver json-file {name}")],
+                closed: Vec::new(),
+                other: None,
+                risk: Risk::Disruptive,
+            };
+        }
+        let reason = match lacking.is_empty() {
+            true => "no node has all the volume, network and log plugins that it requires".to_owned(),
+            false => format!("no node has the volume plugin {}", listed(&lacking)),
+        };
+        let commands = match lacking.first() {
+            Some(plugin) => vec![format!("docker plugin install {}", shell_quote(plugin))],
+            None => vec!["docker plugin ls".to_owned()],
+        };
+        let instruction = "install the plugin on each node that should run it".to_owned();
+        Diagnosis {
+            reason,
+            nodes: Vec::new(),
+            instruction,
+            commands,
+            closed: Vec::new(),
+            other: None,
+            risk: Risk::Manual,
+        }
+    }
+}
+
+fn bytes(bytes: i64) -> String {
+    let mib = bytes / (1 << 20);
+    match mib {
+        10_240.. => format!("{} GiB", mib / 1024),
+        _ => format!("{mib} MiB"),
+    }
+}
+
+fn cores(nano: i64) -> String {
+    let text = format!("{}.{:03}", nano / 1_000_000_000, nano % 1_000_000_000 / 1_000_000);
+    text.trim_end_matches('0').trim_end_matches('.').to_owned()
+}
