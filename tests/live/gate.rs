@@ -148,7 +148,7 @@ fn a_single_check_collects_only_what_it_needs() {
     for need in [Need::Disk, Need::EngineLog, Need::Info] {
         assert!(alone.contains(&need), "{need:?} is not in {alone:?}");
     }
-    for need in [Need::Nodes, Need::Services, Need::Tasks, Need::Firewall, Need::Sockets, Need::Containers] {
+    for need in [Need::Nodes, Need::Services, Need::Tasks, Need::Firewall, Need::Sockets, Need::Overlays] {
         assert!(!alone.contains(&need), "{need:?} is in {alone:?}");
     }
     let all = kinds(&[]);

@@ -54,6 +54,9 @@ fn a_single_node() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).up().unwrap();
     install(lab.node("node1"));
+    // For its first seconds a missing bridge is unknown.
+    lab.wait("a settled node", std::time::Duration::from_secs(30), || Ok(run(lab.node("node1")).exit == 0))
+        .unwrap();
     assert_healthy(&run(lab.node("node1")), lab.node("node1"), 0);
 }
 
