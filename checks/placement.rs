@@ -102,6 +102,14 @@ pub(crate) fn satisfies(constraints: &[String], node: &Node) -> bool {
     constraints.iter().all(|text| Constraint::parse(text).is_none_or(|constraint| constraint.holds(node)))
 }
 
+/// The options of `docker service update` that remove each constraint which keeps the service from all of these nodes, each
+/// with a space behind it.
+pub(crate) fn without_obstacles(service: &Service, nodes: &[&Node]) -> String {
+    let excludes = |text: &&String| !nodes.iter().any(|node| satisfies(std::slice::from_ref(text), node));
+    let obstacles = service.placement.constraints.iter().filter(|_| !nodes.is_empty()).filter(excludes);
+    obstacles.map(|text| format!("--constraint-rm {} ", crate::shell_quote(text))).collect()
+}
+
 /// Whether the node takes new tasks.
 pub(crate) fn is_open(node: &Node) -> bool {
     node.availability == Availability::Active && node.state == NodeState::Ready

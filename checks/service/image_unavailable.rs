@@ -85,7 +85,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             continue;
         }
         let node = nodes.into_iter().next().map_or(Target::AnyManager, Target::Node);
-        finding.remedy(Remedy {
+        let mut remedy = Remedy {
             title: format!("Make {short} available to the nodes").into(),
             risk: if stalled { Risk::Disruptive } else { Risk::Safe },
             impact: if stalled {
@@ -110,7 +110,23 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                     )],
                 },
             ],
-        });
+        };
+        let runs = |old: &&String| {
+            view.tasks_of(service).any(|it| it.state == TaskState::Running && it.image == **old)
+        };
+        if let Some(old) = service
+            .previous_image
+            .as_ref()
+            .filter(|old| *old != image && *image == service.image)
+            .filter(runs)
+        {
+            let text = format!("return to {}, which still runs", old.split('@').next().unwrap_or(old));
+            let command = format!("docker service rollback {}", shell_quote(&service.name));
+            let again = remedy.steps.pop().map(Step::instead);
+            remedy.steps.insert(0, Step::manual(Target::AnyManager, text, [command]));
+            remedy.steps.extend(again);
+        }
+        finding.remedy(remedy);
     }
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! Problems of Traefik's routes that only running tasks show.
 
 use crate::model::tasks::task_slots::{listed, seconds_since};
+use crate::placement::without_obstacles;
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::TaskState;
@@ -25,6 +26,8 @@ pub(super) fn on_worker(proxy: &Service, view: &View<'_>, out: &mut Findings<'_>
     });
     let Some(worker) = worker else { return Ok(()) };
     let (name, node) = (&proxy.name, &worker.name);
+    let managers: Vec<_> = nodes.iter().filter(|node| node.wants_manager).collect();
+    let excluding = without_obstacles(proxy, &managers);
     let summary = format!(
         "{name} runs Traefik on worker {node}, which cannot list services: that task has no routes from labels"
     );
@@ -42,7 +45,7 @@ pub(super) fn on_worker(proxy: &Service, view: &View<'_>, out: &mut Findings<'_>
             node: Target::AnyManager,
             text: "add the constraint and remove any that excludes managers, in the stack file too".into(),
             commands: vec![format!(
-                "docker service update --constraint-add node.role==manager {}",
+                "docker service update {excluding}--constraint-add node.role==manager {}",
                 shell_quote(name)
             )],
         }],

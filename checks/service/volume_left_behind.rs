@@ -1,5 +1,6 @@
 use crate::model::apps::workload::is_stateful;
 use crate::model::tasks::task_slots::{nodes_of, slots};
+use crate::placement::without_obstacles;
 use crate::remedy::shell_quote;
 use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, Target, View};
 use facts::service::{Mount, Service, Task};
@@ -65,6 +66,7 @@ fn report(
         |task: &Task| nodes_of([task], view).into_iter().next().unwrap_or_else(|| "another node".into());
     let (old, new) = (node(before), node(now));
     let source = &volume.source;
+    let holder = before.node.as_ref().and_then(|id| view.node(id).ok().flatten());
     let summary =
         format!("{} moved from {old} to {new}, and its local volume {source} stayed on {old}", service.name);
     let shown = |task: &Task| format!("task {}: {} on {}", task.id, task.state, node(task));
@@ -88,7 +90,8 @@ fn report(
                 node: Target::AnyManager,
                 text: "run the service on the node with the data, or copy the data to shared storage".into(),
                 commands: vec![format!(
-                    "docker service update --constraint-add {} {}",
+                    "docker service update {}--constraint-add {} {}",
+ without_obstacles(service, holder.as_slice()),
                     shell_quote(&format!("node.hostname=={old}")),
                     shell_quote(&service.name)
                 )],
