@@ -109,8 +109,15 @@ impl Scheduling<'_> {
         let count = self.nodes.len();
         let nodes = if count == 1 { "the only node".to_owned() } else { format!("none of {count} nodes") };
         let name = shell_quote(&self.service.name);
-        let Some(text) = all.iter().find(holds_nowhere) else {
-            let reason = format!("no node satisfies all of {}", all.join(", "));
+        let nowhere = all.iter().find(holds_nowhere);
+        // Where each holds somewhere, one node may lack only a label.
+        let lacks_label = |text: &&String| {
+            Constraint::parse(text).is_some_and(|it| it.equal && it.node_label().is_some())
+                && self.candidate(text).is_some()
+        };
+        let together = format!("no node satisfies all of {}", all.join(", "));
+        let Some(text) = nowhere.or_else(|| all.iter().find(lacks_label)) else {
+            let reason = together;
             let commands = vec![format!("docker service inspect --pretty {name}")];
             let instruction =
                 "each constraint holds on some node, and no node satisfies all of them: give one node what it lacks"
@@ -129,6 +136,7 @@ impl Scheduling<'_> {
         let constraint = Constraint::parse(text);
         let known = constraint.as_ref().is_some_and(Constraint::is_known);
         let reason = match (known, count) {
+            _ if nowhere.is_none() => together,
             (false, _) => format!("swarm does not know the key of constraint {text}"),
             (true, 1) => format!("constraint {text} does not hold on {nodes}"),
             (true, _) => format!("constraint {text} holds on {nodes}"),
@@ -163,7 +171,7 @@ impl Scheduling<'_> {
                 None,
             ),
         };
-        let nodes = self.compared(std::slice::from_ref(text));
+        let nodes = self.compared(nowhere.map_or(all, std::slice::from_ref));
         Diagnosis {
             reason,
             nodes,
