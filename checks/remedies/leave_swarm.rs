@@ -5,7 +5,7 @@ use crate::{Remedy, Risk, Step, Target, shell_quote};
 use facts::Host;
 use facts::swarm::LocalState;
 
-/// Leaves in the way that fits the role of the host. The only manager is told to stay: its swarm would end with it.
+/// Leaves in the way that fits the role of the host. The only manager stays: its swarm would end with it.
 pub(crate) fn leave_first(host: &Host) -> Remedy {
     let name = &host.name;
     let swarm = host.info.get().ok().map(|info| &info.value.swarm);
