@@ -2,19 +2,23 @@
 
 use crate::parse::yaml_paths;
 
-/// The files that Traefik looks for, without their extension.
-const DEFAULTS: [&str; 2] = ["/etc/traefik/traefik", "/traefik"];
-
 /// The options whose value is kept, after `providers.docker.` or `providers.swarm.`.
 const WITH_VALUE: [&str; 4] = ["endpoint", "exposedbydefault", "network", "swarmmode"];
 
-/// The paths at which a Traefik with these arguments looks for its file, the first that exists counting.
-pub fn traefik_files(args: &[String]) -> Vec<String> {
+/// The paths at which a Traefik with these arguments and variables looks for its file, the first that exists counting.
+pub fn traefik_files(args: &[String], variable: impl Fn(&str) -> Option<String>) -> Vec<String> {
     let named = args.iter().filter_map(|arg| arg.split_once('='));
     let named = named
         .filter(|(option, _)| option.eq_ignore_ascii_case("--configfile"))
         .map(|(_, path)| path.to_owned());
-    let usual = DEFAULTS.iter().flat_map(|stem| ["toml", "yaml", "yml"].map(|end| format!("{stem}.{end}")));
+    // The runtime sets HOME where the container does not, and the image runs as root in `/`.
+    let home = variable("HOME").unwrap_or_else(|| "/root".to_owned());
+    let xdg = variable("XDG_CONFIG_HOME").unwrap_or_default();
+    let folders = ["/etc/traefik", &xdg, &format!("{home}/.config"), ""]
+        .map(|path| path.trim_end_matches('/').to_owned());
+    let usual = folders
+        .iter()
+        .flat_map(|folder| ["toml", "yaml", "yml"].map(|end| format!("{folder}/traefik.{end}")));
     named.chain(usual).collect()
 }
 
@@ -62,6 +66,17 @@ fn toml_paths(path: &str, value: &toml::Value, all: &mut Vec<(String, String)>) 
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn the_folders_of_the_user_come_between_etc_and_the_working_directory() {
+        let mut files =
+            super::traefik_files(&[], |name| (name == "XDG_CONFIG_HOME").then(|| "/config/".into()));
+        files.retain(|path| path.ends_with(".yml"));
+        assert_eq!(
+            files,
+            ["/etc/traefik/traefik.yml", "/config/traefik.yml", "/root/.config/traefik.yml", "/traefik.yml"]
+        );
+    }
+
     #[test]
     fn both_formats_give_the_options_without_secrets() {
         let wanted = ["--entrypoints.web", "--providers.docker", "--providers.docker.swarmmode=true"];

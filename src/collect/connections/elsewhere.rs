@@ -119,7 +119,8 @@ async fn client(
         texts.extend(apart(move || Ok(paths.into_iter().filter_map(bound).collect::<Vec<_>>())).await.ok()?);
     }
     let read = |path: &str| texts.iter().find(|(own, _)| own == path).map(|(_, text)| text.clone());
-    client.traefik = files::traefik(&service.image, &service.args, read);
+    client.traefik =
+        files::traefik(&service.image, &service.args, |name| service.env.get(name).cloned(), read);
     let proxy = texts.iter().find_map(|(path, _)| Proxy::of_path(path));
     client
         .dependencies

@@ -84,9 +84,10 @@ fn matching(process: &Process, pattern: &Path) -> Vec<String> {
 pub(super) fn traefik(
     image: &str,
     args: &[String],
+    variable: impl Fn(&str) -> Option<String>,
     read: impl Fn(&str) -> Option<String>,
 ) -> Option<(String, Vec<String>)> {
-    let paths = (facts::service::base_name(image) == "traefik").then(|| traefik_files(args))?;
+    let paths = (facts::service::base_name(image) == "traefik").then(|| traefik_files(args, variable))?;
     paths.into_iter().find_map(|path| read(&path).map(|text| (path.clone(), traefik_options(&path, &text))))
 }
 

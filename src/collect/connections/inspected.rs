@@ -33,6 +33,15 @@ pub(super) struct Config {
     pub(super) working_dir: String,
 }
 
+impl Config {
+    pub(super) fn variable(&self, name: &str) -> Option<String> {
+        self.env
+            .iter()
+            .flatten()
+            .find_map(|entry| Some(entry.strip_prefix(name)?.strip_prefix('=')?.to_owned()))
+    }
+}
+
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct HostConfig {

@@ -163,7 +163,9 @@ async fn examine(session: &Session, mut client: Client, directory: Arc<Directory
             client.with_line_break = files::with_line_break(&process);
         }
         let args = inspected.args.as_deref().unwrap_or_default();
-        client.traefik = files::traefik(&inspected.config.image, args, |path| files::text(&process, path));
+        let variable = |name: &str| inspected.config.variable(name);
+        client.traefik =
+            files::traefik(&inspected.config.image, args, variable, |path| files::text(&process, path));
         let options = client.traefik.as_ref().map_or(args, |(_, options)| options);
         client.dependencies.extend(files::traefik_upstreams(&process, options));
         // Without root its sockets stay unknown, and no question is open.
