@@ -87,6 +87,10 @@ pub struct Service {
     pub previous_image: Option<String>,
     /// What its last update changed in its containers.
     pub changed: Vec<Changed>,
+    /// What else its last update changed.
+    pub changed_parts: Vec<SpecPart>,
+    /// `template` before its last update.
+    pub previous_template: Option<u64>,
     /// The user of its containers; empty for that of the image.
     pub user: String,
     /// Its secrets: the name of each, and its path in the container, which may be relative to `/run/secrets`.
@@ -113,6 +117,8 @@ pub struct Service {
     pub restart: RestartCondition,
     /// `RestartPolicy.MaxAttempts`: how often swarm replaces the task of a slot; 0 is no limit.
     pub restart_attempts: u64,
+    /// `RestartPolicy.Window`: for how many seconds a restart counts as an attempt; `None` is no limit.
+    pub restart_window: Option<u64>,
     /// How its last update went, where there was one.
     pub update: Option<UpdateStatus>,
     /// How its tasks are replaced by an update.
@@ -220,6 +226,58 @@ impl fmt::Display for Changed {
             Self::User => "the user",
             Self::HealthCheck => "the health check",
             Self::Variable(name) | Self::File(name) | Self::Setting(name) => name,
+        })
+    }
+}
+
+/// A part of the specification of a service that its program does not see.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum SpecPart {
+    /// The number of replicas, or of the completions of a job.
+    Replicas,
+    /// The published ports.
+    Ports,
+    /// `vip` or `dnsrr`.
+    EndpointMode,
+    /// The labels of the service.
+    Labels,
+    /// The labels of its containers.
+    ContainerLabels,
+    /// The networks and aliases.
+    Networks,
+    /// Constraints, preferences, platforms and replicas per node.
+    Placement,
+    /// Limits and reservations.
+    Resources,
+    /// The restart policy.
+    RestartPolicy,
+    /// How long a task may take to stop.
+    StopGracePeriod,
+    /// The log driver and its options.
+    Logging,
+    /// How updates are carried out.
+    UpdateConfig,
+    /// How rollbacks are carried out.
+    RollbackConfig,
+}
+
+impl fmt::Display for SpecPart {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Replicas => "the number of replicas",
+            Self::Ports => "the published ports",
+            Self::EndpointMode => "the endpoint mode",
+            Self::Labels => "the service labels",
+            Self::ContainerLabels => "the container labels",
+            Self::Networks => "the networks",
+            Self::Placement => "the placement",
+            Self::Resources => "the limits or reservations",
+            Self::RestartPolicy => "the restart policy",
+            Self::StopGracePeriod => "the stop grace period",
+            Self::Logging => "the log settings",
+            Self::UpdateConfig => "the update settings",
+            Self::RollbackConfig => "the rollback settings",
         })
     }
 }

@@ -1,5 +1,6 @@
 use crate::catalogue::{Found, Place, When};
 use crate::model::tasks::task_slots::{lacks_image, listed, nodes_of, seconds_since, slots};
+use crate::remedies::roll_back::reverts;
 use crate::remedy::shell_quote;
 use crate::{Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
 use facts::service::{Service, Task, name_and_tag};
@@ -116,7 +117,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .filter(|old| *old != image && *image == service.image)
             .filter(runs)
         {
-            let text = format!("return to {}, which still runs", old.split('@').next().unwrap_or(old));
+            let old = old.split('@').next().unwrap_or(old);
+            let text = format!("return to {old}, which still runs. {}", reverts(service));
             let command = format!("docker service rollback {}", shell_quote(&service.name));
             let again = remedy.steps.pop().map(Step::instead);
             remedy.steps.insert(0, Step::on_manager(text, [command]));

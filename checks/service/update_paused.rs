@@ -2,6 +2,7 @@ use super::start_error::start_step;
 use crate::catalogue::{Kind, Place, shows};
 use crate::model::tasks::last_words::{exited, explained, is_killed, last_lines};
 use crate::model::tasks::task_slots::{lacks_image, never_started, nodes_of, seconds_since, slots};
+use crate::remedies::roll_back::{has_way_back, reverts};
 use crate::{Evidence, Findings, Judged, ServiceChange, Severity, Step, Subject, Target, View};
 use facts::TaskState;
 use facts::service::{Service, Task};
@@ -15,7 +16,8 @@ check! {
     /// was ordered.
     ///
     /// ## How to fix it
-    /// Fix the reason why the new task failed and update again, or roll back.
+    /// Fix the reason why the new task failed and update again, or roll back. A rollback reverts only the last update:
+    /// after a second one, even with only `--force`, it returns to the settings that failed.
     ///
     /// ## When it is wrong
     /// A rollback is reported for one day, and only where tasks of the update failed. A paused update is not reported
@@ -82,7 +84,10 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let first = cause.as_ref().map(|it| it.error.clone().with("service", name).remedy());
         let first = first.unwrap_or_else(|| "make sure that the reason for the failure is gone".to_owned());
         let general = match update.state.as_str() {
-            "paused" => step!("service/roll-back", Target::AnyManager, first, name),
+            "paused" if has_way_back(service, view) => {
+                step!("service/roll-back", Target::AnyManager, first, name, reverts = reverts(service))
+            }
+            "paused" => step!("service/deploy-what-worked", Target::AnyManager, first, name),
             "rollback_paused" => step!("service/update-again", Target::AnyManager, first, name),
             _ => step!("service/deploy-again", Target::AnyManager, first, name),
         };

@@ -9,6 +9,7 @@ pub(crate) mod hosts;
 pub(crate) mod networks;
 pub(crate) mod resolv_conf;
 pub(crate) mod services;
+mod spec_parts;
 pub(crate) mod stack;
 pub(crate) mod swarm;
 pub(crate) mod tasks;

@@ -1,6 +1,7 @@
 //! `GET /services`.
 
 use super::or_default;
+use super::spec_parts::Digested;
 use crate::hidden::{Hidden, ValueFlaw, password_in};
 use crate::host::Protocol;
 use crate::service::{
@@ -23,9 +24,9 @@ pub(crate) struct ServiceAnswer {
     #[serde(rename = "ID")]
     id: ServiceId,
     #[serde(default, deserialize_with = "or_default")]
-    spec: Spec,
+    spec: Digested<Spec>,
     #[serde(default)]
-    previous_spec: Option<PreviousSpec>,
+    previous_spec: Option<Digested<PreviousSpec>>,
     #[serde(default, deserialize_with = "or_default")]
     endpoint: Endpoint,
     #[serde(default)]
@@ -222,6 +223,8 @@ struct RestartPolicy {
     delay: Option<i64>,
     #[serde(default, deserialize_with = "or_default")]
     max_attempts: u64,
+    #[serde(default)]
+    window: Option<i64>,
 }
 
 #[derive(Default, Deserialize)]
@@ -275,19 +278,24 @@ impl ContainerSpec {
     fn settings(&self) -> BTreeSet<(Changed, String)> {
         let variables =
             self.env.iter().map(|it| named(it)).map(|(name, value)| (Changed::Variable(name), value));
-        let file = |folder: &str, it: &Reference| {
-            (Changed::File(Path::new(folder).join(&it.file.name).display().to_string()), it.name.clone())
+        let file = |folder: &str, Reference { name, file }: &Reference| {
+            let path = Path::new(folder).join(&file.name).display().to_string();
+            (Changed::File(path), format!("{name} {}:{} {}", file.uid, file.gid, file.mode))
         };
         let secrets = self.secrets.iter().map(|it| file("/run/secrets", it));
         let configs = self.configs.iter().map(|it| file("/", it));
-        let mount =
-            |it: &MountSpec| (Changed::File(it.target.clone()), format!("{} {}", it.source, it.read_only));
+        let mount = |mount: &MountSpec| {
+            let (driver, size) = (&mount.volume_options.driver_config, mount.tmpfs_options.size_bytes);
+            let settings =
+                json!([mount.kind, mount.source, mount.read_only, driver.name, driver.options, size]);
+            (Changed::File(mount.target.clone()), settings.to_string())
+        };
         let mounts = self.mounts.iter().map(mount);
         let others = [
             (Changed::Image, self.image.clone()),
             (Changed::Command, [self.command.join(" "), self.args.join(" ")].join("\n")),
             (Changed::User, self.user.clone()),
-            (Changed::HealthCheck, self.healthcheck.test.join(" ")),
+            (Changed::HealthCheck, json!([self.healthcheck.test, self.healthcheck.timing]).to_string()),
         ];
         let typed = [
             ("CapabilityAdd", json!(self.capabilities)),
@@ -305,7 +313,7 @@ impl ContainerSpec {
 }
 
 /// Whether a setting has a value. One client leaves out what another writes as `false` or `{}`.
-fn is_set(value: &Value) -> bool {
+pub(super) fn is_set(value: &Value) -> bool {
     match value {
         Value::Null | Value::Bool(false) => false,
         Value::String(text) => !text.is_empty(),
@@ -355,6 +363,8 @@ fn secret_files(secrets: Vec<Reference>, configs: Vec<Reference>) -> Vec<String>
 struct HealthCheck {
     #[serde(rename = "Test", default, deserialize_with = "or_default")]
     test: Vec<String>,
+    #[serde(flatten)]
+    timing: BTreeMap<String, Value>,
 }
 
 #[derive(Deserialize)]
@@ -477,7 +487,7 @@ pub(crate) fn services(answers: Vec<ServiceAnswer>) -> Vec<Service> {
 pub fn hidden(list: &str) -> Vec<Hidden> {
     let mut numbers: BTreeMap<String, usize> = BTreeMap::new();
     let note = |mut answer: ServiceAnswer| {
-        let before = answer.previous_spec.take().map(|it| it.task_template.container_spec.env);
+        let before = answer.previous_spec.take().map(|spec| spec.fields.task_template.container_spec.env);
         let before: BTreeMap<_, _> = before.iter().flatten().map(|variable| named(variable)).collect();
         let Service { env, mut hidden, .. } = service(answer);
         for (name, password) in env.iter().filter_map(|(name, value)| Some((name, password_in(name, value)?)))
@@ -493,11 +503,13 @@ pub fn hidden(list: &str) -> Vec<Hidden> {
 }
 
 fn service(answer: ServiceAnswer) -> Service {
-    let spec = answer.spec;
-    let digest = digest(&spec.task_template);
+    let previous = answer.previous_spec;
+    let changed_parts = previous.as_ref().map(|previous| answer.spec.parts_changed_since(previous));
+    let previous_template = previous.as_ref().and_then(|previous| previous.template);
+    let spec = answer.spec.fields;
     let template: TaskTemplate = serde_json::from_value(spec.task_template).unwrap_or_default();
     let container = template.container_spec;
-    let previous = answer.previous_spec.map(|spec| spec.task_template.container_spec);
+    let previous = previous.map(|spec| spec.fields.task_template.container_spec);
     let changed = previous.as_ref().map(|previous| container.changed_since(previous)).unwrap_or_default();
     let attachments: Vec<_> = template.networks.into_iter().chain(spec.networks).collect();
     let virtual_ips = answer.endpoint.virtual_ips.into_iter();
@@ -538,6 +550,8 @@ fn service(answer: ServiceAnswer) -> Service {
         hosts: container.hosts,
         previous_image: previous.map(|previous| previous.image),
         changed,
+        changed_parts: changed_parts.unwrap_or_default(),
+        previous_template,
         user: container.user,
         secrets: container.secrets.iter().map(|it| (it.name.clone(), it.file.name.clone())).collect(),
         configs: container.configs.iter().filter_map(config_file).collect(),
@@ -548,6 +562,7 @@ fn service(answer: ServiceAnswer) -> Service {
         reserved: template.resources.reservations.into(),
         limits: template.resources.limits.into(),
         restart_attempts: template.restart_policy.max_attempts,
+        restart_window: template.restart_policy.window.filter(|window| *window > 0).map(seconds),
         restart: template.restart_policy.condition,
         update: answer.update_status.map(|update| UpdateStatus {
             state: update.state,
@@ -559,7 +574,7 @@ fn service(answer: ServiceAnswer) -> Service {
             delay: seconds(spec.update_config.delay),
             start_first: spec.update_config.order == "start-first",
         },
-        template: digest,
+        template: answer.spec.template,
         stop_grace: container.stop_grace_period.map(seconds),
         updated: stamp(&answer.updated_at),
     }

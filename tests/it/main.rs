@@ -18,6 +18,7 @@ mod merged;
 mod preflight;
 mod releases;
 mod remedies;
+mod rollback;
 mod rules;
 mod scale;
 mod scripts;

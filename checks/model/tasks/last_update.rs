@@ -8,7 +8,7 @@ use facts::{TaskState, Timestamp};
 /// The most changes that are named.
 const NAMED: usize = 4;
 /// Within how many seconds of an update a failure belongs to it.
-const NEAR: i64 = 600;
+pub(crate) const NEAR: i64 = 600;
 /// For how many seconds an update is suspected, where nothing shows the time before it.
 const RECENT: i64 = 3600;
 
