@@ -258,6 +258,9 @@ pub struct Process {
     /// Its soft limit of open files, if there is one and it could be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_open_files: Option<u64>,
+    /// `DOCKER_MIN_API_VERSION` in its environment, if it is set and could be read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub min_api_variable: Option<String>,
     /// Its open files, if they could be counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub open_files: Option<u64>,

@@ -6,7 +6,7 @@ use crate::engine_version::EngineVersion;
 use crate::model::tasks::task_slots::listed;
 use crate::{Check, Evidence, Finding, Findings, Judged, Remedy, Severity, Step, Subject, View, built_in};
 use facts::swarm::Node;
-use facts::{Fact, Gap, Need, Snapshot, Why};
+use facts::{Fact, Gap, Host, Need, Snapshot, Why};
 
 pub(super) static QUORUM: Kind = Kind {
     meta: meta(
@@ -159,22 +159,38 @@ fn breaks(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'_>) 
     Ok(())
 }
 
-fn upgraded(snapshot: &Snapshot, version: &str) -> Snapshot {
-    // Source: moby `daemon/config/config.go` (`defaultMinAPIVersion`).
-    let oldest_api = match EngineVersion::parse(version) {
+/// The oldest API version that an engine accepts by default.
+///
+/// Source: moby `daemon/config/config.go` (`defaultMinAPIVersion`).
+fn default_min_api(engine: &str) -> &'static str {
+    match EngineVersion::parse(engine) {
         Some(version) if version >= EngineVersion(29, 3, 0) => "1.40",
         Some(version) if version >= EngineVersion(29, 0, 0) => "1.44",
         _ => "1.24",
-    };
+    }
+}
+
+/// The oldest API version that the operator has chosen, which an upgrade keeps.
+fn chosen_min_api(host: &Host) -> Option<String> {
+    let version = host.version.get().ok()?;
+    let file = host.daemon_json.get().ok().and_then(|file| file.value.as_ref());
+    let is_in_file = file.is_some_and(|file| file.text.0.contains("\"min-api-version\""));
+    // From 25.0 the answer of the engine shows a choice, also where its environment cannot be read.
+    let is_in_effect = EngineVersion::parse(&version.engine) >= Some(EngineVersion(25, 0, 0))
+        && version.min_api != default_min_api(&version.engine);
+    if is_in_file || is_in_effect {
+        return Some(version.min_api.clone());
+    }
+    host.engine.get().ok()?.process.as_ref()?.min_api_variable.clone()
+}
+
+fn upgraded(snapshot: &Snapshot, version: &str) -> Snapshot {
     let mut upgraded = snapshot.clone();
     for host in &mut upgraded.hosts {
-        let file = host.daemon_json.get().ok().and_then(|file| file.value.as_ref());
-        let is_pinned = file.is_some_and(|file| file.text.0.contains("\"min-api-version\""));
+        let min_api = chosen_min_api(host).unwrap_or_else(|| default_min_api(version).to_owned());
         if let Fact::Seen(seen) = &mut host.version {
             version.clone_into(&mut seen.value.engine);
-            if !is_pinned {
-                oldest_api.clone_into(&mut seen.value.min_api);
-            }
+            seen.value.min_api = min_api;
         }
         if let Fact::Seen(info) = &mut host.info {
             version.clone_into(&mut info.value.server_version);

@@ -1,7 +1,10 @@
 //! What a planned change would break: draining a node, rebooting it, upgrading the engines.
 
 mod engine;
+mod images;
+mod local_data;
 mod order;
+mod restarts;
 mod schedule;
 mod services;
 
@@ -33,10 +36,15 @@ impl Change {
     /// The checks of what it would break. `now` are the findings of a run before it.
     pub fn predictions<'a>(&'a self, now: &'a [Finding]) -> Vec<Prediction<'a>> {
         let kinds: &[&'static Kind] = match self {
-            Self::Drain(_) => &[&services::NO_NODE, &services::DATA, &services::GAP],
-            Self::Reboot(_) => {
-                &[&engine::QUORUM, &engine::STAYS_DOWN, &services::NO_NODE, &services::DATA, &services::GAP]
-            }
+            Self::Drain(_) => &[&services::NO_NODE, &services::DATA, &services::IMAGE, &services::GAP],
+            Self::Reboot(_) => &[
+                &engine::QUORUM,
+                &engine::STAYS_DOWN,
+                &services::NO_NODE,
+                &services::DATA,
+                &services::IMAGE,
+                &services::GAP,
+            ],
             Self::Upgrade(_) => &[&engine::QUORUM, &engine::STAYS_DOWN, &engine::BREAKS],
         };
         kinds.iter().map(|kind| Prediction { kind, change: self, now }).collect()
@@ -85,6 +93,7 @@ pub fn metas() -> impl Iterator<Item = &'static Meta> {
     [
         &services::NO_NODE,
         &services::DATA,
+        &services::IMAGE,
         &services::GAP,
         &engine::QUORUM,
         &engine::STAYS_DOWN,

@@ -4,8 +4,9 @@ use super::Change;
 use crate::model::tasks::task_slots::listed;
 use crate::remedies::BACKUP;
 use crate::{Step, Target, View, shell_quote};
-use facts::Gap;
+use facts::service::Task;
 use facts::swarm::Node;
+use facts::{Availability, Gap, TaskState};
 
 pub(super) fn steps(change: &Change, view: &View<'_>) -> Result<Vec<Step>, Gap> {
     let mut nodes = change.nodes(view)?;
@@ -13,14 +14,12 @@ pub(super) fn steps(change: &Change, view: &View<'_>) -> Result<Vec<Step>, Gap> 
     nodes.sort_by_key(|node| (node.manager.as_ref().map_or(2, |it| u8::from(it.leader)), &node.name));
     let Some(node) = nodes.first() else { return Ok(Vec::new()) };
     Ok(match change {
-        Change::Drain(_) => vec![drain(node)],
+        Change::Drain(_) => vec![drain(node, view)?],
         Change::Reboot(_) => {
             let is_locked = node.manager.is_some() && view.snapshot.cluster.get()?.autolock;
             let reboot = Step::manual(&node.name, "reboot", ["reboot".into()]);
             let unlock = is_locked.then(|| Step::Unlock { node: (&node.name).into() });
-            let (name, id) = (node.name.clone(), node.id.to_string());
-            let activate = Step::ActivateNode { node: Target::AnyManager, name, id };
-            [drain(node), reboot].into_iter().chain(unlock).chain([activate]).collect()
+            [drain(node, view)?, reboot].into_iter().chain(unlock).chain(restore_availability(node)).collect()
         }
         Change::Upgrade(version) => {
             let names: Vec<_> = nodes.iter().map(|node| &node.name).collect();
@@ -37,15 +36,36 @@ pub(super) fn steps(change: &Change, view: &View<'_>) -> Result<Vec<Step>, Gap> 
     })
 }
 
-fn drain(node: &Node) -> Step {
+/// Gives the node the availability that it has now. One that is drained on purpose stays drained.
+fn restore_availability(node: &Node) -> Option<Step> {
+    let (name, id) = (node.name.clone(), node.id.to_string());
+    match node.availability {
+        Availability::Active => Some(Step::ActivateNode { node: Target::AnyManager, name, id }),
+        Availability::Pause => Some(Step::on_manager(
+            format!("pause {name} again"),
+            [format!("docker node update --availability pause {}", shell_quote(&id))],
+        )),
+        _ => None,
+    }
+}
+
+fn drain(node: &Node, view: &View<'_>) -> Result<Step, Gap> {
+    let runs_here = |task: &Task| task.state == TaskState::Running && task.node.as_ref() == Some(&node.id);
+    let services = view.snapshot.services.get()?.iter();
+    let jobs = services.filter(|service| service.job && view.tasks_of(service).any(runs_here));
+    let jobs: Vec<_> = jobs.map(|job| &job.name).collect();
+    let mut text = format!("drain {}, and wait until its tasks have stopped", node.name);
+    if !jobs.is_empty() {
+        text += &format!(". A drain does not stop jobs, so this waits for the end of {}", listed(&jobs));
+    }
     let id = shell_quote(node.id.as_str());
-    Step::on_manager(
-        format!("drain {}, and wait until its tasks have stopped", node.name),
+    Ok(Step::on_manager(
+        text,
         [
             format!("docker node update --availability drain {id}"),
             format!(
                 "while sleep 2; docker node ps {id} --format '{{{{.CurrentState}}}}' | grep -q Running; do :; done"
             ),
         ],
-    )
+    ))
 }

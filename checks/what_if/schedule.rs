@@ -2,12 +2,16 @@
 //!
 //! Source: swarmkit `manager/scheduler/filter.go`, `scheduler.go` (`scheduleTaskGroup`).
 
+use super::images::Images;
+use super::restarts;
 use crate::View;
+use crate::model::tasks::task_slots::slots;
 use crate::placement::{fits_platform, is_open, satisfies};
-use facts::service::{RestartCondition, Service};
+use facts::host::Protocol;
+use facts::service::{Resources, RestartCondition, Service};
 use facts::swarm::Node;
 use facts::{Gap, NodeId, TaskState};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Why a task gets no other node; of the nodes that fail for different reasons, the one that comes closest counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,8 +22,10 @@ pub(super) enum Obstacle {
     MaxReplicas,
     HostPort(u16),
     Reservations,
-    /// Swarm starts no task in its place.
+    /// The restart condition is none.
     NotRestarted,
+    /// Its slot has no restart attempt left.
+    AttemptsUsedUp,
     /// It is the last task of a global service.
     Global,
 }
@@ -27,92 +33,146 @@ pub(super) enum Obstacle {
 /// What becomes of the tasks that one service has on the node.
 pub(super) struct Fate<'a> {
     pub(super) service: &'a Service,
-    /// The number of its tasks on other nodes, before.
+    /// The number of its tasks that run on other nodes, before.
     pub(super) elsewhere: usize,
     /// The new node of each task that gets one.
     pub(super) moved: Vec<&'a Node>,
     /// The reason for each other task.
     pub(super) stranded: Vec<Obstacle>,
+    /// A new node that may be unable to get the image, where no node that has it would take over.
+    pub(super) may_lack_image: Option<&'a Node>,
 }
+
+/// The nodes that accept tasks.
+type Candidates<'a> = BTreeMap<&'a NodeId, Candidate<'a>>;
 
 /// The fate of each service with a task on the node.
 pub(super) fn without<'a>(gone: &Node, view: &View<'a>) -> Result<Vec<Fate<'a>>, Gap> {
     let (nodes, services) = (view.snapshot.nodes.get()?, view.snapshot.services.get()?);
-    view.snapshot.tasks.get()?;
-    let mut load: BTreeMap<&NodeId, Vec<&Service>> = BTreeMap::new();
+    let images = Images::from_tasks(&view.snapshot.tasks.get()?.value);
+    let open = nodes.value.iter().filter(|node| node.id != gone.id && is_open(node));
+    let mut candidates: Candidates<'a> = open.map(|node| (&node.id, Candidate::new(node))).collect();
     let mut leaving = Vec::new();
-    for service in services.value.iter().filter(|service| !service.job) {
-        let wanted = view.tasks_of(service).filter(|task| task.desired == TaskState::Running);
-        let (here, others): (Vec<_>, Vec<_>) =
-            wanted.filter_map(|task| task.node.as_ref()).partition(|node| **node == gone.id);
-        others.iter().for_each(|node| load.entry(node).or_default().push(service));
-        leaving.extend((!here.is_empty()).then_some((service, here.len(), others.len())));
-    }
-    let open: Vec<&Node> = nodes.value.iter().filter(|node| node.id != gone.id && is_open(node)).collect();
-    let fate = |(service, count, elsewhere): (&'a Service, usize, usize)| {
-        let mut fate = Fate { service, elsewhere, moved: Vec::new(), stranded: Vec::new() };
-        if service.replicas.is_none() {
-            fate.stranded.extend((elsewhere == 0).then_some(Obstacle::Global));
-            return fate;
-        }
-        for _ in 0..count {
-            match place(service, &open, &load) {
-                Ok(node) => {
-                    load.entry(&node.id).or_default().push(service);
-                    fate.moved.push(node);
-                }
-                Err(obstacle) => fate.stranded.push(obstacle),
+    for service in &services.value {
+        let mut fate =
+            Fate { service, elsewhere: 0, moved: Vec::new(), stranded: Vec::new(), may_lack_image: None };
+        let mut replaced = 0;
+        for slot in slots(service, view) {
+            let Some(task) = slot.running().or_else(|| slot.current()) else { continue };
+            let Some(node) = &task.node else { continue };
+            if *node != gone.id {
+                fate.elsewhere += usize::from(task.state == TaskState::Running);
+                candidates.entry(node).and_modify(|candidate| candidate.add(service));
+            } else if service.replicas.is_none() {
+                fate.stranded.push(Obstacle::Global);
+            } else if service.restart == RestartCondition::None {
+                fate.stranded.push(Obstacle::NotRestarted);
+            } else if restarts::are_used_up(service, &slot, task) {
+                fate.stranded.push(Obstacle::AttemptsUsedUp);
+            } else {
+                replaced += 1;
             }
         }
-        fate
-    };
-    Ok(leaving.into_iter().map(fate).collect())
-}
-
-/// The fitting node with the fewest tasks of the service, then with the fewest of all.
-fn place<'a>(
-    service: &Service,
-    open: &[&'a Node],
-    load: &BTreeMap<&NodeId, Vec<&Service>>,
-) -> Result<&'a Node, Obstacle> {
-    if service.restart == RestartCondition::None {
-        return Err(Obstacle::NotRestarted);
+        // A drain lets the task of a job run to its end, and a global service is meant to lose the task of that node.
+        let is_unharmed = service.job || service.replicas.is_none() && fate.elsewhere > 0;
+        if !is_unharmed && replaced + fate.stranded.len() > 0 {
+            leaving.push((fate, replaced));
+        }
     }
-    let tasks = |node: &Node| load.get(&node.id).map_or(&[][..], Vec::as_slice);
-    let obstacles = || open.iter().map(|node| (*node, obstacle(service, node, tasks(node))));
-    let fitting = obstacles().filter(|(_, obstacle)| obstacle.is_none()).map(|(node, _)| node);
-    let best = fitting.min_by_key(|node| (count(service, tasks(node)), tasks(node).len()));
-    best.ok_or_else(|| {
-        obstacles().filter_map(|(_, obstacle)| obstacle).max().unwrap_or(Obstacle::NoOtherNode)
-    })
+    for (fate, replaced) in &mut leaving {
+        place(fate, *replaced, &mut candidates, &images);
+    }
+    Ok(leaving.into_iter().map(|(fate, _)| fate).collect())
 }
 
-fn count(service: &Service, tasks: &[&Service]) -> u64 {
-    tasks.iter().filter(|other| other.id == service.id).count() as u64
+/// Gives each of `count` new tasks the best node that fits.
+fn place<'a>(fate: &mut Fate<'a>, count: usize, candidates: &mut Candidates<'a>, images: &Images<'_>) {
+    let service = fate.service;
+    let mut queue: BTreeMap<_, _> =
+        candidates.values_mut().map(|candidate| (candidate.rank(service), candidate)).collect();
+    let mut closest = Obstacle::NoOtherNode;
+    while fate.moved.len() < count
+        && let Some((_, best)) = queue.pop_first()
+    {
+        match best.obstacle(service) {
+            // A node only gets fuller, so it is not asked again.
+            Some(obstacle) => closest = closest.max(obstacle),
+            None => {
+                best.add(service);
+                fate.moved.push(best.node);
+                queue.insert(best.rank(service), best);
+            }
+        }
+    }
+    fate.stranded.extend(std::iter::repeat_n(closest, count - fate.moved.len()));
+    let has_image = |node: &Node| images.is_available(&service.image, &node.id);
+    // After five rejections the scheduler prefers another node, but each rejection uses a restart attempt.
+    let is_taken_over = service.restart_attempts == 0
+        && queue.values().any(|other| has_image(other.node) && other.obstacle(service).is_none());
+    fate.may_lack_image = fate.moved.iter().copied().find(|node| !is_taken_over && !has_image(node));
 }
 
-/// What keeps a further task of the service from a node that runs these.
-fn obstacle(service: &Service, node: &Node, tasks: &[&Service]) -> Option<Obstacle> {
-    let placement = &service.placement;
-    let host_ports = |it: &Service| {
-        let fixed = it.ports.iter().filter(|port| !port.ingress && port.published != 0);
-        fixed.map(|port| (port.published, port.protocol)).collect::<Vec<_>>()
-    };
-    let taken =
-        host_ports(service).into_iter().find(|port| tasks.iter().any(|it| host_ports(it).contains(port)));
-    let exceeds = |of: fn(&facts::service::Resources) -> i64| {
-        let used = tasks.iter().fold(0_i64, |sum, it| sum.saturating_add(of(&it.reserved)));
-        of(&service.reserved) > 0 && used.saturating_add(of(&service.reserved)) > of(&node.resources)
-    };
-    let is_full = placement.max_replicas > 0 && count(service, tasks) >= placement.max_replicas;
-    [
-        (!satisfies(&placement.constraints, node)).then_some(Obstacle::Constraints),
-        (!fits_platform(&placement.platforms, node)).then_some(Obstacle::Platform),
-        is_full.then_some(Obstacle::MaxReplicas),
-        taken.map(|(port, _)| Obstacle::HostPort(port)),
-        (exceeds(|it| it.memory_bytes) || exceeds(|it| it.nano_cpus)).then_some(Obstacle::Reservations),
-    ]
-    .into_iter()
-    .flatten()
-    .next()
+/// A node that accepts tasks, with the sums of what its tasks use.
+struct Candidate<'a> {
+    node: &'a Node,
+    tasks: usize,
+    tasks_by_service: BTreeMap<&'a str, u64>,
+    reserved: Resources,
+    host_ports: BTreeSet<(u16, Option<Protocol>)>,
+}
+
+impl<'a> Candidate<'a> {
+    fn new(node: &'a Node) -> Self {
+        let (tasks_by_service, reserved, host_ports) = Default::default();
+        Self { node, tasks: 0, tasks_by_service, reserved, host_ports }
+    }
+
+    fn add(&mut self, service: &'a Service) {
+        self.tasks += 1;
+        *self.tasks_by_service.entry(service.id.as_str()).or_default() += 1;
+        self.reserved = self.reserved_with(service);
+        self.host_ports.extend(host_ports(service));
+    }
+
+    fn reserved_with(&self, service: &Service) -> Resources {
+        Resources {
+            nano_cpus: self.reserved.nano_cpus.saturating_add(service.reserved.nano_cpus),
+            memory_bytes: self.reserved.memory_bytes.saturating_add(service.reserved.memory_bytes),
+        }
+    }
+
+    fn replicas(&self, service: &Service) -> u64 {
+        self.tasks_by_service.get(service.id.as_str()).copied().unwrap_or(0)
+    }
+
+    /// The scheduler prefers the node with the fewest tasks of the service, then with the fewest of all.
+    fn rank(&self, service: &Service) -> (u64, usize, &'a NodeId) {
+        (self.replicas(service), self.tasks, &self.node.id)
+    }
+
+    /// What keeps a further task of the service from this node.
+    fn obstacle(&self, service: &Service) -> Option<Obstacle> {
+        let placement = &service.placement;
+        if !satisfies(&placement.constraints, self.node) {
+            return Some(Obstacle::Constraints);
+        }
+        if !fits_platform(&placement.platforms, self.node) {
+            return Some(Obstacle::Platform);
+        }
+        if placement.max_replicas > 0 && self.replicas(service) >= placement.max_replicas {
+            return Some(Obstacle::MaxReplicas);
+        }
+        if let Some((port, _)) = host_ports(service).find(|port| self.host_ports.contains(port)) {
+            return Some(Obstacle::HostPort(port));
+        }
+        let (wanted, total, capacity) = (service.reserved, self.reserved_with(service), self.node.resources);
+        let lacks_memory = wanted.memory_bytes > 0 && total.memory_bytes > capacity.memory_bytes;
+        let lacks_cpu = wanted.nano_cpus > 0 && total.nano_cpus > capacity.nano_cpus;
+        (lacks_memory || lacks_cpu).then_some(Obstacle::Reservations)
+    }
+}
+
+fn host_ports(service: &Service) -> impl Iterator<Item = (u16, Option<Protocol>)> {
+    let fixed = service.ports.iter().filter(|port| !port.ingress && port.published != 0);
+    fixed.map(|port| (port.published, port.protocol))
 }

@@ -1,10 +1,10 @@
 //! What the services lose with a node.
 
+use super::local_data::{LocalData, local_data};
 use super::schedule::{Fate, Obstacle, without};
 use super::{Kind, Prediction, meta};
 use crate::model::tasks::task_slots::listed;
 use crate::{Evidence, Findings, Judged, Remedy, Severity, Step, Subject, View, shell_quote};
-use facts::service::Mount;
 use facts::swarm::Node;
 
 pub(super) static NO_NODE: Kind = Kind {
@@ -15,11 +15,12 @@ pub(super) static NO_NODE: Kind = Kind {
             "tasks would have no node",
             "each task gets another node",
             "A task of the node fits on no other one: by its constraints, platform, reservations, host ports or \
-             maximum of replicas per node. Or swarm does not replace it. It stays away until the node takes tasks \
-             again.",
+             maximum of replicas per node. It then waits until the node accepts tasks again. A drain also counts as \
+             a restart: with the restart condition none, or with no restart attempt left, swarm does not replace the \
+             task, even when the node is back.",
         ],
     ),
-    run: |it, view, out| each(it, view, out, no_node),
+    run: |prediction, view, out| each(prediction, view, out, no_node),
 };
 
 pub(super) static DATA: Kind = Kind {
@@ -33,7 +34,22 @@ pub(super) static DATA: Kind = Kind {
              or an old one, and starts as if nothing had happened.",
         ],
     ),
-    run: |it, view, out| each(it, view, out, data),
+    run: |prediction, view, out| each(prediction, view, out, data),
+};
+
+pub(super) static IMAGE: Kind = Kind {
+    meta: meta(
+        "change/image-missing",
+        Severity::Warning,
+        [
+            "a task would move to a node that may not have its image",
+            "the image of each task that moves is in a registry or on another node",
+            "Swarm does not copy images between nodes. The image has no digest, so no registry was seen to have it \
+             when the service was deployed, and no task has used it on the next node. Or that node has already failed \
+             to pull it. An image that was copied there and has not been used yet is not seen.",
+        ],
+    ),
+    run: |prediction, view, out| each(prediction, view, out, image),
 };
 
 pub(super) static GAP: Kind = Kind {
@@ -47,14 +63,16 @@ pub(super) static GAP: Kind = Kind {
              task on another node does not answer meanwhile.",
         ],
     ),
-    run: |it, view, out| each(it, view, out, gap),
+    run: |prediction, view, out| each(prediction, view, out, gap),
 };
+
+const NOT_YET: &str = "Do this first; nothing is broken now.";
 
 /// What happens to one service, and what prevents it.
 struct Loss {
     summary: String,
     is_certain: bool,
-    remedy: (String, Step),
+    remedy: Remedy,
 }
 
 fn each(
@@ -66,14 +84,14 @@ fn each(
     let tasks = view.snapshot.tasks.get()?;
     for node in prediction.change.nodes(view)? {
         for fate in without(node, view)? {
-            let Some(Loss { summary, is_certain, remedy: (title, step) }) = loss(&fate, node) else {
+            let Some(Loss { summary, is_certain, remedy }) = loss(&fate, node) else {
                 continue;
             };
             let (name, here) = (&fate.service.name, fate.moved.len() + fate.stranded.len());
             let shown =
                 format!("tasks of {name}: {here} on {}, {} on other nodes", node.name, fate.elsewhere);
             let finding = out.report(Subject::Service(name.clone()), summary, Evidence::value(tasks, shown));
-            finding.remedy(Remedy::by_hand(title, "Do this first; nothing is broken now.", vec![step]));
+            finding.remedy(remedy);
             if !is_certain {
                 finding.severity(Severity::Warning);
             }
@@ -83,8 +101,7 @@ fn each(
 }
 
 fn update(fate: &Fate<'_>, text: &str, options: Option<String>) -> Step {
-    let command = |options| format!("docker service update {options} {}", shell_quote(&fate.service.name));
-    Step::on_manager(text, options.map(command))
+    Step::update_by_hand(&fate.service.name, text, options)
 }
 
 fn no_node(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
@@ -113,90 +130,119 @@ fn no_node(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
         Obstacle::Reservations => {
             ("no other node has room for its reservations".into(), "reserve less, or add a node", None)
         }
-        Obstacle::NotRestarted => (
-            "its restart condition is none".into(),
-            "let swarm replace its tasks",
-            Some("--restart-condition any".into()),
-        ),
+        Obstacle::NotRestarted => {
+            let remedy = allow_restart(fate, node, "--restart-condition any");
+            return Some(fewer_tasks(fate, node, "its restart condition is none", remedy));
+        }
+        Obstacle::AttemptsUsedUp => {
+            let remedy = allow_restart(fate, node, "--restart-max-attempts 0");
+            return Some(fewer_tasks(fate, node, "its restart attempts are used up", remedy));
+        }
         Obstacle::Global => {
             ("it is global and runs on no other node".into(), "let it run on a second node", None)
         }
     };
-    let left = fate.elsewhere + fate.moved.len();
-    Some(Loss {
-        summary: format!(
-            "without {}, {} would run {left} of {} tasks: {reason}",
-            node.name,
-            service.name,
-            left + fate.stranded.len()
-        ),
-        is_certain: left == 0,
-        remedy: (
-            format!("Make room for {}, or plan its downtime", service.name),
-            update(fate, text, options),
-        ),
-    })
+    let title = format!("Make room for {}, or plan its downtime", service.name);
+    Some(fewer_tasks(fate, node, &reason, Remedy::by_hand(title, NOT_YET, vec![update(fate, text, options)])))
 }
 
-/// Whether a mount has data that only this node has. Paths of the system are the same on each node.
-fn is_local(mount: &Mount) -> bool {
-    const SYSTEM: [&str; 8] =
-        ["/dev", "/etc/localtime", "/etc/timezone", "/proc", "/run", "/sys", "/var/lib/docker", "/var/run"];
-    let path = std::path::Path::new(&mount.source);
-    match mount.kind.as_str() {
-        "volume" => {
-            !mount.source.is_empty()
-                && matches!(mount.driver.as_str(), "" | "local")
-                && !mount.options.contains_key("device")
+fn fewer_tasks(fate: &Fate<'_>, node: &Node, reason: &str, remedy: Remedy) -> Loss {
+    let (name, left) = (&fate.service.name, fate.elsewhere + fate.moved.len());
+    let all = left + fate.stranded.len();
+    let summary = format!("without {}, {name} would run {left} of {all} tasks because {reason}", node.name);
+    Loss { summary, is_certain: left == 0, remedy }
+}
+
+/// Changes the restart policy by this option. That replaces the tasks, which must not lose their data by it.
+fn allow_restart(fate: &Fate<'_>, node: &Node, option: &str) -> Remedy {
+    let (text, options) = match (local_data(fate.service), pin(fate, node)) {
+        (None, _) => ("change the restart policy before the drain", Some(option.to_owned())),
+        (Some(_), Some(pin)) => {
+            ("change the restart policy, and keep the service with its data", Some(format!("{option} {pin}")))
         }
-        "bind" => mount.source != "/" && !SYSTEM.iter().any(|folder| path.starts_with(folder)),
-        _ => false,
-    }
+        (Some(_), None) => ("move its data to shared storage, and then change the restart policy", None),
+    };
+    let impact = format!(
+        "The tasks of the service restart. Without this change, a stopped task does not return when {} is active again.",
+        node.name
+    );
+    let title = format!("Let swarm replace the tasks of {}", fate.service.name);
+    Remedy::by_hand(title, impact, vec![update(fate, text, options)])
+}
+
+/// The option that ties a service to the node. A constraint holds for all replicas, so all have to be there already.
+fn pin(fate: &Fate<'_>, node: &Node) -> Option<String> {
+    let here = (fate.moved.len() + fate.stranded.len()) as u64;
+    let constraint = shell_quote(&format!("node.hostname=={}", node.name));
+    (fate.service.replicas == Some(here)).then(|| format!("--constraint-add {constraint}"))
 }
 
 fn data(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
-    let (service, to) = (fate.service, &fate.moved.first()?.name);
-    let mount =
-        service.mounts.iter().filter(|mount| is_local(mount)).max_by_key(|mount| mount.kind == "volume")?;
-    let (name, source, from) = (&service.name, &mount.source, &node.name);
-    let is_volume = mount.kind == "volume";
-    let pin = format!("--constraint-add {}", shell_quote(&format!("node.hostname=={from}")));
-    Some(Loss {
-        summary: match is_volume {
-            true => format!("{name} would move to {to}, and its local volume {source} would stay on {from}"),
-            false => format!("{name} would move to {to}, which needs the same content in {source} as {from}"),
-        },
-        // A path may be shared storage, and replicas copy their data from each other.
-        is_certain: is_volume && fate.elsewhere == 0,
-        remedy: (
-            format!("Keep {name} with its data"),
-            update(
-                fate,
-                "copy the data to shared storage, or pin the service: it then waits for the node",
-                Some(pin),
+    let (name, from, to) = (&fate.service.name, &node.name, &fate.moved.first()?.name);
+    let data = local_data(fate.service)?;
+    let summary = match data {
+        LocalData::Volume(volume) => {
+            format!("{name} would move to {to}, and its local volume {volume} would stay on {from}")
+        }
+        LocalData::Path(path) => {
+            format!("{name} would move to {to}, which needs the same content in {path} as {from}")
+        }
+    };
+    let pin = pin(fate, node);
+    let (text, impact) = match pin {
+        Some(_) => (
+            format!("move the data to shared storage, or pin the service to {from}"),
+            format!("Once it is pinned, {name} is down for as long as {from} is drained."),
+        ),
+        None => (
+            "make sure that a new replica gets its data from the others, or move the data to shared storage"
+                .into(),
+            format!(
+                "Do not pin {name} to {from}: its other replicas would leave their own data and move there."
             ),
         ),
+    };
+    Some(Loss {
+        summary,
+        // A path may be shared storage, and replicas copy their data from each other.
+        is_certain: matches!(data, LocalData::Volume(_)) && fate.elsewhere == 0,
+        remedy: Remedy::by_hand(format!("Keep {name} with its data"), impact, vec![update(fate, &text, pin)]),
+    })
+}
+
+fn image(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
+    let (service, to) = (fate.service, &fate.may_lack_image?.name);
+    let image = service.image.split('@').next().unwrap_or_default();
+    let text = format!(
+        "check that the image is there. If it is not, push it to a registry, or copy it from {} with docker save and docker load",
+        node.name
+    );
+    let inspect = format!("docker image inspect --format '{{{{.Id}}}}' {}", shell_quote(&service.image));
+    let title = format!("Make {image} available on the other nodes");
+    Some(Loss {
+        summary: format!("{} would move to {to}, which may be unable to get its image {image}", service.name),
+        is_certain: false,
+        remedy: Remedy::by_hand(title, NOT_YET, vec![Step::manual(to, text, [inspect])]),
     })
 }
 
 fn gap(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
-    let (name, to) = (&fate.service.name, &fate.moved.first().filter(|_| fate.elsewhere == 0)?.name);
+    let (name, from, to) = (&fate.service.name, &node.name, &fate.moved.first()?.name);
     // A second task of a database would not share the data of the first.
-    let move_first = Some(shell_quote(&format!("node.id!={}", node.id)))
-        .filter(|_| !fate.service.mounts.iter().any(is_local))?;
+    if fate.elsewhere > 0 || local_data(fate.service).is_some() {
+        return None;
+    }
+    let not_here = shell_quote(&format!("node.id!={}", node.id));
+    let step = update(
+        fate,
+        "if two of its tasks may run at once, start the new one first; remove the constraint afterwards",
+        Some(format!("--update-order start-first --constraint-add {not_here}")),
+    );
     Some(Loss {
         summary: format!(
-            "{name} would be down until its task has started on {to}: it runs only on {}",
-            node.name
+            "{name} would be down until its task has started on {to}, because it runs only on {from}"
         ),
         is_certain: true,
-        remedy: (
-            format!("Move {name} without a gap"),
-            update(
-                fate,
-                "if two of its tasks may run at once, start the new one first; remove the constraint afterwards",
-                Some(format!("--update-order start-first --constraint-add {move_first}")),
-            ),
-        ),
+        remedy: Remedy::by_hand(format!("Move {name} without a gap"), NOT_YET, vec![step]),
     })
 }

@@ -36,6 +36,13 @@ pub(super) async fn engine_process(session: &Session) -> Vec<Artifact> {
     session.read_in::<artifact::EngineProcess>(Scope::Processes, &origin, look).await
 }
 
+/// The version in `DOCKER_MIN_API_VERSION`. Nothing else of an environment is kept: it may hold passwords.
+fn min_api_variable(environ: &[u8]) -> Option<String> {
+    let mut variables = environ.split(|byte| *byte == 0);
+    let minor = variables.find_map(|variable| variable.strip_prefix(b"DOCKER_MIN_API_VERSION=1."))?;
+    Some(format!("1.{}", str::from_utf8(minor).ok()?.parse::<u16>().ok()?))
+}
+
 /// The path of the dockerd program, where it is installed.
 fn program() -> Option<&'static str> {
     PROGRAMS.into_iter().find(|path| Path::new(path).exists())
@@ -292,6 +299,7 @@ fn described(proc: &Path, pid: u32) -> Option<(Process, String)> {
         state: state(&stat)?,
         started,
         max_open_files: open_file_limit(&limits),
+        min_api_variable: min_api_variable(&std::fs::read(directory.join("environ")).unwrap_or_default()),
         open_files,
         memory_bytes: resident_memory(&std::fs::read_to_string(directory.join("status")).unwrap_or_default()),
     };

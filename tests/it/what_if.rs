@@ -2,8 +2,8 @@
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a wrong fixture must fail the test")]
 
-use facts::service::Mount;
-use facts::{Fact, Snapshot};
+use facts::service::{Mount, RestartCondition, Service, Task};
+use facts::{Availability, Fact, NodeId, Snapshot, TaskState, Timestamp};
 use std::path::Path;
 use swarm_doctor::cli::Change;
 use swarm_doctor::examine::members;
@@ -24,7 +24,7 @@ fn lines(diagnosis: &Diagnosis) -> String {
 }
 
 /// The prediction for draining node1, where `shop_db` runs, after a change of that service.
-fn drained(edit: impl FnOnce(&mut facts::service::Service)) -> Diagnosis {
+fn drained(edit: impl FnOnce(&mut Service)) -> Diagnosis {
     predicted("stack-on-29/node1", &Change { drain: Some("node1".into()), ..Change::default() }, |snapshot| {
         let Fact::Seen(services) = &mut snapshot.services else { panic!("no services") };
         for service in &mut services.value {
@@ -52,7 +52,7 @@ fn a_pinned_service_and_a_local_volume_stop_a_drain() {
     let pinned = drained(|db| db.placement.constraints.push("node.hostname==node1".into()));
     assert!(
         lines(&pinned)
-            .contains("error without node1, shop_db would run 0 of 1 tasks: no other node satisfies")
+            .contains("error without node1, shop_db would run 0 of 1 tasks because no other node satisfies")
     );
     assert!(pinned.next.is_empty());
     let volume = Mount { kind: "volume".into(), source: "data".into(), ..Mount::default() };
@@ -80,22 +80,30 @@ fn a_manager_may_reboot_only_while_the_others_have_a_quorum() {
     );
 }
 
+/// The prediction for a swarm with an old Traefik, on an engine with this version, oldest API and variable.
+fn upgraded(from: &str, min_api: &str, variable: Option<&str>, to: &str) -> String {
+    let upgrade = Change { upgrade: Some(to.into()), ..Change::default() };
+    lines(&predicted("client-and-server/node1", &upgrade, |snapshot| {
+        let version = seen(&mut snapshot.hosts[0].version);
+        (version.engine, version.min_api) = (from.into(), min_api.into());
+        seen(&mut snapshot.hosts[0].engine).process.as_mut().unwrap().min_api_variable =
+            variable.map(str::to_owned);
+        let traefik = &mut seen(&mut snapshot.services)[0];
+        traefik.image = "traefik:v2.10.4".into();
+        traefik.mounts.push(Mount { source: "/var/run/docker.sock".into(), ..Mount::default() });
+    }))
+}
+
 #[test]
 fn an_upgrade_finds_the_client_that_the_new_engine_rejects() {
-    let to = |version: &str| {
-        let upgrade = Change { upgrade: Some(version.into()), ..Change::default() };
-        lines(&predicted("client-and-server/node1", &upgrade, |snapshot| {
-            let Fact::Seen(version) = &mut snapshot.hosts[0].version else { panic!("no version") };
-            (version.value.engine, version.value.min_api) = ("28.0.0".into(), "1.24".into());
-            let Fact::Seen(services) = &mut snapshot.services else { panic!("no services") };
-            services.value[0].image = "traefik:v2.10.4".into();
-            services.value[0]
-                .mounts
-                .push(Mount { source: "/var/run/docker.sock".into(), ..Mount::default() });
-        }))
-    };
-    assert!(to("29.1").contains("1.44"), "{}", to("29.1"));
-    assert!(!to("28.5.2").contains("API"), "{}", to("28.5.2"));
+    assert!(upgraded("28.0.0", "1.24", None, "29.1").contains("1.44"));
+    assert!(!upgraded("28.0.0", "1.24", None, "28.5.2").contains("API"));
+}
+
+#[test]
+fn an_upgrade_keeps_the_oldest_api_that_a_variable_sets() {
+    assert!(!upgraded("29.7.2", "1.24", None, "29.7.2").contains("API"));
+    assert!(!upgraded("28.0.0", "1.24", Some("1.24"), "29.1").contains("API"));
 }
 
 #[test]
@@ -104,4 +112,224 @@ fn a_worker_cannot_tell() {
     let diagnosis = predicted("one-manager/node2", &drain, |_| ());
     assert_eq!(diagnosis.exit_code(FailOn::Error, false), ExitCode::Unknown);
     assert!(diagnosis.next.is_empty());
+}
+
+fn seen<T>(fact: &mut Fact<T>) -> &mut T {
+    let Fact::Seen(seen) = fact else { panic!("the fixture lacks a fact") };
+    &mut seen.value
+}
+
+/// The services and tasks of a swarm of two nodes. It begins with one task of `db`, on node1.
+struct Swarm {
+    services: Vec<Service>,
+    tasks: Vec<Task>,
+    node2: NodeId,
+}
+
+impl Swarm {
+    /// Gives the slot of `db` an older task that failed.
+    fn add_failure(&mut self, created: i64) -> &mut Task {
+        let (state, desired) = (TaskState::Failed, TaskState::Shutdown);
+        self.tasks.push(Task {
+            id: format!("failed{created}").as_str().into(),
+            state,
+            desired,
+            created: at(created),
+            ..self.tasks[0].clone()
+        });
+        self.tasks.last_mut().unwrap()
+    }
+
+    /// Adds a service like `db`, with a task on node2.
+    fn add_neighbour(&mut self) {
+        self.services.push(Service { id: "other".into(), name: "other".into(), ..self.services[0].clone() });
+        self.tasks.push(Task {
+            id: "other1".into(),
+            service: "other".into(),
+            node: Some(self.node2.clone()),
+            ..self.tasks[0].clone()
+        });
+    }
+}
+
+fn at(second: i64) -> Option<Timestamp> {
+    Timestamp::from_second(second).ok()
+}
+
+fn without_node1(edit: impl FnOnce(&mut Swarm)) -> Diagnosis {
+    predicted("stack-on-29/node1", &Change { drain: Some("node1".into()), ..Change::default() }, |snapshot| {
+        let nodes = seen(&mut snapshot.nodes);
+        nodes.sort_by(|one, other| one.name.cmp(&other.name));
+        nodes.truncate(2);
+        nodes[1].resources.memory_bytes = 1000;
+        let service = Service {
+            id: "db".into(),
+            name: "db".into(),
+            image: "db:1".into(),
+            replicas: Some(1),
+            updated: at(0),
+            ..Service::default()
+        };
+        let task = Task {
+            id: "db1".into(),
+            service: "db".into(),
+            image: "db:1".into(),
+            slot: 1,
+            node: Some(nodes[0].id.clone()),
+            state: TaskState::Running,
+            desired: TaskState::Running,
+            container: Some("c1".into()),
+            created: at(1000),
+            since: at(1005),
+            ..Task::default()
+        };
+        let mut swarm = Swarm { services: vec![service], tasks: vec![task], node2: nodes[1].id.clone() };
+        edit(&mut swarm);
+        (*seen(&mut snapshot.services), *seen(&mut snapshot.tasks)) = (swarm.services, swarm.tasks);
+    })
+}
+
+/// The impact and the commands of each remedy.
+fn advice(diagnosis: &Diagnosis) -> String {
+    let mut all = Vec::new();
+    for remedy in diagnosis.all_findings().filter_map(|finding| finding.remedy.as_ref()) {
+        all.push(remedy.impact.to_string());
+        all.extend(remedy.steps.iter().flat_map(checks::Step::commands));
+    }
+    all.join("\n")
+}
+
+#[test]
+fn a_drain_needs_a_restart_attempt() {
+    // The slot was restarted at 500 and at 1000.
+    for (attempts, window, changed, is_lost) in [
+        (2, None, 0, true),
+        (3, None, 0, false),
+        (2, Some(600), 0, true),
+        (2, Some(60), 0, false),
+        (2, None, 700, false),
+        (2, None, 2000, true),
+    ] {
+        let found = lines(&without_node1(|swarm| {
+            let db = &mut swarm.services[0];
+            (db.restart_attempts, db.restart_window, db.updated) = (attempts, window, at(changed));
+            swarm.add_failure(1);
+            swarm.add_failure(500);
+        }));
+        let lost = "error without node1, db would run 0 of 1 tasks because its restart attempts are used up";
+        assert_eq!(found.contains(lost), is_lost, "{attempts} {window:?} {changed}: {found}");
+    }
+}
+
+#[test]
+fn a_task_that_is_never_restarted_does_not_return_with_its_node() {
+    let advice = advice(&without_node1(|swarm| swarm.services[0].restart = RestartCondition::None));
+    assert!(advice.contains("does not return when node1 is active again"), "{advice}");
+}
+
+fn volume(options: &[(&str, &str)]) -> Mount {
+    let options = options.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
+    Mount { kind: "volume".into(), source: "data".into(), options, ..Mount::default() }
+}
+
+#[test]
+fn a_folder_or_a_disk_behind_a_volume_stays_on_its_node() {
+    for (kind, flags, device, is_local) in [
+        ("none", "bind", "/srv/data", true),
+        ("nfs", "rw,bind", "/srv/data", true),
+        ("ext4", "", "/dev/sdb1", true),
+        ("nfs", "addr=192.0.2.9", ":/export", false),
+        ("cifs", "", "//files/share", false),
+        ("tmpfs", "size=1m", "tmpfs", false),
+    ] {
+        let mount = volume(&[("type", kind), ("o", flags), ("device", device)]);
+        let diagnosis = without_node1(|swarm| swarm.services[0].mounts.push(mount));
+        assert_eq!(lines(&diagnosis).contains(device), is_local, "{device}");
+        assert_eq!(advice(&diagnosis).contains("start-first"), !is_local, "{device}");
+    }
+}
+
+#[test]
+fn a_service_with_replicas_elsewhere_is_not_pinned() {
+    let alone = without_node1(|swarm| swarm.services[0].mounts.push(volume(&[])));
+    assert!(advice(&alone).contains("--constraint-add node.hostname==node1"));
+    let spread = without_node1(|swarm| {
+        swarm.services[0].mounts.push(volume(&[]));
+        swarm.services[0].replicas = Some(2);
+        swarm.tasks.push(Task { slot: 2, node: Some(swarm.node2.clone()), ..swarm.tasks[0].clone() });
+    });
+    assert!(
+        lines(&spread).contains("its local volume data") && !advice(&spread).contains("--constraint-add")
+    );
+}
+
+#[test]
+fn an_image_has_to_be_in_a_registry_or_on_the_next_node() {
+    const RESOLVED: &str = "db:1@sha256:0123";
+    let warns = |edit: fn(&mut Swarm)| lines(&without_node1(edit)).contains("unable to get its image db:1");
+    assert!(warns(|_| ()));
+    assert!(!warns(Swarm::add_neighbour));
+    assert!(!warns(|swarm| swarm.services[0].image = RESOLVED.into()));
+    assert!(warns(|swarm| {
+        swarm.services[0].image = RESOLVED.into();
+        let node2 = Some(swarm.node2.clone());
+        let rejected = swarm.add_failure(1);
+        (rejected.node, rejected.container, rejected.image) = (node2, None, RESOLVED.into());
+        rejected.error = format!("No such image: {RESOLVED}");
+    }));
+}
+
+#[test]
+fn a_job_takes_room_until_it_is_complete() {
+    for (state, is_full) in [(TaskState::Running, true), (TaskState::Complete, false)] {
+        let found = lines(&without_node1(|swarm| {
+            swarm.services[0].reserved.memory_bytes = 600;
+            swarm.add_neighbour();
+            swarm.services[1].job = true;
+            (swarm.tasks[1].state, swarm.tasks[1].desired) = (state, TaskState::Complete);
+        }));
+        assert_eq!(found.contains("no other node has room"), is_full, "{found}");
+    }
+}
+
+#[test]
+fn a_reboot_ends_with_the_availability_of_before() {
+    let reboot = Change { reboot: Some("node1".into()), ..Change::default() };
+    for (availability, last) in [
+        (Availability::Active, "--availability active"),
+        (Availability::Pause, "--availability pause"),
+        (Availability::Drain, "reboot"),
+    ] {
+        let diagnosis = predicted("three-managers/node1", &reboot, |snapshot| {
+            let node1 = seen(&mut snapshot.nodes).iter_mut().find(|node| node.name.as_str() == "node1");
+            node1.unwrap().availability = availability;
+        });
+        assert!(diagnosis.next.last().unwrap().commands()[0].contains(last), "{:?}", diagnosis.next);
+    }
+}
+
+#[test]
+#[ignore = "a benchmark: cargo test --test it time_of_a_drain -- --ignored --nocapture"]
+#[expect(clippy::print_stdout, reason = "a benchmark prints what it measured")]
+fn the_time_of_a_drain_prediction_grows_with_the_number_of_tasks() {
+    for count in [1000, 5000] {
+        let began = std::time::Instant::now();
+        let diagnosis = without_node1(|swarm| {
+            let (service, task) = (swarm.services.remove(0), swarm.tasks.remove(0));
+            for name in (0..count).map(|number| format!("s{number:04}")) {
+                for slot in 1..=9 {
+                    let id = format!("{name}.{slot}").as_str().into();
+                    swarm.tasks.push(Task { id, service: name.as_str().into(), slot, ..task.clone() });
+                }
+                swarm.services.push(Service {
+                    id: name.as_str().into(),
+                    name,
+                    replicas: Some(9),
+                    ..service.clone()
+                });
+            }
+        });
+        println!("{count} services with 9 tasks each: {:?}", began.elapsed());
+        assert_eq!(lines(&diagnosis).matches("would be down").count(), count);
+    }
 }

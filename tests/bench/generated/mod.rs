@@ -4,6 +4,7 @@ mod drains;
 mod grade;
 mod oracle;
 mod parts;
+mod workloads;
 
 pub use drains::drains;
 pub use grade::{Grade, LayersOf};

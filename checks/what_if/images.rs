@@ -1,0 +1,32 @@
+//! Which nodes can start a task from an image, by the tasks that they were given.
+
+use crate::model::tasks::task_slots::lacks_image;
+use facts::NodeId;
+use facts::service::Task;
+use std::collections::BTreeMap;
+
+/// For each image and node, the newest task that got a container there or was rejected for its image.
+pub(super) struct Images<'a>(BTreeMap<(&'a str, &'a NodeId), &'a Task>);
+
+impl<'a> Images<'a> {
+    pub(super) fn from_tasks(tasks: &'a [Task]) -> Self {
+        let mut newest = BTreeMap::new();
+        for task in tasks.iter().filter(|task| task.container.is_some() || lacks_image(task)) {
+            let Some(node) = &task.node else { continue };
+            let known = newest.entry((task.image.as_str(), node)).or_insert(task);
+            if task.created > known.created {
+                *known = task;
+            }
+        }
+        Self(newest)
+    }
+
+    /// Whether the node is known to have the image, or a registry is.
+    pub(super) fn is_available(&self, image: &str, node: &NodeId) -> bool {
+        match self.0.get(&(image, node)) {
+            Some(task) => task.container.is_some(),
+            // A deployment adds the digest when it finds the image in a registry.
+            None => image.contains('@'),
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! Whether swarm replaces a task that a drain stops. A drain counts as a restart.
+//!
+//! Source: swarmkit `manager/orchestrator/restart/restart.go` (`shouldRestart`, `RecordRestartHistory`).
+
+use crate::model::tasks::task_slots::Slot;
+use facts::service::{Service, Task};
+
+/// Whether the slot of a task has no restart attempt left.
+///
+/// The API does not show the count. It follows from the older tasks of the slot, of which swarm keeps one for each attempt.
+pub(super) fn are_used_up(service: &Service, slot: &Slot<'_>, current: &Task) -> bool {
+    if service.restart_attempts == 0 {
+        return false;
+    }
+    // The first restart after any change of the service, such as scaling it, begins a new count.
+    let changed = service.update.as_ref().map_or(service.updated, |update| update.started);
+    let count_began = changed.filter(|_| changed < current.created);
+    let mut restarts = 0;
+    let mut task = current;
+    for replaced in slot.before(current) {
+        // A change that has no update status replaced no task, so what came after it is a restart.
+        let is_restart =
+            replaced.template == task.template || service.update.is_none() && count_began.is_some();
+        if !is_restart || task.created < count_began || is_before_window(service, task, current) {
+            break;
+        }
+        restarts += 1;
+        task = replaced;
+    }
+    restarts >= service.restart_attempts
+}
+
+/// The window ends at the last status of the current task, which is its start, and not at the drain.
+fn is_before_window(service: &Service, restarted: &Task, current: &Task) -> bool {
+    let (Some(window), Some(restart), Some(end)) = (service.restart_window, restarted.created, current.since)
+    else {
+        return false;
+    };
+    u64::try_from(end.duration_since(restart).as_secs()).is_ok_and(|age| age >= window)
+}
