@@ -29,6 +29,7 @@ pub mod apps;
 pub mod dns;
 pub mod engine;
 pub mod host;
+pub mod interrupted_fix;
 pub mod join;
 pub mod network;
 pub mod posture;

@@ -7,6 +7,7 @@ use crate::judge::{Diagnosis, Member, Profile, judge, judge_each, judge_swarm};
 use crate::matrix::Matrix;
 use crate::policy::Policy;
 use crate::timeline::{self, Timeline};
+use checks::Check;
 use checks::catalogue::Place;
 use facts::Snapshot;
 use facts::bundle::{Bundle, Manifest};
@@ -36,9 +37,20 @@ pub async fn examine(
     if run.fleet.all_nodes {
         return all_nodes(gather(run).await?, policy);
     }
+    this_host(run, policy, asked, None).await
+}
+
+/// Examines one host, with a further check that brings its own facts.
+pub(crate) async fn this_host(
+    run: &Run,
+    policy: &Policy,
+    asked: Asked,
+    further: Option<&dyn Check>,
+) -> Result<(Snapshot, Diagnosis), ExpectedError> {
     let Member { snapshot, manifest } = live(&run.source, run.save.as_deref(), policy, asked).await?;
+    let checks = further.into_iter().chain(policy.catalogue.checks().map(|check| check as &dyn Check));
     let diagnosis =
-        Diagnosis { timeline: Timeline::recent(&[&snapshot]), ..judged(&snapshot, &manifest, policy) };
+        Diagnosis { timeline: Timeline::recent(&[&snapshot]), ..judge(checks, &snapshot, &manifest, policy) };
     Ok((snapshot, diagnosis))
 }
 

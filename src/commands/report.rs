@@ -57,20 +57,17 @@ async fn examine_and_report(run: &Run, policy: &Policy, began: Instant) -> Resul
         // Of several nodes each one has its progress.
         let one = run.output.wants_progress() && !run.fleet.all_nodes;
         let progress = Progress::start(one, "examining the swarm");
-        let examined = examine::examine(run, policy, Asked::default()).await;
+        let state_dir = examine::is_live(run).then_some(run.fixing.receipts.state_dir.as_path());
+        let examined = match state_dir.and_then(fixes::interrupted_fixes) {
+            Some(check) => examine::this_host(run, policy, Asked::default(), Some(&check)).await,
+            None => examine::examine(run, policy, Asked::default()).await,
+        };
         drop(progress);
         let (snapshot, diagnosis) = examined?;
         // The report does not wait while the facts of thousands of nodes are freed.
         drop(std::thread::Builder::new().spawn(move || drop(snapshot)));
         Ok(diagnosis)
     };
-    if examine::is_live(run) {
-        for id in fixes::open_receipts(&run.fixing.receipts) {
-            notice(&format!(
-                "the fix {id} was interrupted; `swarm-doctor run --fix` finishes it or rolls it back"
-            ));
-        }
-    }
     let diagnosis = patiently(&examine, policy, run.wait, &run.output).await?;
     let code = show(&diagnosis, policy, &run.output, examine::is_live(run), began)?;
     if run.fix.is_some() {

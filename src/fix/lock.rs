@@ -77,6 +77,13 @@ impl State {
     }
 }
 
+/// Lets a fix that starts wait while receipts are read. `None` if one runs, or if none ever has.
+pub(super) fn for_reading(directory: &Path) -> Option<Flock<File>> {
+    let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
+    let file = OpenOptions::new().read(true).custom_flags(flags).open(directory.join("lock")).ok()?;
+    Flock::lock(file, FlockArg::LockSharedNonblock).ok()
+}
+
 #[cfg(test)]
 mod tests {
     use super::State;

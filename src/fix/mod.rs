@@ -7,6 +7,7 @@ mod all_nodes;
 pub mod backup;
 mod consent;
 pub mod error;
+mod interrupted;
 mod journal;
 mod level;
 mod lock;
@@ -22,6 +23,7 @@ pub mod trial;
 mod undo;
 
 pub use all_nodes::fix_all_nodes;
+pub use interrupted::interrupted_fixes;
 pub use level::Level;
 pub use plan::Plan;
 pub use script::script;
@@ -246,14 +248,15 @@ async fn undo_with(
     console: &Console,
 ) -> std::result::Result<Ended, ExpectedError> {
     let ended = |summary: String, exit| Ended { diagnosis: None, summary, exit: Some(exit) };
-    let (record, level, lines) = match undo::plan(receipts, id, context).await? {
+    let (record, level, lines, notes) = match undo::plan(receipts, id, context).await? {
         undo::Decision::Nothing(why) => return Ok(ended(why, ExitCode::Healthy)),
-        undo::Decision::Ready { record, level, lines } => (record, level, lines),
+        undo::Decision::Ready { record, level, lines, notes } => (record, level, lines, notes),
     };
     let begun = &record.begun;
     console.say(MessageKind::Plain, &format!("{id}: {} on {}: {}", begun.check, begun.subject, begun.title));
     console.say(MessageKind::Plain, &format!("Undoing it is {}:", level.as_str()));
     console.lines(&lines);
+    notes.iter().for_each(|note| console.say(MessageKind::Plain, note));
     match undo::consent(&record, level, permission, context) {
         Consent::Given => {}
         Consent::Withheld(why) => return Err(ExpectedError::refused(format!("not undone: {why}"))),
@@ -309,14 +312,4 @@ pub fn history(kept: &Receipts) -> std::result::Result<(Vec<String>, bool), Expe
         Err(error) => format!("{id}  damaged  {error}"),
     };
     Ok((records.iter().map(line).collect(), readable))
-}
-
-/// The receipts that an interruption left open, for a run that changes nothing.
-pub fn open_receipts(kept: &Receipts) -> Vec<String> {
-    let records = journal::records(&kept.state_dir.join("receipts"), &RealSystem::of_files());
-    let records = records.unwrap_or_default().into_iter();
-    records
-        .filter(|(_, record)| record.as_ref().is_ok_and(|record| record.outcome.is_none()))
-        .map(|(id, _)| id)
-        .collect()
 }

@@ -115,7 +115,7 @@ impl Record {
 
     /// Whether all planned operations took effect, although the fix was interrupted.
     pub(super) async fn is_complete(&self, context: &FixContext<'_>) -> bool {
-        if self.begun.operations.is_none_or(|planned| self.steps.len() < planned) {
+        if self.is_undo || self.begun.operations.is_none_or(|planned| self.steps.len() < planned) {
             return false;
         }
         for step in &self.steps {

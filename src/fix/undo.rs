@@ -2,8 +2,8 @@
 
 use super::consent::{Consent, Permission};
 use super::error::{FixError, Result};
-use super::journal::{self, Outcome, Receipt, Record, StepState};
-use super::ops::Reversal;
+use super::journal::{self, Event, Outcome, Receipt, Record, StepState};
+use super::ops::{Reversal, check_undo, undo_notes};
 use super::run::{self, Progress};
 use super::{FixContext, Level};
 use std::path::Path;
@@ -12,8 +12,8 @@ use std::path::Path;
 pub(super) enum Decision {
     /// There is nothing to do, and why.
     Nothing(String),
-    /// It may go on after this consent; what it would do, the last operation first.
-    Ready { record: Box<Record>, level: Level, lines: Vec<String> },
+    /// It may go on after this consent; what it would do, the last operation first, and its side effects.
+    Ready { record: Box<Record>, level: Level, lines: Vec<String>, notes: Vec<String> },
 }
 
 /// What undoing a receipt would do here.
@@ -40,9 +40,15 @@ pub(super) async fn plan(receipts: &Path, id: &str, context: &FixContext<'_>) ->
         .map(|step| &step.operation)
         .filter(|operation| reverted(operation.reversal()))
         .collect();
+    // Of a change that is half done, as much as possible is rolled back.
+    if !matches!(record.outcome, None | Some(Outcome::PartlyRolledBack)) {
+        let refused = |why| FixError::Refused(format!("{id} cannot be undone: {why}. Nothing was changed"));
+        check_undo(&operations, context).await.map_err(refused)?;
+    }
+    let notes = undo_notes(&operations);
     let level = operations.iter().map(|operation| operation.level()).max().unwrap_or(Level::Safe);
     let lines = operations.iter().map(|operation| operation.describe_revert()).collect();
-    Ok(Decision::Ready { record: Box::new(record), level, lines })
+    Ok(Decision::Ready { record: Box::new(record), level, lines, notes })
 }
 
 /// The receipt with this id.
@@ -75,5 +81,7 @@ pub(super) async fn apply(
     progress: &dyn Progress,
 ) -> Result<Outcome> {
     let mut receipt = Receipt::resume(receipts, &record.id, context.system)?;
+    // Neither a full disk nor an unversioned journal, which has no such record, prevents an undo.
+    drop(receipt.note(&Event::Undoing));
     run::roll_back(&mut receipt, context, progress).await
 }

@@ -7,6 +7,7 @@
     reason = "a broken fixture has to stop the test, which prints its counts"
 )]
 
+mod meanwhile;
 mod unversioned;
 
 use crate::support::scenarios;

@@ -21,6 +21,7 @@ mod fix_refused;
 mod force_new_cluster;
 mod gate;
 mod healthy;
+mod ingress_fix;
 mod members;
 mod merged;
 mod one_manager;

@@ -36,6 +36,8 @@ pub(super) enum Event {
         /// Why.
         why: String,
     },
+    /// An undo begins, which opens the receipt again.
+    Undoing,
     /// An operation was rolled back, or had nothing to roll back.
     Reverted {
         /// Its number, from 0.
@@ -114,6 +116,8 @@ pub(super) struct Record {
     pub(super) steps: Vec<RecordedStep>,
     /// How it ended; none where it was interrupted.
     pub(super) outcome: Option<Outcome>,
+    /// Whether an undo was begun.
+    pub(super) is_undo: bool,
     /// The engine and the host as they were last recorded.
     pub(super) identity: Option<Identity>,
 }
@@ -283,7 +287,14 @@ fn apply(event: Event, id: &str, record: &mut Option<Record>) -> std::result::Re
                 return Err(format!("format {} is not supported, only {FORMAT}", begun.format));
             }
             let identity = begun.identity.clone();
-            *record = Some(Record { id: id.to_owned(), begun, steps: Vec::new(), outcome: None, identity });
+            *record = Some(Record {
+                id: id.to_owned(),
+                begun,
+                steps: Vec::new(),
+                outcome: None,
+                is_undo: false,
+                identity,
+            });
         }
         (Event::Begun(_), Some(_)) | (_, None) => return Err("the order of the records is wrong".into()),
         (Event::Applying { operation }, Some(record)) => {
@@ -295,6 +306,7 @@ fn apply(event: Event, id: &str, record: &mut Option<Record>) -> std::result::Re
         (Event::Failed { .. }, Some(record)) => {
             record.steps.last_mut().ok_or("no operation was begun")?.state = StepState::Failed;
         }
+        (Event::Undoing, Some(record)) => (record.outcome, record.is_undo) = (None, true),
         (Event::Reverted { index }, Some(record)) => {
             record.steps.get_mut(index).ok_or("no such operation")?.state = StepState::Reverted;
         }

@@ -14,7 +14,7 @@ use std::time::Duration;
 /// A new content of a file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(in crate::fix) struct FileEdit {
-    path: PathBuf,
+    pub(super) path: PathBuf,
     before: Saved,
     after: Saved,
     /// What dockerd has to confirm, where the file is daemon.json. Only applying needs it, so no receipt has it.
@@ -151,6 +151,15 @@ impl Change for FileEdit {
 }
 
 impl FileEdit {
+    /// Fails if the file has neither of the two contents.
+    pub(super) fn ensure_unchanged(&self, context: &FixContext<'_>) -> Result<()> {
+        let content = context.system.config(&self.path)?;
+        if self.after.is(content.as_deref()) || self.before.is(content.as_deref()) {
+            return Ok(());
+        }
+        Err(FixError::Changed { what: self.path.display().to_string() })
+    }
+
     /// The changed lines with two unchanged ones around them, in the form of `diff -u`.
     pub(in crate::fix) fn diff(&self) -> Vec<String> {
         let lines = |content: Option<&[u8]>| -> Vec<String> {

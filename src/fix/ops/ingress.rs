@@ -1,12 +1,13 @@
 //! Removing and creating the ingress network. No service may publish through it while it is absent.
 
-use super::service::ServiceEdit;
+use super::mesh_ports::MeshPorts;
 use super::{Change, Operation, Planned, items, path_segment, text};
 use crate::fix::error::{FixError, Result};
 use crate::fix::{FixContext, Level};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
@@ -20,11 +21,12 @@ pub(super) async fn plan(planned: &mut Planned, subnet: &str, context: &FixConte
     let mut new = request(&old);
     new["IPAM"]["Config"] = json!([{"Subnet": subnet}]);
     let services = context.get("/services").await?;
-    let unpublish: Vec<_> = items(&services).filter_map(unpublished).collect();
-    planned.operations.extend(unpublish.iter().cloned().map(Operation::Service));
+    let unpublish: Vec<_> = items(&services).filter_map(MeshPorts::removal).collect();
+    planned.notes.extend(unpublish.iter().map(MeshPorts::side_effects));
+    planned.operations.extend(unpublish.iter().cloned().map(Operation::MeshPorts));
     planned.push(Operation::IngressRemove(IngressRemove { network: request(&old) }));
     planned.push(Operation::IngressCreate(IngressCreate { network: new }));
-    planned.operations.extend(unpublish.iter().map(ServiceEdit::inverse).map(Operation::Service));
+    planned.operations.extend(unpublish.iter().map(MeshPorts::inverse).map(Operation::MeshPorts));
     Ok(())
 }
 
@@ -78,6 +80,10 @@ impl Change for IngressRemove {
     }
 
     async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+        // This stays open for a later undo, which would otherwise remove the other network and create none.
+        if present(context).await?.is_some_and(|network| !same(&network, &self.network)) {
+            return Err(FixError::Failed("another ingress network is in its place".into()));
+        }
         create(&self.network, context).await
     }
 }
@@ -136,8 +142,10 @@ pub(super) async fn remove(context: &FixContext<'_>) -> Result<()> {
     let deadline = context.system.uptime() + REMOVAL;
     loop {
         match context.change(Method::DELETE, &path, &Value::Null).await {
-            // The manager counts a service until its last task is gone.
-            Err(error) if error.refused_by_engine() && context.system.uptime() < deadline => {}
+            // The manager counts a service until its last task is gone. Waiting does not help against a new port.
+            Err(error) if error.refused_by_engine() && context.system.uptime() < deadline => {
+                ensure_unused(&BTreeSet::new(), context).await?;
+            }
             removed => break removed?,
         }
         context.system.sleep(Duration::from_millis(500)).await;
@@ -190,20 +198,16 @@ fn request(network: &Value) -> Value {
     })
 }
 
-/// The service without the ports that it publishes through the ingress network, where it has some.
-fn unpublished(service: &Value) -> Option<ServiceEdit> {
-    let mut after = service["Spec"].clone();
-    let mut ports = after["EndpointSpec"]["Ports"].as_array().cloned().unwrap_or_default();
-    let count = ports.len();
-    ports.retain(|port| port["PublishMode"] == "host");
-    if ports.len() == count {
-        return None;
+/// Refuses while a service publishes a port through the network, other than those with these ids.
+pub(super) async fn ensure_unused(except: &BTreeSet<&str>, context: &FixContext<'_>) -> Result<()> {
+    let services = context.get("/services").await?;
+    let user =
+        items(&services).filter_map(MeshPorts::removal).find(|user| !except.contains(user.id.as_str()));
+    match user {
+        None => Ok(()),
+        Some(user) => Err(FixError::Refused(format!(
+            "the ingress network cannot be removed while the service {} publishes a port through it",
+            user.name
+        ))),
     }
-    // The engine leaves an empty list out.
-    if ports.is_empty() {
-        after["EndpointSpec"].as_object_mut()?.remove("Ports");
-    } else {
-        after["EndpointSpec"]["Ports"] = ports.into();
-    }
-    Some(ServiceEdit::new(service, after))
 }

@@ -25,8 +25,8 @@ pub(super) const DOCKER_STATE: &str = "docker-state.json";
 const CERTIFICATE: &str = "certificates/swarm-node.crt";
 /// A database that a worker's engine writes all the time and creates where it is missing.
 const TASKS: &str = "worker/tasks.db";
-/// How long an engine that left may hold the gossip port.
-const RELEASE: Duration = Duration::from_secs(15);
+/// How long an engine that left may hold the gossip port before it is restarted.
+const RELEASE: Duration = Duration::from_secs(60);
 /// The default listen address of an engine.
 const LISTEN: &str = "0.0.0.0:2377";
 const SETTLES: Duration = Duration::from_secs(90);
@@ -137,6 +137,10 @@ pub(super) async fn plan_leave(planned: &mut Planned, force: bool, context: &Fix
         let copy = StateCopy { from: state.clone(), except: Some(TASKS.into()) };
         planned.push(Operation::StateCopy(copy));
     }
+    planned.notes.push(format!(
+        "If dockerd still holds {GOSSIP_PORT}/tcp {} s after it has left the swarm, it is restarted.",
+        RELEASE.as_secs()
+    ));
     planned.push(Operation::Leave(Leave { force, state }));
     Ok(())
 }
@@ -260,14 +264,20 @@ pub(super) fn address_of(text: &str) -> Option<IpAddr> {
 /// Waits until the engine that left has released the gossip port: one that joins before has no networks in its swarm.
 async fn gossip_ends(context: &FixContext<'_>) -> Result<()> {
     let deadline = context.system.uptime() + RELEASE;
-    while let Err(error) = context.system.can_bind(GOSSIP_PORT) {
-        if context.system.uptime() >= deadline {
-            let why = format!("the engine left the swarm and still holds {GOSSIP_PORT}/tcp: {error}");
-            return Err(FixError::Failed(why));
+    while context.system.uptime() < deadline {
+        if context.system.can_bind(GOSSIP_PORT).is_ok() {
+            return Ok(());
         }
+        context.ensure_not_interrupted().await?;
         context.system.sleep(Duration::from_millis(100)).await;
     }
-    Ok(())
+    // Older engines never close the port if their last gossip message takes over a second (libnetwork, `clusterLeave`).
+    engine::restart(context).await?;
+    context.system.can_bind(GOSSIP_PORT).map_err(|error| {
+        FixError::Failed(format!(
+            "{GOSSIP_PORT}/tcp is still in use after a restart of dockerd ({error}); find the program with: ss -ltnp"
+        ))
+    })
 }
 
 /// Restores the copied swarm state, unless the node still is the one of the copy.

@@ -1,6 +1,7 @@
 //! The operations of a fix: one file each, with how it is planned, shown, applied, checked and reverted.
 
 mod address;
+mod before_undo;
 mod daemon_json;
 mod engine;
 mod file;
@@ -9,6 +10,7 @@ mod gossip;
 mod ingress;
 mod json;
 mod membership;
+mod mesh_ports;
 mod module;
 mod new_cluster;
 mod nodes;
@@ -19,6 +21,7 @@ mod service;
 mod sysctl;
 mod unversioned;
 
+pub(super) use before_undo::{check_undo, undo_notes};
 pub(super) use engine::start as start_engine;
 pub(super) use file::FileEdit;
 pub(super) use membership::COPY;
@@ -141,6 +144,7 @@ operations! {
     Engine(engine::EngineAction),
     Address(address::AddressAdd),
     Service(service::ServiceEdit),
+    MeshPorts(mesh_ports::MeshPorts),
     IngressRemove(ingress::IngressRemove),
     IngressCreate(ingress::IngressCreate),
     Availability(nodes::Availability),

@@ -6,6 +6,7 @@ use crate::fix::error::{FixError, Result};
 use crate::fix::journal::Receipt;
 use crate::fix::{FixContext, Level};
 use checks::ServiceChange;
+use facts::Why;
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -21,12 +22,15 @@ const BEGINNING: Duration = Duration::from_secs(5);
 /// copies are readable for root alone.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(in crate::fix) struct ServiceEdit {
-    id: String,
-    name: String,
+    pub(super) id: String,
+    pub(super) name: String,
     before: Saved,
     after: Saved,
     /// The published ports change.
     ports: bool,
+    /// It is a job; false in receipts that do not record it.
+    #[serde(default)]
+    pub(super) job: bool,
 }
 
 pub(super) async fn plan(
@@ -47,6 +51,7 @@ pub(super) async fn plan(
             _ => make(change, &mut after)?,
         }
     }
+    planned.notes.push(side_effects(name, is_job(&service), "revert this fix"));
     planned.push(Operation::Service(ServiceEdit::new(&service, after)));
     Ok(())
 }
@@ -57,15 +62,22 @@ impl ServiceEdit {
         Self {
             id: text(&service["ID"]).to_owned(),
             name: text(&before["Name"]).to_owned(),
+            job: is_job(service),
             ports: before["EndpointSpec"] != after["EndpointSpec"],
             before: Saved::of(Some(before.to_string().into_bytes())),
             after: Saved::of(Some(after.to_string().into_bytes())),
         }
     }
 
-    /// The same the other way.
-    pub(super) fn inverse(&self) -> Self {
-        Self { before: self.after.clone(), after: self.before.clone(), ..self.clone() }
+    /// Fails if the service has neither of the two specifications.
+    pub(super) async fn ensure_unchanged(&self, context: &FixContext<'_>) -> Result<()> {
+        let spec = self.now(context).await?["Spec"].to_string();
+        let is_known = self.after.is(Some(spec.as_bytes())) || self.before.is(Some(spec.as_bytes()));
+        if is_known { Ok(()) } else { Err(self.changed()) }
+    }
+
+    fn changed(&self) -> FixError {
+        FixError::Changed { what: format!("service {}", self.name) }
     }
 
     async fn now(&self, context: &FixContext<'_>) -> Result<Value> {
@@ -79,36 +91,61 @@ impl ServiceEdit {
             return Ok(false);
         }
         if !from.is(Some(spec.as_bytes())) {
-            return Err(FixError::Changed { what: format!("service {}", self.name) });
+            return Err(self.changed());
         }
         let body = to.load(saved, context)?.unwrap_or_default();
         let body: Value = serde_json::from_slice(&body).map_err(|error| {
             FixError::Failed(format!("the saved service {} is damaged: {error}", self.name))
         })?;
-        // The version is that of what was compared: the manager refuses after any change in between.
-        let path =
-            format!("/services/{}/update?version={}", path_segment(&self.id)?, service["Version"]["Index"]);
-        context.change(Method::POST, &path, &body).await?;
+        update(&service, &body, context).await?;
         Ok(true)
     }
+}
 
-    /// Waits until the tasks are replaced; an update that was paused has failed.
-    async fn rolled_out(&self, context: &FixContext<'_>) -> Result<()> {
-        let began = context.system.uptime();
-        loop {
-            let service = self.now(context).await?;
-            let update = &service["UpdateStatus"];
-            match text(&update["State"]) {
-                "completed" => return Ok(()),
-                "paused" | "rollback_started" | "rollback_paused" | "rollback_completed" => {
-                    let why = text(&update["Message"]);
-                    return Err(FixError::Failed(format!("the new tasks of {} fail: {why}", self.name)));
-                }
-                // The manager drops the status of the last update when it accepts a new one, and sets none where no task is replaced.
-                "" if context.system.uptime() >= began + BEGINNING => return Ok(()),
-                _ if context.system.uptime() >= began + ROLLOUT => return Ok(()),
-                _ => context.system.sleep(Duration::from_millis(500)).await,
+/// The service with this id; `None` if it was removed.
+pub(super) async fn find(id: &str, context: &FixContext<'_>) -> Result<Option<Value>> {
+    match context.get(&format!("/services/{}", path_segment(id)?)).await {
+        Err(FixError::Api { why: Why::Refused { status: 404, .. }, .. }) => Ok(None),
+        answer => answer.map(Some),
+    }
+}
+
+/// Gives a service another specification. The manager refuses if the service has changed since it was read.
+pub(super) async fn update(service: &Value, spec: &Value, context: &FixContext<'_>) -> Result<()> {
+    let (id, version) = (path_segment(text(&service["ID"]))?, &service["Version"]["Index"]);
+    context.change(Method::POST, &format!("/services/{id}/update?version={version}"), spec).await
+}
+
+pub(super) fn is_job(service: &Value) -> bool {
+    let mode = &service["Spec"]["Mode"];
+    mode["ReplicatedJob"].is_object() || mode["GlobalJob"].is_object()
+}
+
+/// What each update does besides: it overwrites `PreviousSpec`, and starts a job again.
+pub(super) fn side_effects(name: &str, is_job: bool, rollback_would: &str) -> String {
+    let job =
+        if is_job { format!("{name} is a job, and each update runs it again. ") } else { String::new() };
+    format!(
+        "{job}Afterwards, `docker service rollback {name}` would {rollback_would}, because swarm keeps only one previous specification."
+    )
+}
+
+/// Waits until the tasks of a service are replaced; an update that was paused has failed.
+pub(super) async fn rolled_out(id: &str, context: &FixContext<'_>) -> Result<()> {
+    let began = context.system.uptime();
+    loop {
+        let Some(service) = find(id, context).await? else { return Ok(()) };
+        let update = &service["UpdateStatus"];
+        match text(&update["State"]) {
+            "completed" => return Ok(()),
+            "paused" | "rollback_started" | "rollback_paused" | "rollback_completed" => {
+                let (name, why) = (text(&service["Spec"]["Name"]), text(&update["Message"]));
+                return Err(FixError::Failed(format!("the new tasks of {name} fail: {why}")));
             }
+            // The manager drops the status of the last update when it accepts a new one, and sets none where no task is replaced.
+            "" if context.system.uptime() >= began + BEGINNING => return Ok(()),
+            _ if context.system.uptime() >= began + ROLLOUT => return Ok(()),
+            _ => context.system.sleep(Duration::from_millis(500)).await,
         }
     }
 }
@@ -141,7 +178,7 @@ impl Change for ServiceEdit {
 
     async fn apply(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
         if self.set(&self.before, &self.after, saved, context).await? {
-            self.rolled_out(context).await?;
+            rolled_out(&self.id, context).await?;
         }
         Ok(())
     }
@@ -155,7 +192,7 @@ impl Change for ServiceEdit {
         // Old tasks hold the network of their published ports. How the others fare is not judged: what is rolled back
         // may be what did not work.
         if changed && self.ports {
-            drop(self.rolled_out(context).await);
+            drop(rolled_out(&self.id, context).await);
         }
         Ok(())
     }

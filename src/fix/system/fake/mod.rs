@@ -86,6 +86,8 @@ pub struct FakeSystem {
     acts: Cell<usize>,
     failure: Cell<Option<(usize, Failure)>>,
     crashed: Cell<bool>,
+    /// Until when an engine outside a swarm holds its ports.
+    ports_held: Cell<Duration>,
     interrupts: RefCell<Interrupts>,
 }
 
@@ -124,6 +126,7 @@ impl FakeSystem {
             acts: Cell::default(),
             failure: Cell::default(),
             crashed: Cell::default(),
+            ports_held: Cell::default(),
             interrupts: RefCell::default(),
         }
     }
@@ -183,6 +186,17 @@ impl FakeSystem {
         let mut state = self.state.borrow_mut();
         state.files.insert(DOCKER_STATE.into(), br#"{"ListenAddr":"other"}"#.to_vec());
         state.files.insert(CERTIFICATE.into(), b"another certificate".to_vec());
+    }
+
+    /// The specification of a service is changed or created, outside of swarm-doctor.
+    pub fn edit_service(&self, name: &str, edit: impl FnOnce(&mut Value)) {
+        let new = json!({"ID": name, "Version": {"Index": 1}, "Spec": {"Name": name}});
+        edit(&mut self.state.borrow_mut().services.entry(name.into()).or_insert(new)["Spec"]);
+    }
+
+    /// The engine keeps its ports for so long, or until it is restarted.
+    pub fn hold_ports_after_leave(&self, time: Duration) {
+        self.ports_held.set(time);
     }
 
     /// Damages a file.
@@ -379,6 +393,9 @@ impl System for FakeSystem {
     }
 
     fn run(&self, argv: &[String], _limit: Duration) -> Result<String> {
+        if argv.iter().any(|word| word == "restart") {
+            self.ports_held.take();
+        }
         let asks = ["--query-", "--list-all", "--get-", "-C", "-S", "--stateless", "show", "--validate"];
         let only_asks = argv.iter().any(|word| asks.iter().any(|ask| word.starts_with(ask)));
         if only_asks {
@@ -396,7 +413,7 @@ impl System for FakeSystem {
     }
 
     fn can_bind(&self, _port: u16) -> io::Result<()> {
-        Ok(())
+        if self.clock.get() < self.ports_held.get() { Err(ErrorKind::AddrInUse.into()) } else { Ok(()) }
     }
 
     fn engine_pid(&self) -> Option<u32> {

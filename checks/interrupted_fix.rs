@@ -1,0 +1,72 @@
+//! A fix or an undo that ended between two of its operations. Its receipt is in no bundle, so only a run on that node finds it.
+
+use crate::{Check, Evidence, Findings, Meta, Remedy, Role, Severity, Step, View, shell_quote};
+use facts::{Need, Source};
+use std::borrow::Cow;
+
+/// What is known of the check before it runs.
+pub static META: Meta = Meta {
+    id: Cow::Borrowed("change/fix-interrupted"),
+    title: Cow::Borrowed("a fix was interrupted"),
+    healthy: Cow::Borrowed("no fix was interrupted"),
+    severity: Severity::Error,
+    explain: Cow::Borrowed(
+        "A fix, an undo or a restore was killed, or its host went down, before it closed its receipt. What it had taken \
+         away for a moment, such as published ports, may still be missing, and no other check knows that it was there. \
+         The next `swarm-doctor run --fix` completes the change or rolls it back.",
+    ),
+    needs: Cow::Borrowed(&[]),
+    role: Role::NONE,
+    caused_by: Cow::Borrowed(&[]),
+    remaining: false,
+};
+
+/// The open receipts of this node, on which no process works.
+pub struct InterruptedFixes {
+    /// The state directory that has them.
+    pub state_dir: String,
+    /// The receipts.
+    pub receipts: Vec<OpenReceipt>,
+}
+
+/// A receipt without an end.
+pub struct OpenReceipt {
+    /// Its id.
+    pub id: String,
+    /// Whether it was being undone.
+    pub is_undo: bool,
+    /// The operations that were begun and are not rolled back, in words.
+    pub operations: Vec<String>,
+}
+
+impl Check for InterruptedFixes {
+    fn meta(&self) -> &Meta {
+        &META
+    }
+
+    fn judge(&self, view: &View<'_>, out: &mut Findings<'_>) {
+        let Some(host) = view.snapshot.hosts.first() else { return };
+        for OpenReceipt { id, is_undo, operations } in &self.receipts {
+            let source =
+                Source { need: Need::Info, artifact: String::new(), origin: format!("receipt {id}") };
+            let evidence = operations.iter().map(|operation| Evidence::Value {
+                source: source.clone(),
+                shown: format!("not rolled back: {operation}"),
+            });
+            let what = if *is_undo { "the undo of" } else { "the fix" };
+            let summary = format!("{what} {id} was interrupted and may be only half done");
+            // A receipt without such an operation has left nothing behind.
+            let Some(finding) = out.report_all(host, summary, evidence) else { continue };
+            let command = format!("swarm-doctor run --fix --state-dir {}", shell_quote(&self.state_dir));
+            finding.remedy(Remedy::by_hand(
+                "Complete or roll back the interrupted fix",
+                "A rollback restarts the tasks or the engine that the fix has changed.",
+                vec![Step::manual(
+                    &host.name,
+                    "start a fix, which first deals with the open receipt",
+                    [command],
+                )],
+            ));
+        }
+    }
+}

@@ -1,0 +1,41 @@
+//! The fix that creates the ingress network again, while a service is updated and when it is killed.
+
+use crate::live::doctor::install;
+use crate::live::needs_a_lab;
+use lab::Lab;
+use std::time::Duration;
+
+/// Starts the fix, and stops its process when it has taken the port away. It then waits 5 s for a rollout.
+const HALFWAY: &str = r#"
+    swarm-doctor fix network/subnet-overlap --level destructive --yes --confirm network/subnet-overlap=node1 --timeout 30s &
+    while docker service inspect -f '{{json .Spec}}' shop | grep -q PublishedPort; do kill -0 $! || exit; sleep 0.05; done
+    kill -STOP $!"#;
+
+#[test]
+fn the_ingress_fix_returns_each_port_after_a_kill_and_after_an_update() {
+    needs_a_lab!();
+    let lab = Lab::builder().managers(1).up().unwrap();
+    let node = lab.node("node1");
+    install(node);
+    let shell = |script: &str| {
+        let command = node.command(&["sh", "-c", &format!("exec 2>&1\n{script}")]).unwrap();
+        command.timeout(Duration::from_secs(300)).run().unwrap().stdout
+    };
+    let spec = || node.docker(&["service", "inspect", "-f", "{{json .Spec}}", "shop"]).unwrap();
+    let create =
+        "docker service create -d --no-resolve-image --name shop --replicas 0 -p 8001:80 $1 sleep 9999
+        ip addr add 10.0.0.200/24 dev eth0";
+    node.shell(create, &[lab::IMAGE]).unwrap();
+
+    let said = shell(&format!("{HALFWAY}; swarm-doctor run -o json; kill -KILL $!; wait"));
+    assert!(!said.contains("change/fix-interrupted"), "a fix that still runs is no finding: {said}");
+    let said = shell("swarm-doctor run -o json");
+    assert!(said.contains("change/fix-interrupted") && said.contains("stop publishing 8001:80"), "{said}");
+    let said = shell("swarm-doctor fix network/subnet-overlap --yes");
+    assert!(spec().contains(r#""PublishedPort":8001"#), "{said}");
+
+    let update = "until docker service update -d --label-add release=3 shop; do sleep 1; done";
+    let said = shell(&format!("{HALFWAY}; {update}; kill -CONT $!; wait; swarm-doctor history"));
+    assert!(spec().contains(r#""PublishedPort":8001"#) && spec().contains("release"), "{said}");
+    assert!(said.contains("  fixed  ") && said.contains("docker service rollback shop"), "{said}");
+}
