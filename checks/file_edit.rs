@@ -1,6 +1,6 @@
 //! Remedies for a stack file that is not deployed yet.
 
-use crate::{Remedy, Risk, Step, Target};
+use crate::{Effect, Remedy, Step, Target};
 
 /// The impact of a remedy before the deployment.
 pub(crate) const NOTHING_RUNS: &str = "Nothing is deployed yet. Running tasks are not affected.";
@@ -8,10 +8,10 @@ pub(crate) const NOTHING_RUNS: &str = "Nothing is deployed yet. Running tasks ar
 /// An edit of a file on this host.
 pub(crate) fn edit_of(file: &str, title: impl Into<String>, text: impl Into<String>) -> Remedy {
     let text = format!("in {file}: {}", text.into());
-    manual(title, Step::Manual { node: Target::Described("this host"), text, commands: Vec::new() })
+    manual(title, Step::manual(Target::Described("this host"), Effect::Configures, text, None))
 }
 
 /// A remedy of one step that changes nothing in the swarm.
 pub(crate) fn manual(title: impl Into<String>, step: Step) -> Remedy {
-    Remedy { title: title.into().into(), risk: Risk::Safe, impact: NOTHING_RUNS.into(), steps: vec![step] }
+    Remedy::new(title.into(), NOTHING_RUNS, vec![step])
 }

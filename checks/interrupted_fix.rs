@@ -1,6 +1,6 @@
 //! A fix or an undo that ended between two of its operations. Its receipt is in no bundle, so only a run on that node finds it.
 
-use crate::{Check, Evidence, Findings, Meta, Remedy, Role, Severity, Step, View, shell_quote};
+use crate::{Check, Effect, Evidence, Findings, Meta, Remedy, Role, Severity, Step, View, shell_quote};
 use facts::{Need, Source};
 use std::borrow::Cow;
 
@@ -58,11 +58,12 @@ impl Check for InterruptedFixes {
             // A receipt without such an operation has left nothing behind.
             let Some(finding) = out.report_all(host, summary, evidence) else { continue };
             let command = format!("swarm-doctor run --fix --state-dir {}", shell_quote(&self.state_dir));
-            finding.remedy(Remedy::by_hand(
+            finding.remedy(Remedy::new(
                 "Complete or roll back the interrupted fix",
                 "A rollback restarts the tasks or the engine that the fix has changed.",
                 vec![Step::manual(
                     &host.name,
+                    Effect::Varies,
                     "start a fix, which first deals with the open receipt",
                     [command],
                 )],

@@ -2,11 +2,65 @@
 //!
 //! Source: docker/cli `cli/command/service/update.go`, `updatePorts`.
 
+use crate::View;
+use crate::service_change::update_command;
 use facts::host::Protocol;
+use facts::network::MeshPort;
 use facts::service::PublishedPort;
 use std::fmt::Display;
 
-/// The value of `--publish-rm`, which removes only ports with the same target, mode and protocol.
+/// The commands that remove one published port, and add the port `new` in its place. `all` are the ports of the service.
+///
+/// The other ports with the same target go, too. They need a second update, because docker skips a port that the service had before.
+pub(crate) fn replace(
+    service: &str,
+    old: &PublishedPort,
+    new: Option<String>,
+    all: &[PublishedPort],
+) -> Vec<String> {
+    let add = new.map(|new| format!(" --publish-add {new}")).unwrap_or_default();
+    let mut options = vec![format!("--publish-rm {}{add}", removed(old))];
+    options.extend(add_all(removed_with(old, all)));
+    options.iter().map(|options| update_command(options, service)).collect()
+}
+
+/// The other ports that `--publish-rm` removes along with this one.
+pub(crate) fn removed_with(
+    port: &PublishedPort,
+    all: &[PublishedPort],
+) -> impl Iterator<Item = PublishedPort> {
+    let key = |port: &PublishedPort| (port.target, port.ingress, port.protocol);
+    all.iter().filter(move |other| other.published != port.published && key(other) == key(port)).cloned()
+}
+
+/// The options that publish these ports; `None` without any.
+pub(crate) fn add_all(ports: impl Iterator<Item = PublishedPort>) -> Option<String> {
+    let options: Vec<String> = ports.map(|port| format!("--publish-add {}", added(&port))).collect();
+    (!options.is_empty()).then(|| options.join(" "))
+}
+
+/// The ports that a service publishes. A worker knows only those of the routing mesh, without their protocol.
+pub(crate) fn ports_of(service: &str, view: &View<'_>) -> Vec<PublishedPort> {
+    if let Some(listed) = view.services_called(service).find(|listed| listed.name == service) {
+        return listed.ports.clone();
+    }
+    let mut networks =
+        view.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok()).flat_map(|all| all.iter());
+    let of_mesh = networks.find(|network| network.ingress).into_iter().flat_map(|network| &network.ports);
+    of_mesh.filter(|port| port.service == service).map(in_mesh).collect()
+}
+
+/// A port of the routing mesh as a specification has it. TCP is the default.
+pub(crate) fn in_mesh(port: &MeshPort) -> PublishedPort {
+    PublishedPort {
+        protocol: Some(Protocol::Tcp),
+        published: port.published,
+        target: port.target,
+        ingress: true,
+    }
+}
+
+/// The value of `--publish-rm`, which removes all ports with the same target, mode and protocol.
 pub(crate) fn removed(port: &PublishedPort) -> String {
     match (mode(port), protocol(port)) {
         ("", "") => port.target.to_string(),

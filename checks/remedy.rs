@@ -1,40 +1,71 @@
 //! What to do about a finding. Checks describe it; nothing in this crate carries it out.
 
-use crate::{Step, Str, Target};
+pub(crate) use crate::steps::quote::{shell_line, shell_quote};
+use crate::{Command, Effect, Step, Str, Target};
 
 /// A proposed change, with its steps.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Remedy {
     /// An imperative.
     pub title: Str,
-    /// What applying it can do.
-    pub risk: Risk,
-    /// The effect on the user's workload while it is applied, in one sentence.
+    /// What it breaks or exposes, in a sentence or two.
     pub impact: Str,
     /// In order.
     pub steps: Vec<Step>,
 }
 
 impl Remedy {
-    pub(crate) fn new(title: impl Into<Str>, risk: Risk, impact: impl Into<Str>, steps: Vec<Step>) -> Self {
-        Self { title: title.into(), risk, impact: impact.into(), steps }
+    pub(crate) fn new(title: impl Into<Str>, impact: impl Into<Str>, steps: Vec<Step>) -> Self {
+        Self { title: title.into(), impact: impact.into(), steps }
     }
 
     /// A change of a service, after which swarm replaces its tasks.
     pub(crate) fn restarting_tasks(title: impl Into<Str>, steps: Vec<Step>) -> Self {
-        let impact = "The tasks of the service restart.".into();
-        Self { title: title.into(), risk: Risk::Disruptive, impact, steps }
+        Self::new(title, "The tasks of the service restart.", steps)
     }
 
     /// A restart of the engine of one node.
     pub(crate) fn restarting_engine(title: impl Into<Str>, node: impl Into<Target>) -> Self {
-        let (impact, steps) = ("All tasks on this node restart.".into(), vec![Step::restart_engine(node)]);
-        Self { title: title.into(), risk: Risk::Disruptive, impact, steps }
+        Self::new(title, "All tasks on this node restart.", vec![Step::restart_engine(node)])
     }
 
     /// The same, with a title that says nothing more.
     pub(crate) fn plain_restart(node: &facts::NodeName) -> Self {
         Self::restarting_engine(format!("Restart the engine of {node}"), node)
+    }
+
+    /// A remedy whose impact is all in the effects of its steps.
+    pub(crate) fn from_steps(title: impl Into<Str>, steps: Vec<Step>) -> Self {
+        Self::new(title, "", steps)
+    }
+
+    /// The gravest effect of its steps. An alternative is another way, with a risk of its own.
+    pub fn effect(&self) -> Effect {
+        self.steps.iter().filter(|step| !step.is_alternative()).map(Step::effect).max().unwrap_or_default()
+    }
+
+    /// The risk of following its steps.
+    pub fn risk(&self) -> Risk {
+        self.effect().risk()
+    }
+
+    /// Adds commands that a check computes to the first step.
+    pub(crate) fn running(mut self, more: impl IntoIterator<Item = String>) -> Self {
+        if let Some(Step::Manual(first)) = self.steps.first_mut() {
+            first.commands.extend(more.into_iter().map(Command::Shell));
+        }
+        self
+    }
+
+    /// Adds steps that a check computes, or that `--fix` can apply.
+    pub(crate) fn then(mut self, more: impl IntoIterator<Item = Step>) -> Self {
+        self.steps.extend(more);
+        self
+    }
+
+    /// Adds a sentence to its impact.
+    pub(crate) fn warn(&mut self, sentence: &str) {
+        self.impact = format!("{} {sentence}", self.impact).trim_start().to_owned().into();
     }
 
     /// The same remedy where `--fix` must not apply it.
@@ -46,24 +77,31 @@ impl Remedy {
         }
     }
 
-    /// Steps on which a person has to decide.
-    pub(crate) fn by_hand(title: impl Into<Str>, impact: impl Into<Str>, steps: Vec<Step>) -> Self {
-        Self { title: title.into(), risk: Risk::Manual, impact: impact.into(), steps }
+    /// The same remedy where only the output of a program asks for it. `--fix` leaves it alone, and if it would widen access, it is
+    /// advice without commands.
+    pub(crate) fn on_claim(self) -> Self {
+        let mut remedy = self.not_automatic(true);
+        if remedy.steps.iter().any(|step| step.effect() == Effect::GrantsAccess) {
+            remedy.steps = remedy.steps.into_iter().map(Step::without_commands).collect();
+            remedy.warn(
+                "Only the program's own output asks for this, and its clients may be able to write there, so no command is given.",
+            );
+        }
+        remedy
     }
 }
 
-/// Effect of a remedy on the swarm. One scale for reports, `--fix` and JSON.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
-#[serde(rename_all = "lowercase")]
+/// How much a remedy puts at stake. One scale for reports, `--fix` and JSON; it follows from [`Effect`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Risk {
     /// Running tasks are not affected.
     Safe,
-    /// Tasks or an engine restart.
+    /// It depends on what a person finds and decides.
+    Manual,
+    /// Tasks or an engine restart, or traffic or access changes.
     Disruptive,
     /// Membership, quorum or state can be lost.
     Destructive,
-    /// A person has to decide; never applied by `--fix`.
-    Manual,
 }
 
 impl Risk {
@@ -75,34 +113,5 @@ impl Risk {
             Self::Destructive => "destructive",
             Self::Manual => "manual",
         }
-    }
-}
-
-/// Quotes one argument for a POSIX shell if it needs quotes. Names come from the cluster, and operators copy the displayed
-/// commands.
-pub fn shell_quote(text: &str) -> String {
-    let plain = |char: char| char.is_ascii_alphanumeric() || "._-:/@%+=,".contains(char);
-    if !text.is_empty() && text.chars().all(plain) {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace('\'', r"'\''"))
-}
-
-/// Words as one line for a shell.
-pub(crate) fn shell_line<'a>(words: impl IntoIterator<Item = &'a String>) -> String {
-    words.into_iter().map(|word| shell_quote(word)).collect::<Vec<_>>().join(" ")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::shell_quote;
-
-    #[test]
-    fn an_argument_with_shell_characters_is_quoted() {
-        assert_eq!(shell_quote("node-1.example.net"), "node-1.example.net");
-        assert_eq!(shell_quote("x; reboot"), "'x; reboot'");
-        assert_eq!(shell_quote("it's"), r"'it'\''s'");
-        assert_eq!(shell_quote("$(reboot)"), "'$(reboot)'");
-        assert_eq!(shell_quote(""), "''");
     }
 }

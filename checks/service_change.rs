@@ -1,7 +1,7 @@
 //! One change of the specification of a service, as an option of `docker service update`.
 
 use crate::remedy::shell_quote;
-use crate::{Step, Target, View, port_option};
+use crate::{Effect, Step, Target, View, port_option};
 use facts::host::Protocol;
 use facts::service::PublishedPort;
 use std::fmt::Display;
@@ -35,6 +35,8 @@ pub enum ServiceChange {
         to: u16,
         /// Whether it goes through the routing mesh.
         ingress: bool,
+        /// The other published ports with the same target and mode, which stay.
+        beside: Vec<u16>,
     },
     /// Replace the tasks, although nothing else changes (`--force`).
     Force,
@@ -63,6 +65,46 @@ pub enum ServiceChange {
 }
 
 impl ServiceChange {
+    /// The change that leads a published TCP port to another target. `all` are the ports of the service.
+    pub(crate) fn retarget(port: &PublishedPort, to: u16, all: &[PublishedPort]) -> Self {
+        let beside = port_option::removed_with(port, all).map(|other| other.published).collect();
+        Self::Port { published: port.published, from: port.target, to, ingress: port.ingress, beside }
+    }
+
+    pub(crate) fn effect(&self) -> Effect {
+        match self {
+            // No task restarts, but a proxy routes by the labels.
+            Self::Label(..) | Self::LabelGone(_) => Effect::ChangesTraffic,
+            Self::Network(_) | Self::Port { .. } => Effect::GrantsAccess,
+            _ => Effect::RestartsTasks,
+        }
+    }
+
+    /// The free text that it writes into the specification.
+    pub fn text(&self) -> Option<&str> {
+        match self {
+            Self::Hostname(text)
+            | Self::Environment { value: text, .. }
+            | Self::Constraint(text)
+            | Self::ConstraintGone(text)
+            | Self::Label(_, text)
+            | Self::HealthCommand(text) => Some(text),
+            _ => None,
+        }
+    }
+
+    /// The options of a second update, which put back what [`Self::flag`] cannot help removing.
+    pub(crate) fn later_flag(&self) -> Option<String> {
+        let Self::Port { from, ingress, beside, .. } = self else { return None };
+        let port = |published: &u16| PublishedPort {
+            protocol: Some(Protocol::Tcp),
+            published: *published,
+            target: *from,
+            ingress: *ingress,
+        };
+        port_option::add_all(beside.iter().map(port))
+    }
+
     /// The options of `docker service update`.
     pub(crate) fn flag(&self) -> String {
         let option = |name: &str, value: &str| format!("{name} {}", shell_quote(value));
@@ -82,7 +124,7 @@ impl ServiceChange {
             Self::AttemptsUnlimited => option("--restart-max-attempts", "0"),
             Self::HealthCommand(line) => option("--health-cmd", line),
             Self::StopFirst => option("--update-order", "stop-first"),
-            Self::Port { published, from, to, ingress } => {
+            Self::Port { published, from, to, ingress, .. } => {
                 let old = PublishedPort {
                     protocol: Some(Protocol::Tcp),
                     published: *published,
@@ -113,8 +155,10 @@ impl Step {
         changes: impl Into<Vec<ServiceChange>>,
     ) -> Self {
         let (text, changes) = (text.into(), changes.into());
-        if changes.is_empty() || changes.iter().any(|change| change.flag().contains("***")) {
-            return Self::on_manager(text, None);
+        if changes.is_empty()
+            || changes.iter().filter_map(ServiceChange::text).any(|text| text.contains("***"))
+        {
+            return Self::on_manager(Effect::RestartsTasks, text, None);
         }
         Self::UpdateService { node: Target::AnyManager, service: service.to_owned(), text, changes }
     }
@@ -125,7 +169,11 @@ impl Step {
         text: impl Into<String>,
         options: impl Into<Option<String>>,
     ) -> Self {
-        Self::on_manager(text, options.into().map(|options| update_command(options, service)))
+        Self::on_manager(
+            Effect::RestartsTasks,
+            text,
+            options.into().map(|options| update_command(options, service)),
+        )
     }
 
     /// Moves a change of a service to the examined manager, and names the stack whose next deployment takes it back.

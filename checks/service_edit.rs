@@ -2,6 +2,7 @@
 
 use crate::remedy::{shell_line, shell_quote};
 use crate::service_change::update_command;
+use crate::steps::quote::field;
 use facts::service::{ConfigFile, Service};
 
 /// The option of `docker service update` that replaces parts of the command. `None` unless each occurs once.
@@ -38,13 +39,22 @@ pub(crate) fn edit_config(service: &str, config: &ConfigFile, script: &str) -> [
     let (old, name) = (shell_quote(&config.name), next_name(&config.name));
     let read = format!("docker config inspect -f '{{{{printf \"%s\" .Spec.Data}}}}' {old}");
     let options = format!("--config-rm {old} --config-add {}", mounted(&name, config));
-    [create_config(&read, script, &name), update_command(options, service)]
+    // The old config may be a template, which no service shows. An empty driver is none.
+    let driver = match script.contains("{{.") {
+        true => "golang".to_owned(),
+        false => format!(
+            "\"$(docker config inspect -f '{{{{with .Spec.Templating}}}}{{{{.Name}}}}{{{{end}}}}' {old})\""
+        ),
+    };
+    [
+        format!("{} --template-driver {driver}", create_config(&read, script, &name)),
+        update_command(options, service),
+    ]
 }
 
 /// The command that stores what `read` prints, changed by a script for `sed`.
 pub(crate) fn create_config(read: &str, script: &str, name: &str) -> String {
-    let driver = if script.contains("{{.") { "--template-driver golang " } else { "" };
-    format!("{read} | sed {} | docker config create {driver}{} -", shell_quote(script), shell_quote(name))
+    format!("{read} | sed {} | docker config create {} -", shell_quote(script), shell_quote(name))
 }
 
 /// `site.2` after `site`, and `site.3` after that.
@@ -57,10 +67,15 @@ fn next_name(name: &str) -> String {
 
 /// The value of `--config-add` that mounts a config as this file.
 pub(crate) fn mounted(name: &str, file: &ConfigFile) -> String {
+    shell_quote(&format!("source={name},{}{}", field("target", &file.path), rights(file)))
+}
+
+/// The fields that keep the owner and the mode of a config, each after a comma.
+pub(crate) fn rights(file: &ConfigFile) -> String {
     let ids = [("uid", &file.uid), ("gid", &file.gid)]
         .into_iter()
         .filter(|(_, id)| !["", "0"].contains(&id.as_str()));
     let ids: String = ids.map(|(key, id)| format!(",{key}={id}")).collect();
     let mode = if file.mode == 0o444 { String::new() } else { format!(",mode=0{:o}", file.mode) };
-    shell_quote(&format!("source={name},target={}{ids}{mode}", file.path))
+    ids + &mode
 }

@@ -177,6 +177,34 @@ pub enum ServiceManager {
     Unknown,
 }
 
+/// What a service manager can do with the engine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum EngineAction {
+    /// Start it, unless it runs.
+    Start,
+    /// Stop it, and keep it stopped.
+    Stop,
+    /// Restart it.
+    Restart,
+    /// Make it read its configuration again.
+    Reload,
+    /// Show whether it runs.
+    Status,
+}
+
+impl std::fmt::Display for EngineAction {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::Start => "start",
+            Self::Stop => "stop",
+            Self::Restart => "restart",
+            Self::Reload => "reload",
+            Self::Status => "status",
+        })
+    }
+}
+
 impl EngineService {
     /// Whether it is `docker.service` of systemd, for which remedies are written.
     pub fn is_usual(&self) -> bool {
@@ -189,30 +217,17 @@ impl EngineService {
         if name.is_empty() { "docker" } else { name }
     }
 
-    /// A shell command for this service manager. One that calls `systemctl` for the engine's units is translated; any other stays.
-    pub fn instead_of(&self, command: &str) -> String {
-        let is_own = |unit: &&str| matches!(*unit, "docker" | "docker.socket");
-        match command.split(' ').collect::<Vec<_>>()[..] {
-            ["systemctl", action @ ("start" | "stop" | "restart" | "reload" | "status"), ref units @ ..]
-                if units.contains(&"docker") && units.iter().all(is_own) =>
-            {
-                self.command(action)
-            }
-            _ => command.to_owned(),
-        }
-    }
-
-    /// The command that does `action` (`start`, `stop`, `restart`, `reload` or `status`) to the engine.
-    pub fn command(&self, action: &str) -> String {
+    /// The command that asks the service manager to do this.
+    pub fn command(&self, action: EngineAction) -> String {
         let name = self.short_name();
         match (self.manager, action) {
-            (ServiceManager::Snap, "status") => format!("snap services {name}"),
-            (ServiceManager::Snap, "reload") => format!("snap restart --reload {name}"),
+            (ServiceManager::Snap, EngineAction::Status) => format!("snap services {name}"),
+            (ServiceManager::Snap, EngineAction::Reload) => format!("snap restart --reload {name}"),
             (ServiceManager::Snap, _) => format!("snap {action} {name}"),
             (ServiceManager::Openrc, _) => format!("rc-service {name} {action}"),
             (ServiceManager::InitScript, _) => format!("/etc/init.d/{name} {action}"),
             // The socket unit would start it again at the next connection.
-            (ServiceManager::Systemd | ServiceManager::Unknown, "stop") => {
+            (ServiceManager::Systemd | ServiceManager::Unknown, EngineAction::Stop) => {
                 format!("systemctl stop docker.socket {name}")
             }
             (ServiceManager::Systemd | ServiceManager::Unknown, _) => format!("systemctl {action} {name}"),
@@ -223,7 +238,7 @@ impl EngineService {
     pub fn restart_with_socket(&self) -> String {
         match self.manager {
             ServiceManager::Systemd => format!("systemctl restart docker.socket {}", self.short_name()),
-            _ => self.command("restart"),
+            _ => self.command(EngineAction::Restart),
         }
     }
 }
@@ -314,7 +329,7 @@ impl Process {
 
 #[cfg(test)]
 mod tests {
-    use super::{EngineService, Process, ServiceManager};
+    use super::{EngineAction, EngineService, Process, ServiceManager};
 
     fn dockerd(args: &[&str]) -> Process {
         let args = std::iter::once("dockerd").chain(args.iter().copied()).map(str::to_owned).collect();
@@ -349,14 +364,14 @@ mod tests {
     fn names_the_command_of_each_service_manager() {
         let service =
             |manager, name: &str| EngineService { manager, name: name.into(), ..Default::default() };
-        let start = |manager, name| service(manager, name).command("start");
+        let start = |manager, name| service(manager, name).command(EngineAction::Start);
         assert_eq!(start(ServiceManager::Systemd, "docker.service"), "systemctl start docker");
         assert_eq!(start(ServiceManager::Systemd, "docker-custom.service"), "systemctl start docker-custom");
         assert_eq!(start(ServiceManager::Snap, "docker.dockerd"), "snap start docker.dockerd");
         assert_eq!(start(ServiceManager::InitScript, "docker"), "/etc/init.d/docker start");
         assert_eq!(start(ServiceManager::Openrc, "docker"), "rc-service docker start");
         assert_eq!(
-            service(ServiceManager::Snap, "docker.dockerd").command("status"),
+            service(ServiceManager::Snap, "docker.dockerd").command(EngineAction::Status),
             "snap services docker.dockerd"
         );
     }

@@ -8,7 +8,7 @@ use crate::input;
 use crate::judge::{Diagnosis, Member};
 use crate::policy::Policy;
 use crate::request::{self, Asked};
-use checks::{Severity, Step, shell_quote};
+use checks::{Effect, Severity, Step, shell_quote};
 use facts::join::Found;
 use facts::swarm::LocalState;
 use facts::{Host, Need, Snapshot, Why};
@@ -149,11 +149,12 @@ fn deploying(stack: &StackFile) -> Step {
     let name = stack.name.as_deref().map_or_else(|| "NAME".to_owned(), shell_quote);
     let files = stack.all().map(|(path, _)| format!("-c {}", shell_quote(&path.to_string_lossy())));
     let files = files.collect::<Vec<_>>().join(" ");
-    Step::Manual {
-        node: checks::Target::AnyManager,
-        text: "deploy the stack, and send the registry login to the nodes".into(),
-        commands: vec![format!("docker stack deploy --with-registry-auth {files} {name}")],
-    }
+    Step::manual(
+        checks::Target::AnyManager,
+        Effect::RestartsTasks,
+        "deploy the stack, and send the registry login to the nodes",
+        vec![format!("docker stack deploy --with-registry-auth {files} {name}")],
+    )
 }
 
 /// The commands to run when nothing was found.
@@ -180,19 +181,15 @@ fn next(snapshot: &Snapshot, token: &str) -> Vec<Step> {
 fn joining(host: &Host, command: String, token: bool) -> Vec<Step> {
     let mut steps = Vec::new();
     if !token {
-        steps.push(Step::Manual {
-            node: checks::Target::AnyManager,
-            text: "print the join token for the role of this host".into(),
-            commands: join_tokens(),
-        });
+        steps.push(Step::manual(
+            checks::Target::AnyManager,
+            Effect::Reads,
+            "print the join token for the role of this host",
+            join_tokens(),
+        ));
     }
-    steps.push(Step::Manual {
-        node: checks::Target::from(&host.name),
-        text: "join; only the join itself shows whether the secret in the token is valid, and whether it makes a worker or a \
-               manager"
-            .into(),
-        commands: vec![command],
-    });
+    steps.push(Step::manual(checks::Target::from(&host.name), Effect::StartsTasks, "join; only the join itself shows whether the secret in the token is valid, and whether it makes a worker or a \
+               manager", vec![command]));
     steps
 }
 
@@ -200,10 +197,8 @@ fn joining(host: &Host, command: String, token: bool) -> Vec<Step> {
 fn inviting(host: &Host) -> Vec<Step> {
     let Ok(info) = host.info.get() else { return Vec::new() };
     let Some(addr) = info.swarm.node_addr.filter(|_| info.swarm.control_available) else { return Vec::new() };
-    let manual = |node: checks::Target, text: &str, commands: Vec<String>| Step::Manual {
-        node,
-        text: text.into(),
-        commands,
+    let manual = |node: checks::Target, text: &str, commands: Vec<String>| {
+        Step::manual(node, Effect::Reads, text, commands)
     };
     vec![
         manual(

@@ -1,6 +1,6 @@
 use crate::model::apps::app_member::members;
 use crate::remedies::app_naming;
-use crate::{Evidence, Findings, Judged, Remedy, Risk, ServiceChange, Step, View};
+use crate::{Evidence, Findings, Judged, Remedy, ServiceChange, Step, View};
 use facts::app::Requirement;
 
 check! {
@@ -47,7 +47,6 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let hostname = ServiceChange::Hostname(app_naming::name(member));
         out.report(member.subject(), summary, Evidence::value(services, shown)).remedy(Remedy::new(
             format!("Give {} a fixed hostname", member.service),
-            Risk::Disruptive,
             "The tasks of the service restart. Data under another hostname stays in the volume.",
             vec![Step::update(
                 member.service,

@@ -1,6 +1,6 @@
 use crate::catalogue::{Found, Kind, KnownErrors, Place};
 use crate::model::apps::app_member::{Member, members};
-use crate::{Findings, Judged, Remedy, Severity, Step, Target, View, shell_quote};
+use crate::{Effect, Findings, Judged, Remedy, Severity, Step, Target, View, shell_quote};
 use facts::app::App;
 
 check! {
@@ -119,6 +119,6 @@ fn remedy(member: &Member<'_>, cause: Option<&Found>) -> Remedy {
         "check that ZooKeeper answers at nifi.zookeeper.connect.string, and why the node was disconnected";
     let text = cause.map_or_else(|| otherwise.into(), Found::remedy);
     let read = format!("docker logs --tail 100 {}", shell_quote(member.name()));
-    let step = Step::manual(Target::Described("the node of the task"), text, [read]);
-    Remedy::by_hand(title, "Reading logs changes nothing.", vec![step])
+    let step = Step::manual(Target::Described("the node of the task"), Effect::Varies, text, [read]);
+    Remedy::new(title, "Reading logs changes nothing.", vec![step])
 }

@@ -1,7 +1,7 @@
 use crate::model::apps::app_member::{Member, members};
 use crate::phrase::joined;
 use crate::remedies::app_naming::{self, replace_host};
-use crate::{Confidence, Findings, Judged, Remedy, ServiceChange, Step, View};
+use crate::{Confidence, Effect, Findings, Judged, Remedy, ServiceChange, Step, View};
 use facts::app::{Origin, Requirement, Setting};
 
 check! {
@@ -39,6 +39,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         reported.push(member.service);
         let step = match change {
             Some(ServiceChange::Hostname(name)) if member.has_twins() => Step::on_manager(
+                Effect::RestartsTasks,
                 format!(
                     "give each task a unique hostname ({}), and list these hostnames instead of {name}",
                     app_naming::name(member)
@@ -55,6 +56,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 Step::update(member.service, text, vec![change])
             }
             None => Step::on_manager(
+                Effect::RestartsTasks,
                 format!("list tasks.{} instead, which resolves to every task", member.service),
                 None,
             ),

@@ -1,6 +1,6 @@
 use crate::model::apps::app_member::{Member, members};
 use crate::remedies::host_mode::publish_in_host_mode;
-use crate::{Evidence, Findings, Judged, Remedy, Risk, ServiceChange, Step, View};
+use crate::{Effect, Evidence, Findings, Judged, Remedy, ServiceChange, Step, View};
 use facts::container::{Container, Netns};
 use facts::host::Protocol;
 use facts::service::PublishedPort;
@@ -65,7 +65,6 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         finding.with_all(netns.iter().flat_map(|netns| sockets(netns)));
         finding.remedy(Remedy::new(
             format!("Publish port {own} of {}", member.service),
-            Risk::Disruptive,
             "Connections through the published port are interrupted.",
             vec![publish(member, port, own)],
         ));
@@ -74,20 +73,17 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 fn publish(member: &Member<'_>, port: &PublishedPort, to: u16) -> Step {
-    let (published, from) = (port.published, port.target);
+    let (published, all) = (port.published, member.spec.map_or(&[][..], |spec| &spec.ports));
     let text = format!("publish {published} to port {to}");
     if !member.needs_session_affinity() {
-        return Step::update(
-            member.service,
-            text,
-            vec![ServiceChange::Port { published, from, to, ingress: port.ingress }],
-        );
+        return Step::update(member.service, text, vec![ServiceChange::retarget(port, to, all)]);
     }
     Step::on_manager(
+        Effect::RestartsTasks,
         format!(
             "{text} in host mode, because a login is valid on one task only; each task then needs a separate node"
         ),
-        [publish_in_host_mode(member.service, port, published, to)],
+        publish_in_host_mode(member.service, port, published, to, all),
     )
 }
 

@@ -1,6 +1,6 @@
 use crate::catalogue::{Found, Kind, first_sign};
 use crate::model::apps::app_member::{Member, first_per_service, members};
-use crate::{Findings, Judged, Remedy, ServiceChange, Step, View};
+use crate::{Effect, Findings, Judged, Remedy, ServiceChange, Step, View};
 use facts::app::{HttpProbe, Reply};
 
 check! {
@@ -51,7 +51,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let step = if found.is(Kind::NameNotCertified) && has_own_certificate(member) {
             let name = host.rsplit_once(':').map_or(host.as_str(), |(name, _)| name);
             let text = format!("give the node a certificate whose subject alternative names list {name}");
-            Step::on_manager(text, [])
+            Step::on_manager(Effect::RestartsTasks, text, [])
         } else {
             let note = if found.is(Kind::NameNotCertified) { GENERATED } else { "" };
             let change = ServiceChange::Environment { name: "NIFI_WEB_PROXY_HOST".into(), value: list };

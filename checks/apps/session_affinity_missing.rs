@@ -1,7 +1,7 @@
 use crate::model::apps::app_member::members;
 use crate::model::apps::workload::base_name;
 use crate::remedies::host_mode::publish_in_host_mode;
-use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, View};
+use crate::{Effect, Evidence, Findings, Judged, Remedy, Step, View};
 use facts::Host;
 use facts::app::WEB_SERVER;
 
@@ -55,9 +55,12 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             "{}: port {} -> {} in ingress mode, several tasks",
             spec.name, port.published, port.target
         );
-        let publish = publish_in_host_mode(member.service, port, port.published, port.target);
-        out.report(member.subject(), summary, Evidence::value(services, shown)).remedy(Remedy::new(format!("Let each browser stay on one node of {}", member.service),  Risk::Disruptive, "The tasks of the service restart. The port then answers only on nodes that run a task.",  vec![Step::on_manager("publish the port in host mode, or use a reverse proxy with session affinity; make the same change in the \
-                       stack file", [publish])]));
+        let publish = publish_in_host_mode(member.service, port, port.published, port.target, &spec.ports);
+        let text = "publish the port in host mode, or use a reverse proxy with session affinity; make the same change in the stack file";
+        let title = format!("Let each browser stay on one node of {}", member.service);
+        let impact = "The tasks of the service restart. The port then answers only on nodes that run a task.";
+        let remedy = Remedy::new(title, impact, vec![Step::on_manager(Effect::RestartsTasks, text, publish)]);
+        out.report(member.subject(), summary, Evidence::value(services, shown)).remedy(remedy);
     }
     Ok(())
 }

@@ -1,6 +1,6 @@
 use crate::model::apps::app_member::{Member, members};
 use crate::remedies::app_address::{edit_mounted, restart};
-use crate::{Findings, Judged, Remedy, ServiceChange, Step, View};
+use crate::{Effect, Findings, Judged, Remedy, ServiceChange, Step, View};
 use facts::app::Origin;
 
 check! {
@@ -63,6 +63,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                     Step::update(member.service, &wrong.advice, [change])
                 }
                 _ => Step::on_manager(
+                    Effect::RestartsTasks,
                     format!("{} in the configuration of {}", wrong.advice, member.service),
                     None,
                 ),

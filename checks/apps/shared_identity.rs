@@ -2,7 +2,7 @@ use crate::model::apps::app_member::{Member, members};
 use crate::model::apps::host_scope::{HostScope, scope_of_literal};
 use crate::remedies::app_naming;
 use crate::remedy::shell_quote;
-use crate::{Findings, Judged, Remedy, ServiceChange, Step, View};
+use crate::{Effect, Findings, Judged, Remedy, ServiceChange, Step, View};
 use facts::app::{Origin, Setting};
 
 check! {
@@ -125,10 +125,12 @@ fn remedy(member: &Member<'_>, setting: &Setting) -> Remedy {
     let step = match (variable, number, several) {
         // The slot of a global task is the ID of its node, and no number.
         (_, true, true) if member.spec.is_some_and(|spec| spec.replicas.is_none()) => Step::on_manager(
+            Effect::RestartsTasks,
             "replace the global service by one service for each member, each with a unique number",
             None,
         ),
         (_, true, true) if has_own_entry => Step::on_manager(
+            Effect::RestartsTasks,
             "run one task of it, because its list of members is that of one member, and a service for each other member",
             [format!("docker service scale {}=1", shell_quote(member.service))],
         ),
@@ -138,6 +140,7 @@ fn remedy(member: &Member<'_>, setting: &Setting) -> Remedy {
         }
         // Only an operator knows the numbers of the other members.
         (true, true, false) => Step::on_manager(
+            Effect::RestartsTasks,
             "give each member a number that no other member has",
             [format!(
                 "docker service update --env-add {}=NUMBER {}",
@@ -155,6 +158,7 @@ fn remedy(member: &Member<'_>, setting: &Setting) -> Remedy {
             Step::update(member.service, own(), changes)
         }
         (false, ..) => Step::on_manager(
+            Effect::RestartsTasks,
             format!(
                 "in the file of {} set {} to a value that no other member has",
                 member.service, setting.name

@@ -1,6 +1,6 @@
 use crate::model::apps::app_member::{Member, members};
 use crate::remedies::app_naming;
-use crate::{Findings, Judged, Remedy, ServiceChange, Step, Target, View};
+use crate::{Effect, Findings, Judged, Remedy, ServiceChange, Step, Target, View};
 use facts::app::Requirement;
 
 check! {
@@ -88,7 +88,7 @@ fn by_task_name<'a>(
     let name = app_naming::name(member);
     let first = name.replace("{{.Task.Slot}}", "1");
     out.report(member.subject(), summary, member.evidence(setting)).remedy(Remedy::restarting_tasks(format!("List the nodes of {} by their hostnames", member.service), vec![
-            Step::manual(view.manager().map_or(Target::AnyManager, Target::Node), format!(
+            Step::manual(view.manager().map_or(Target::AnyManager, Target::Node),Effect::RestartsTasks,  format!(
                     "in rabbitmq.conf set cluster_formation.peer_discovery_backend = classic_config, and a line for each node: \
                      cluster_formation.classic_config.nodes.1 = rabbit@{first}"
                 ), None),

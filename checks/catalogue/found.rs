@@ -1,8 +1,10 @@
 //! A row with the values of one text, and the pass that puts them into its templates.
 
 use super::pattern::Text;
-use super::{Kind, Meaning, Node, Row, When};
-use crate::{Step, Target, shell_quote};
+use super::{Kind, Meaning, Node, Place, Row, When};
+use crate::steps::{Claim, Logged, ValueOrigin};
+use crate::{Command, Step, Target, shell_quote};
+use facts::service::Service;
 use std::collections::BTreeMap;
 
 /// A known error in a text.
@@ -11,7 +13,27 @@ pub struct Found {
     /// Its row.
     pub row: &'static Row,
     text: String,
-    values: BTreeMap<String, String>,
+    values: BTreeMap<String, Value>,
+}
+
+/// What fills a placeholder, with its origin.
+#[derive(Clone, Debug)]
+enum Value {
+    /// A check has it from the engine's API or from the kernel.
+    Fact(String),
+    /// It is from the text, and may stand in a command.
+    Logged(Logged),
+    /// It is from the text, and only for sentences.
+    Claim(String),
+}
+
+impl Value {
+    fn text(&self) -> &str {
+        match self {
+            Self::Fact(text) | Self::Claim(text) => text,
+            Self::Logged(logged) => logged.as_str(),
+        }
+    }
 }
 
 impl Found {
@@ -19,8 +41,19 @@ impl Found {
     pub fn of(row: &'static Row, text: &str) -> Self {
         let prepared = Text::of(text);
         let patterns = row.patterns.iter().chain(&row.also).chain(&row.values).rev();
-        let values = patterns.flat_map(|it| it.values(&prepared));
-        let values = values.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        let origin = match row.place().is_some_and(Place::is_of_program) {
+            false => Some(ValueOrigin::EngineMessage),
+            true => row.is_own.then_some(ValueOrigin::OwnRule),
+        };
+        let mut values = BTreeMap::new();
+        for (name, value) in patterns.flat_map(|pattern| pattern.values(&prepared)) {
+            let logged =
+                origin.filter(|_| !is_cut(value, text)).and_then(|origin| Logged::new(value, origin));
+            values.insert(
+                name.to_owned(),
+                logged.map_or_else(|| Value::Claim(value.to_owned()), Value::Logged),
+            );
+        }
         Self { row, text: text.to_owned(), values }
     }
 
@@ -40,13 +73,43 @@ impl Found {
 
     /// Adds a value from other facts.
     pub fn with(mut self, name: &str, value: impl Into<String>) -> Self {
-        self.values.insert(name.to_owned(), value.into());
+        self.values.insert(name.to_owned(), Value::Fact(value.into()));
         self
     }
 
-    /// The value of a placeholder.
+    /// Admits to its commands the claims that the settings of the service confirm.
+    pub(crate) fn confirmed_by(mut self, service: &Service) -> Self {
+        for value in self.values.values_mut() {
+            if let Value::Claim(text) = value
+                && let Some(confirmed) = Claim::new(text).in_settings(service)
+            {
+                *value = Value::Logged(confirmed);
+            }
+        }
+        self
+    }
+
+    /// The value of a placeholder, unless it is only a claim.
     pub fn value(&self, name: &str) -> Option<&str> {
-        self.values.get(name).map(String::as_str)
+        self.values.get(name).filter(|value| !matches!(value, Value::Claim(_))).map(Value::text)
+    }
+
+    /// The value of a placeholder, whoever wrote it.
+    pub fn claim(&self, name: &str) -> Option<Claim<'_>> {
+        self.values.get(name).map(|value| Claim::new(value.text()))
+    }
+
+    /// The values from the text that the commands of the remedy have.
+    pub(crate) fn logged(&self) -> Vec<Logged> {
+        let mut logged = Vec::new();
+        for (name, value) in &self.values {
+            if let Value::Logged(value) = value
+                && self.row.commands.iter().any(|template| has_placeholder(template, name))
+            {
+                logged.push(value.clone());
+            }
+        }
+        logged
     }
 
     pub(crate) fn is(&self, kind: Kind) -> bool {
@@ -65,7 +128,7 @@ impl Found {
 
     /// The commands of the remedy.
     pub fn commands(&self) -> Vec<String> {
-        self.row.commands.iter().map(|command| self.command(command)).collect()
+        self.row.commands.iter().map(|command| self.command(command).line()).collect()
     }
 
     /// Its meanings.
@@ -93,22 +156,38 @@ impl Found {
 
     /// The remedy as a step, for an error on this node.
     pub(crate) fn step(&self, node: impl Into<Target>) -> Step {
-        Step::Manual { node: self.target(node), text: self.remedy(), commands: self.commands() }
+        self.step_on(self.target(node))
+    }
+
+    /// The same where the check knows the node better than the row does.
+    pub(crate) fn step_on(&self, node: impl Into<Target>) -> Step {
+        let commands = self.row.commands.iter().map(|command| self.command(command));
+        Step::manual(node, self.row.effect, self.remedy(), None).running(commands).using(self.logged())
     }
 
     /// A text with its values.
     pub fn filled(&self, template: &str) -> String {
-        fill(template, |name, _| self.value(name).map(str::to_owned))
+        fill(template, |name, _| self.values.get(name).map(|value| value.text().to_owned()))
+    }
+
+    /// A command with its values. A claim stays a placeholder in capitals.
+    pub fn command(&self, template: &Command) -> Command {
+        template.filled(|line| self.line(line))
     }
 
     /// Each value is one word for the shell. Where the template may have opened quotes, only a value that needs none is safe.
-    pub fn command(&self, template: &str) -> String {
+    fn line(&self, template: &str) -> String {
         fill(template, |name, before| {
-            let value = self.value(name).filter(|value| !is_cut(value, &self.text))?;
+            let value = self.value(name)?;
             let is_open = before.contains(['"', '`', '\\']) || before.matches('\'').count() % 2 == 1;
             Some(shell_quote(value)).filter(|quoted| !is_open || quoted == value)
         })
     }
+}
+
+/// Whether the command of a row asks for this value.
+pub(crate) fn has_placeholder(template: &Command, name: &str) -> bool {
+    matches!(template, Command::Shell(line) if line.contains(&format!("{{{name}}}")))
 }
 
 /// `docker service ps` cuts its columns: a command must not take the beginning of a path for the path.

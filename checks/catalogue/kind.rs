@@ -68,8 +68,8 @@ pub enum Kind {
     NoAddress,
     /// A node lacks the image of a task.
     MissingImage,
-    /// A command can lose membership, state or data.
-    Destructive,
+    /// A program may not use the socket of the engine.
+    SocketDenied,
     /// A connection could not be made or ended early.
     Connection,
     /// A firewall may block the port of the manager; the remedy opens it.

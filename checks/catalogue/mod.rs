@@ -12,6 +12,7 @@ mod row;
 mod verify;
 
 pub use found::Found;
+pub(crate) use found::has_placeholder;
 pub use kind::Kind;
 pub use pattern::Pattern;
 pub use place::Place;

@@ -73,3 +73,10 @@ places! {
     Context "context" "Words around a pasted error that show its place" ["cause", "remedy"] ["context"];
     Sign "sign" "Words by which checks recognise a class of errors" ["file", "why", "managers", "have", "are", "know", "reject", "times"] ["sign"];
 }
+
+impl Place {
+    /// Whether a program in a container wrote the text, so that its values are only claims.
+    pub fn is_of_program(self) -> bool {
+        matches!(self, Self::Health | Self::ProgramExit | Self::Program | Self::AppCluster | Self::Nifi)
+    }
+}

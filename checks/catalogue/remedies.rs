@@ -1,6 +1,7 @@
 //! The remedies that a person carries out, as tables in `remedies/CATEGORY.toml`. A check names one with [`remedy!`].
 //!
-//! A table has a `title`, a `risk`, an `impact` and steps. A step is a `text` with `commands`, or `engine = "start"` or `"restart"`.
+//! A table has a `title` and steps, and an `impact` where there is more to say than the effects of the steps do.
+//! A step is a `text` with its [`effect`](Effect) and `commands`, or `engine = "start"` or `"restart"`.
 //! With `replace-tasks = true` in place of commands it forces an update of `{service}`.
 //! With `alternative = true` it takes the place of the steps before it. Steps that a check computes follow with [`Remedy::then`].
 //! A table with only the keys of a step is one step, which a check names with [`step!`].
@@ -10,11 +11,11 @@
 //! `"each-other-node"`, `"each-worker"` or `"{other_site}"`. The last one is a second site, which the check gives as that value.
 //!
 //! `{name}` is a value of the check, and one word in a command; a name that begins with `shell_` is inserted as it is. `{node}` is
-//! the site. A command such as `systemctl restart docker` is later fitted to the service manager of the node.
+//! the site. The command `{ engine = "restart" }` is written for the service manager of the node.
 
 use super::embedded;
 use super::found::fill;
-use crate::{Remedy, Risk, ServiceChange, Step, Target, shell_quote};
+use crate::{Command, Effect, Instruction, Remedy, ServiceChange, Step, Target, shell_quote};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
@@ -61,7 +62,7 @@ enum Entry {
 #[serde(deny_unknown_fields)]
 struct Table {
     title: String,
-    risk: Risk,
+    #[serde(default)]
     impact: String,
     #[serde(default)]
     step: Vec<Written>,
@@ -74,8 +75,9 @@ struct Written {
     engine: Option<Engine>,
     alternative: bool,
     replace_tasks: bool,
+    effect: Effect,
     text: String,
-    commands: Vec<String>,
+    commands: Vec<Command>,
 }
 
 #[derive(Clone, Copy, Deserialize)]
@@ -120,32 +122,6 @@ static TABLES: LazyLock<BTreeMap<String, Unread>> = LazyLock::new(|| {
     tables
 });
 
-impl Remedy {
-    /// Adds commands that a check computes to the first step.
-    pub(crate) fn running(mut self, more: impl IntoIterator<Item = String>) -> Self {
-        if let Some(Step::Manual { commands, .. }) = self.steps.first_mut() {
-            commands.extend(more);
-        }
-        self
-    }
-
-    /// Adds steps that a check computes, or that `--fix` can apply.
-    pub(crate) fn then(mut self, more: impl IntoIterator<Item = Step>) -> Self {
-        self.steps.extend(more);
-        self
-    }
-}
-
-impl Step {
-    /// Adds commands that a check computes.
-    pub(crate) fn running(mut self, more: impl IntoIterator<Item = String>) -> Self {
-        if let Self::Manual { commands, .. } | Self::Alternative { commands, .. } = &mut self {
-            commands.extend(more);
-        }
-        self
-    }
-}
-
 /// The site and the values of one call.
 struct Call<'a>(Target, &'a [(&'a str, Value)]);
 
@@ -183,14 +159,17 @@ impl Call<'_> {
             (Some(On::OtherSite), Some(Value::Site(target))) => target.clone(),
             (Some(On::OtherSite) | None, _) => self.0.clone(),
         };
-        let (text, commands) =
-            (self.text(&step.text), step.commands.iter().map(|it| self.command(it)).collect());
+        let commands =
+            step.commands.iter().map(|command| command.filled(|line| self.command(line))).collect();
+        let text = self.text(&step.text);
+        let instruction =
+            |node, text| Instruction { node, effect: step.effect, text, commands, logged: Vec::new() };
         match step.engine {
             Some(Engine::Start) => Step::start_engine(node),
             Some(Engine::Restart) => Step::restart_engine(node),
             None if step.replace_tasks => Step::update(&self.text("{service}"), text, [ServiceChange::Force]),
-            None if step.alternative => Step::Alternative { node, text, commands },
-            None => Step::Manual { node, text, commands },
+            None if step.alternative => Step::Alternative(instruction(node, text)),
+            None => Step::Manual(instruction(node, text)),
         }
     }
 }
@@ -206,7 +185,7 @@ pub(crate) fn filled(id: &str, site: Target, values: &[(&str, Value)]) -> Remedy
     let Entry::Remedy(table) = entry(id) else { unreachable!("{id} is no remedy") };
     let call = Call(site, values);
     let steps = table.step.iter().map(|step| call.step(step)).collect();
-    Remedy::new(call.text(&table.title), table.risk, call.text(&table.impact), steps)
+    Remedy::new(call.text(&table.title), call.text(&table.impact), steps)
 }
 
 /// What [`step!`] calls.

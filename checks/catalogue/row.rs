@@ -2,7 +2,7 @@
 
 use super::pattern::Text;
 use super::{Kind, Pattern, Place};
-use crate::{Condition, Severity};
+use crate::{Command, Condition, Effect, Severity};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
@@ -51,8 +51,13 @@ pub struct Row {
     pub remedy: String,
     /// Where to do it.
     pub on: Node,
+    /// What the remedy does to the swarm.
+    pub effect: Effect,
     /// The commands for it.
-    pub commands: Vec<String>,
+    pub commands: Vec<Command>,
+    /// Whether it is from a file of the user.
+    #[serde(skip)]
+    pub is_own: bool,
     /// Where the remedy can lose membership, state or data: what `explain` advises instead.
     pub harmless: Option<Harmless>,
     /// The line that the remedy writes at the top of the configuration, where the service has one config.
@@ -76,7 +81,7 @@ pub struct Harmless {
     pub remedy: String,
     /// The commands for it.
     #[serde(default)]
-    pub commands: Vec<String>,
+    pub commands: Vec<Command>,
 }
 
 /// One of several meanings of a text.
@@ -86,7 +91,7 @@ pub struct Meaning {
     /// The cause, as a sentence.
     pub cause: String,
     /// What shows whether it is this one.
-    pub commands: Vec<String>,
+    pub commands: Vec<Command>,
     /// What to do then, as a sentence.
     pub remedy: Option<String>,
     /// It comes first if any line of the text matches this.

@@ -2,6 +2,7 @@
 
 use super::found::fill;
 use super::{Found, KnownErrors, Place, Row};
+use crate::Command;
 
 impl KnownErrors {
     /// Checks one of its rows: each sample has to select it, and each placeholder has to be filled by a sample.
@@ -38,13 +39,24 @@ impl KnownErrors {
         }
         let found = row.samples.iter().map(|it| self.selected(row, it)).collect::<Result<Vec<_>, _>>()?;
         let mut unfilled = None;
-        let of_meanings =
-            row.meanings.iter().flat_map(|it| it.commands.iter().chain([&it.cause]).chain(&it.remedy));
-        let harmless = row.harmless.iter().flat_map(|it| it.commands.iter().chain([&it.remedy]));
-        let texts = [&row.cause, &row.title, &row.remedy].into_iter().chain(&row.commands);
-        for template in texts.chain(of_meanings).chain(harmless) {
+        let mut templates = vec![row.cause.clone(), row.title.clone(), row.remedy.clone()];
+        templates.extend(row.commands.iter().map(Command::line));
+        for meaning in &row.meanings {
+            templates.extend(
+                meaning
+                    .commands
+                    .iter()
+                    .map(Command::line)
+                    .chain([meaning.cause.clone()])
+                    .chain(meaning.remedy.clone()),
+            );
+        }
+        if let Some(harmless) = &row.harmless {
+            templates.extend(harmless.commands.iter().map(Command::line).chain([harmless.remedy.clone()]));
+        }
+        for template in &templates {
             fill(template, |name, _| {
-                if !place.values().contains(&name) && found.iter().all(|it| it.value(name).is_none()) {
+                if !place.values().contains(&name) && found.iter().all(|it| it.claim(name).is_none()) {
                     unfilled = Some(format!("no sample fills {{{name}}}"));
                 }
                 None

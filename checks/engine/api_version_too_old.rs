@@ -1,7 +1,8 @@
 use crate::catalogue::programs::{ApiClient, PROGRAMS};
 use crate::engine_version::EngineVersion;
 use crate::remedy::shell_quote;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Step, View};
+use crate::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, View};
+use facts::engine::EngineAction;
 use facts::service::Service;
 use facts::{Host, Seen, Why};
 
@@ -67,6 +68,7 @@ fn raise_version(host: &Host, service: &Service, (major, minor): Api) -> Remedy 
         format!("Raise DOCKER_API_VERSION of {}", service.name),
         vec![Step::manual(
             host.name.clone(),
+            Effect::RestartsTasks,
             "set a version that the engine accepts, also in the stack file",
             [format!("docker service update --env-add DOCKER_API_VERSION={major}.{minor} {name}")],
         )],
@@ -127,12 +129,15 @@ fn report(
     finding.remedy(Remedy::restarting_tasks(
         format!("Update the image of {}", service.name),
         vec![
-            Step::manual(&host.name, update, commands),
-            Step::Alternative {
-                node: host.name.clone().into(),
-                text: format!("or, on each node that runs it, {lower} and restart the engine"),
-                commands: vec![host.engine_service().command("restart")],
-            },
+            Step::manual(&host.name, Effect::RestartsTasks, update, commands),
+            Step::manual(
+                &host.name,
+                Effect::RestartsEngine,
+                format!("{lower} on each node that runs it, and restart the engine"),
+                None,
+            )
+            .running([EngineAction::Restart])
+            .instead(),
         ],
     ));
 }

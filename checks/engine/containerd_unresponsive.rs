@@ -1,7 +1,7 @@
 use super::exit_cause::containerd_cause;
 use super::exit_reason::containerd_exit;
 use crate::catalogue::{Kind, shows};
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, Step, Subject, View};
 use facts::Host;
 use facts::log::Line;
 
@@ -71,17 +71,14 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if let Some(exit) = containerd_exit(log).filter(|exit| line.is_some() || recent(exit))
         && let Some(cause) = containerd_cause(&log.lines, exit, host, view)
     {
-        let mut commands = cause.commands();
-        commands.push(host.engine_service().command("restart"));
         let summary = format!("dockerd (pid {}) cannot start containers: {}", dockerd.pid, cause.cause());
         out.report(subject, summary, Evidence::absent(engine, "no process containerd"))
             .with(Evidence::log(log, exit))
             .known_error(&cause)
             .remedy(Remedy::new(
                 cause.filled(&cause.row.title),
-                Risk::Manual,
                 "All tasks on this node restart.",
-                vec![Step::manual(&host.name, cause.remedy(), commands)],
+                vec![cause.step_on(&host.name), Step::restart_engine(&host.name)],
             ));
         return Ok(());
     }

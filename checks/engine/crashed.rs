@@ -6,7 +6,7 @@ use crate::engine_version::EngineVersion;
 use crate::model::engine::copied_log::is_copy;
 use crate::model::engine::regressions::fixed_panic;
 use crate::model::members::state_files::is_exhaustion;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Step, View};
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, View};
 use facts::log::{Line, Program};
 use facts::{Host, SignedDuration};
 
@@ -79,8 +79,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     finding.remedy(if oom {
         remedy!("engine/free-memory", host)
     } else if let Some(cause) = &exhausted {
-        let step = Step::manual(&host.name, cause.remedy(), cause.commands());
-        Remedy::by_hand(
+        let step = cause.step_on(&host.name);
+        Remedy::new(
             "Find out what exhausts the resources of dockerd",
             "An upgrade restarts all tasks on the node.",
             vec![step],

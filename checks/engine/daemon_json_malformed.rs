@@ -1,4 +1,4 @@
-use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, View};
+use crate::{Effect, Evidence, Findings, Judged, Remedy, Step, View};
 use facts::engine::DaemonJson;
 use facts::{Host, Why};
 
@@ -54,7 +54,6 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     out.report(host, summary, Evidence::line(seen, fault.line, line)).remedy(Remedy::new(
         "Correct the JSON syntax of daemon.json",
-        Risk::Safe,
         "None until the engine is started; a running engine keeps its configuration.",
         steps,
     ));
@@ -69,6 +68,7 @@ fn repair(host: &Host, file: &DaemonJson, place: &str) -> Step {
         }
         None => Step::manual(
             host.name.clone(),
+            Effect::Configures,
             format!("correct {} at {place}, then validate it with dockerd (23.0 and later)", file.path),
             ["dockerd --validate".into()],
         ),

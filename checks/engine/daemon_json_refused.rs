@@ -2,7 +2,7 @@ use super::directives::{DIRECTIVES, closest, directive, equally_close, flattened
 use super::exit_reason::exit_message;
 use crate::catalogue::{Kind, shows, sign};
 use crate::engine_version::EngineVersion;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Step, View};
+use crate::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, View};
 use facts::engine::{DaemonJson, Process};
 use facts::log::Line;
 use facts::{Host, Seen};
@@ -292,20 +292,29 @@ fn quote(seen: &Seen<Option<DaemonJson>>, file: &DaemonJson, key: &str, line: Op
 /// The edits, or the advice for a person where not every key can be edited.
 fn remedy(host: &Host, file: &DaemonJson, advice: &str, mut edits: Vec<Step>, alive: bool) -> Remedy {
     let start = if alive {
-        ("validate it with dockerd (23.0 and later)", "dockerd --validate".to_owned())
+        Step::manual(
+            &host.name,
+            Effect::Reads,
+            "validate it with dockerd (23.0 and later)",
+            ["dockerd --validate".to_owned()],
+        )
     } else {
-        ("start the engine", host.engine_service().command("start"))
+        Step::start_engine(&host.name)
     };
     let by_hand = vec![
-        Step::manual(&host.name, format!("in {}: {advice}", file.path), ["systemctl cat docker".into()]),
-        Step::manual(&host.name, start.0, [start.1]),
+        Step::manual(
+            &host.name,
+            Effect::Configures,
+            format!("in {}: {advice}", file.path),
+            ["systemctl cat docker".into()],
+        ),
+        start,
     ];
     if !edits.is_empty() && !alive {
         edits.push(Step::start_engine(&host.name));
     }
     Remedy::new(
         "Correct the options in daemon.json",
-        Risk::Safe,
         "None until the engine is started; a running engine keeps its configuration.",
         if edits.is_empty() { by_hand } else { edits },
     )

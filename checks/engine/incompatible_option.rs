@@ -1,6 +1,6 @@
 //! What the checks of options that swarm mode refuses have in common.
 
-use crate::{Evidence, Remedy, Risk, Step};
+use crate::{Evidence, Remedy, Step};
 use facts::engine::DaemonJson;
 use facts::swarm::LocalState;
 use facts::{Gap, Host, Seen};
@@ -34,7 +34,6 @@ pub(super) fn change(host: &Host, by_flag: bool, key: &str, json: &str) -> Step 
 /// The change with the step that loads it. `impact` is that of a start or a restart.
 pub(super) fn loaded(title: &'static str, impact: &'static str, change: Step, load: Option<Step>) -> Remedy {
     let is_safe = matches!(load, None | Some(Step::ReloadEngine { .. }));
-    let (risk, impact) =
-        if is_safe { (Risk::Safe, "Running tasks are not affected.") } else { (Risk::Disruptive, impact) };
-    Remedy::new(title, risk, impact, [change].into_iter().chain(load).collect())
+    let impact = if is_safe { "Running tasks are not affected." } else { impact };
+    Remedy::new(title, impact, [change].into_iter().chain(load).collect())
 }

@@ -109,7 +109,7 @@ fn limit_logs(host: &Host, disk: &Disk, logs: &[&ContainerLog]) -> Remedy {
     }
     let impact =
         "The lines of the log are deleted permanently. A service that gets a limit restarts its tasks.";
-    Remedy::by_hand(format!("Empty the container log that fills {}", disk.path), impact, steps)
+    Remedy::new(format!("Empty the container log that fills {}", disk.path), impact, steps)
 }
 
 fn remedy(host: &Host, folder: &str, read_only: bool) -> Remedy {

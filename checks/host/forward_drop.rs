@@ -5,7 +5,9 @@ use super::firewall::rule_owner::{BanProgram, RuleOwner, render};
 use crate::model::networks::gateway_bridge::{GATEWAY, working};
 use crate::phrase::joined;
 use crate::remedy::shell_quote;
-use crate::{Evidence, Findings, FirewallChange, Judged, Remedy, Severity, Step, Subject, Target, View};
+use crate::{
+    Effect, Evidence, Findings, FirewallChange, Judged, Remedy, Severity, Step, Subject, Target, View,
+};
 use facts::firewall::{Direction, Flow, Location, Outcome, Ruleset, evaluate, evaluate_on_bridge};
 use facts::host::Protocol;
 use facts::{Host, Seen};
@@ -246,7 +248,7 @@ fn change_firewall(host: &Host, text: &'static str, changes: Result<Vec<Firewall
     let node = host.name.clone();
     let step = match changes {
         Ok(changes) => Step::ChangeFirewall { node: node.into(), text: text.into(), changes },
-        Err(command) => Step::manual(node, text, [command]),
+        Err(command) => Step::manual(node, Effect::ChangesTraffic, text, [command]),
     };
     remedy!("host/allow-forwarding", host).then([step])
 }

@@ -3,7 +3,7 @@ use super::firewall::forwarding::{Forwarding, published};
 use super::firewall::rule_owner::render;
 use crate::model::engine::ipvs_family::unknown_family;
 use crate::phrase::joined;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Step, View};
+use crate::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, View};
 use facts::Host;
 use facts::balancer::Sandbox;
 use facts::firewall::{Expr, Field, Outcome, Rule, Ruleset, Table, Verdict, conditions, evaluate};
@@ -147,8 +147,14 @@ fn order(host: &Host, ports: &BTreeSet<u16>, out: &mut Findings<'_>) -> Judged {
 }
 
 fn remedy(host: &Host, before: Option<&'static str>) -> Remedy {
-    let before = before
-        .map(|text| Step::manual(&host.name, text, ["docker version --format '{{.Server.Version}}'".into()]));
+    let before = before.map(|text| {
+        Step::manual(
+            &host.name,
+            Effect::RestartsEngine,
+            text,
+            ["docker version --format '{{.Server.Version}}'".into()],
+        )
+    });
     remedy!("host/restore-ingress-rules", host)
         .then(before.into_iter().chain([Step::restart_engine(&host.name)]))
 }

@@ -2,7 +2,7 @@ use super::kernel_log::contains;
 use super::packages::missing_module_steps;
 use crate::catalogue::{Kind, shows};
 use crate::model::engine::ipvs_family::unknown_family;
-use crate::{Evidence, Findings, Judged, Step, View};
+use crate::{Effect, Evidence, Findings, Judged, Step, View};
 use facts::Host;
 use facts::join_progress::since_start;
 use facts::log::{Level, Line};
@@ -50,7 +50,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let conntrack = lines.iter().rev().find(|line| contains(line, CONNTRACK));
     host.os.get()?;
     let node = || host.name.clone();
-    let manual = |text: &str, commands: Vec<String>| Step::manual(node(), text, commands);
+    let manual = |text: &str, commands: Vec<String>| Step::manual(node(), Effect::Varies, text, commands);
     let (cause, what, mut steps) = if let Some((line, module)) = part {
         (line, format!("kernel module {module} is not available"), missing_module_steps(host, module))
     } else if let Some(line) = conntrack {

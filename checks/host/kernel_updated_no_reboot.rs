@@ -15,6 +15,8 @@ check! {
     /// this node fails.
     ///
     /// ## How to fix it
+    /// The node has to boot the installed kernel.
+    ///
     /// Drain the node (`docker node update --availability drain`), reboot it, and activate it again.
     ///
     /// ## When it is wrong

@@ -1,5 +1,6 @@
 //! Package commands that fit the distribution of a node.
 
+use crate::Effect;
 use crate::Step;
 use crate::remedy::shell_quote;
 use facts::Host;
@@ -94,7 +95,8 @@ pub(super) fn missing_module_steps(host: &Host, module: &str) -> Vec<Step> {
     } else {
         "install the remaining modules of the running kernel".to_owned()
     };
-    let mut steps = vec![Step::manual(node(), text, package.command.into_iter())];
+    let effect = if package.reboot { Effect::EmptiesNode } else { Effect::Configures };
+    let mut steps = vec![Step::manual(node(), effect, text, package.command.into_iter())];
     if !package.reboot {
         steps.push(Step::LoadModule { node: node().into(), module: module.into() });
     }

@@ -65,6 +65,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let shown = format!("the node certificate: O={}, OU={}", certificate.organisation, certificate.unit);
         finding.with(Evidence::value(seen, shown));
     }
-    finding.remedy(leave_first(host));
+    let has_arrived = swarm.state == LocalState::Active && target.is_some() && target == cluster.as_ref();
+    finding.remedy(if has_arrived { remedy!("join/stay", host) } else { leave_first(host) });
     Ok(())
 }

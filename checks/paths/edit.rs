@@ -4,7 +4,7 @@ use super::Caller;
 use crate::remedy::shell_quote;
 use crate::service_change::update_command;
 use crate::service_edit::{create_config, edit_config, mounted};
-use crate::{ServiceChange, Step, View};
+use crate::{Effect, ServiceChange, Step, View};
 use facts::connection::FileLine;
 use facts::service::ConfigFile;
 
@@ -16,7 +16,7 @@ pub(super) fn edit(owner: &Caller<'_>, at: &FileLine, new: &str, view: &View<'_>
     if let Some(source) = source {
         let command = format!("sed -i {} {}", shell_quote(&script), shell_quote(source));
         let again = restart(owner, "restart it with the changed file".into());
-        return vec![Step::manual(owner.node(), write(source), [command]), again];
+        return vec![Step::manual(owner.node(), Effect::Configures, write(source), [command]), again];
     }
     if let Some(config) = owner.service.and_then(|it| it.configs.iter().find(|it| it.path == *path)) {
         let text = format!(
@@ -24,26 +24,30 @@ pub(super) fn edit(owner: &Caller<'_>, at: &FileLine, new: &str, view: &View<'_>
             write(path),
             config.name
         );
-        return vec![Step::on_manager(text, edit_config(owner.name, config, &script))];
+        return vec![Step::on_manager(Effect::RestartsTasks, text, edit_config(owner.name, config, &script))];
     }
     let on_manager =
         owner.container.filter(|(_, node)| owner.service.is_some() && view.manager().as_ref() == Some(node));
     let Some((container, node)) = on_manager else {
-        return vec![Step::on_manager(format!("{}, and deploy it again", write(path)), None)];
+        return vec![Step::on_manager(
+            Effect::RestartsTasks,
+            format!("{}, and deploy it again", write(path)),
+            None,
+        )];
     };
     let name = format!("{}-{}", owner.name, path.rsplit('/').next().unwrap_or_default());
     let read = format!("docker cp {} - | tar xO", shell_quote(&format!("{}:{path}", container.name)));
     let file = ConfigFile { path: path.clone(), mode: 0o555, ..ConfigFile::default() };
     let text = format!("{}, and build the image again; until then a config covers the file", write(path));
     let update = update_command(format!("--config-add {}", mounted(&name, &file)), owner.name);
-    vec![Step::manual(node, text, [create_config(&read, &script, &name), update])]
+    vec![Step::manual(node, Effect::RestartsTasks, text, [create_config(&read, &script, &name), update])]
 }
 
 /// The step that replaces the container.
 pub(super) fn restart(owner: &Caller<'_>, text: String) -> Step {
     let name = shell_quote(owner.name);
     match owner.is_plain() {
-        true => Step::manual(owner.node(), text, [format!("docker restart {name}")]),
+        true => Step::manual(owner.node(), Effect::RestartsTasks, text, [format!("docker restart {name}")]),
         false => Step::update(owner.name, text, [ServiceChange::Force]),
     }
 }

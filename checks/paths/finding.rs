@@ -1,7 +1,7 @@
 //! A broken path as a finding: its sentence and its evidence.
 
 use super::listening::{self, Deaf};
-use super::remedy::{is_internal, is_scaled_down, network_of, remedy};
+use super::remedy::{is_internal, is_scaled_down, network_of, remedy, rests_on_claim};
 use super::{Fault, Trace};
 use crate::{Condition, Confidence, Evidence, Finding, Findings, Subject, View};
 use facts::connection::Origin;
@@ -89,6 +89,9 @@ pub(crate) fn report<'f>(
         | Fault::Gone(..)
         | Fault::Shadowed(..) => finding,
     };
+    if rests_on_claim(trace, fault) {
+        finding.confidence(Confidence::Medium);
+    }
     finding.remedy(remedy(trace, fault, view))
 }
 
@@ -117,7 +120,10 @@ fn named(trace: &Trace<'_, '_>) -> String {
         Origin::Argument => format!("{client}: its command names {dependency}"),
         Origin::File { at, .. } => format!("{client}: {}:{} names {dependency}", at.path, at.line),
         Origin::Label => format!("{client}: a label routes to {dependency}"),
-        Origin::Output | Origin::Socket | Origin::Asked => format!("{client} connects to {dependency}"),
+        Origin::Output => {
+            format!("only the output of {client} names {dependency}; no setting that was read does")
+        }
+        Origin::Socket | Origin::Asked => format!("{client} connects to {dependency}"),
     }
 }
 

@@ -6,7 +6,7 @@ use crate::catalogue::programs::PROGRAMS;
 use crate::model::apps::loopback_servers::loopback_server;
 use crate::model::tasks::task_slots::listed;
 use crate::remedy::{shell_line, shell_quote};
-use crate::{Remedy, Step, View};
+use crate::{Effect, Remedy, Step, View};
 pub(crate) use facts::connection::sockets;
 use facts::host::{Listener, Owner};
 use facts::service::Service;
@@ -97,11 +97,16 @@ pub(crate) fn listen_everywhere(
     view: &View<'_>,
 ) -> Remedy {
     let title = format!("Make {name} listen on 0.0.0.0:{port}");
+    let impact = format!(
+        "The tasks of the service restart. Everything on its networks can then connect to port {port}."
+    );
     let option = service.and_then(|service| unbound(service, port));
     if let Some(owner) = Caller::called(name, view).filter(|_| option.is_none())
         && let Some(line) = owner.read.and_then(|(client, _)| client.loopback.as_ref())
     {
-        return Remedy::restarting_tasks(title, edit(&owner, line, "0.0.0.0", view));
+        let mut steps = edit(&owner, line, "0.0.0.0", view).into_iter();
+        let opening = steps.next().map(|step| step.with_effect(Effect::GrantsAccess));
+        return Remedy::new(title, impact, opening.into_iter().chain(steps).collect());
     }
     let setting =
         PROGRAMS.bind_settings.iter().find(|(of, _)| program.starts_with(*of)).map(|(_, it)| it.as_str());
@@ -119,7 +124,11 @@ pub(crate) fn listen_everywhere(
         "let the program listen on all addresses{}, in the stack file too",
         setting.unwrap_or_default()
     );
-    Remedy::restarting_tasks(title, vec![Step::update_by_hand(name, text, option)])
+    Remedy::new(
+        title,
+        impact,
+        vec![Step::update_by_hand(name, text, option).with_effect(Effect::GrantsAccess)],
+    )
 }
 
 /// Whether the settings of a service have the loopback address with this port where a program takes the address that it binds.

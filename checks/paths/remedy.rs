@@ -8,7 +8,7 @@ use crate::model::networks::free_subnet::free_subnet;
 use crate::model::networks::network_names::network_name;
 use crate::remedies::larger_subnet::with_subnet;
 use crate::remedy::{shell_line, shell_quote};
-use crate::{Remedy, Risk, ServiceChange, Step, Target, View};
+use crate::{Effect, Remedy, ServiceChange, Step, Target, View};
 use facts::connection::{FileLine, Origin, Proxy};
 use facts::host::Address;
 use facts::service::Service;
@@ -32,7 +32,31 @@ pub(super) fn network_of(trace: &Trace<'_, '_>, view: &View<'_>) -> Option<Strin
     service.networks.iter().rev().max_by_key(fits).map(|id| network_name(id, view))
 }
 
+/// Whether only the output of the client says that it needs what the remedy would give it.
+pub(super) fn rests_on_claim(trace: &Trace<'_, '_>, fault: &Fault<'_>) -> bool {
+    let dependency = trace.dependency;
+    match fault {
+        // The engine confirms that the address is vacant, and the remedy has no value of the line.
+        Fault::Gone(..) => false,
+        _ if dependency.origin == Origin::Output => true,
+        // These remedies open a port.
+        Fault::OfNode(_) => dependency.port_is_logged,
+        // A server with a single port can only be meant to be reached there. One of several may be for its administrator.
+        Fault::Refused(task, Some(Deaf::Elsewhere(_))) if dependency.port_is_logged => {
+            let announced = trace.server.as_ref().map_or(&[][..], |server| server.announced);
+            let listeners = task.netns.map_or(announced, |netns| &netns.listeners);
+            listening::sockets(listeners).any(|socket| Some(socket.port) != dependency.port)
+        }
+        _ => false,
+    }
+}
+
 pub(super) fn remedy(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
+    let remedy = cure(trace, fault, view);
+    if rests_on_claim(trace, fault) { remedy.on_claim() } else { remedy }
+}
+
+fn cure(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
     let (client, to) = (trace.caller.name, trace.dependency);
     let (server, service) =
         trace.server.as_ref().map_or(("", None), |Server { name, service, .. }| (*name, *service));
@@ -129,7 +153,8 @@ pub(super) fn remedy(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) 
             } else {
                 format!("getent hosts {host}")
             };
-            remedy!("paths/try-from-node", trace.caller.node(), client, to).running([command])
+            remedy!("paths/try-from-node", trace.caller.node(), client, to)
+                .running((to.origin != Origin::Output).then_some(command))
         }
     }
 }
@@ -153,7 +178,9 @@ fn attach(trace: &Trace<'_, '_>, view: &View<'_>) -> Remedy {
     let (title, steps) =
         (format!("Attach {client} to the network {network}"), create.into_iter().chain([attach]).collect());
     match (plain, usable) {
-        (Some(_), Some(_)) => Remedy::new(title, Risk::Safe, "Nothing restarts.", steps),
+        (Some(_), Some(_)) => {
+            Remedy::new(title, format!("{client} can then reach everything on {network}."), steps)
+        }
         _ => Remedy::restarting_tasks(title, steps),
     }
 }
@@ -172,6 +199,11 @@ fn own_proxy<'a>(trace: &Trace<'_, '_>, view: &View<'a>) -> Option<&'a Service> 
 /// Gives the server the name that the client uses, which works wherever that name is written.
 fn alias(trace: &Trace<'_, '_>, server: &Service, view: &View<'_>) -> Option<Remedy> {
     let (own, host) = (trace.caller.networks(), trace.dependency.host.trim_start_matches("tasks."));
+    // A name that only the output has could be that of any other host, whose traffic the server would then get.
+    let is_own_name = server.name.ends_with(&format!("_{host}"));
+    if trace.dependency.origin == Origin::Output && !is_own_name {
+        return None;
+    }
     let id = server.networks.iter().find(|id| own.contains(&id.as_str()))?;
     let present = server.network_aliases.iter().filter(|(on, _)| on == id).map(|(_, alias)| alias.as_str());
     let aliases: String = present.chain([host]).map(|alias| format!(",alias={alias}")).collect();
@@ -223,7 +255,11 @@ pub(crate) fn readdress(trace: &Trace<'_, '_>, host: &str, port: Option<u16>, vi
             vec![Step::update(name.unwrap_or_default(), "set the port in the label", Vec::from_iter(change))]
         }
         Origin::Output | Origin::Socket | Origin::Asked => {
-            vec![Step::on_manager(format!("write {new} where the configuration of {client} has {old}"), None)]
+            vec![Step::on_manager(
+                Effect::RestartsTasks,
+                format!("write {new} where the configuration of {client} has {old}"),
+                None,
+            )]
         }
     };
     Remedy::restarting_tasks(format!("Point {client} at {new}"), steps)

@@ -33,7 +33,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .ports
             .iter()
             .filter(|port| port.ingress)
-            .map(|port| publish_in_host_mode(&service.name, port, port.published, port.target));
+            .flat_map(|port| publish_in_host_mode(&service.name, port, port.published, port.target, &[]));
         let summary = format!(
             "{} sees addresses of the ingress network instead of the addresses of its clients",
             service.name

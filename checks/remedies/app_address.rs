@@ -2,7 +2,7 @@
 
 use crate::model::apps::app_member::Member;
 use crate::remedy::shell_quote;
-use crate::{Remedy, ServiceChange, Step, Target, View};
+use crate::{Effect, Remedy, ServiceChange, Step, Target, View};
 use facts::app::{Origin, Setting};
 
 /// The remedy: `fix` is the setting with its value, and `verb` what the application does with the address. In the `variables` that
@@ -32,7 +32,8 @@ pub(crate) fn edit_mounted(
     let command = format!("sed -i.bak '{line}s/=.*/={host}/' {}", shell_quote(&mount.source));
     let text = format!("in {}, line {line}, set {}={host}", mount.source, setting.name);
     let node = member.host(view)?.name.clone();
-    (is_plain && path.ends_with(".properties")).then(|| Step::manual(node, text, [command]))
+    (is_plain && path.ends_with(".properties"))
+        .then(|| Step::manual(node, Effect::Configures, text, [command]))
 }
 
 /// The step after which the tasks have read their files again.

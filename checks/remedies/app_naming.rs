@@ -5,7 +5,7 @@ use super::host_entry::remove_entry;
 use crate::model::apps::app_member::Member;
 use crate::remedy::shell_quote;
 use crate::service_edit::{edit_command, edit_config};
-use crate::{Remedy, ServiceChange, Step, Target, View};
+use crate::{Effect, Remedy, ServiceChange, Step, Target, View};
 use facts::app::{Addressing, HostSetting, Origin, SERVICE_NAME, Setting};
 
 /// Gives each task a unique hostname and puts it into these settings.
@@ -81,10 +81,10 @@ pub(crate) fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], view
             Step::update_by_hand(member.service, format!("{text}, in the stack file too"), options.join(" "))
         }
         (true, true) if !steps.is_empty() => restart(member.service),
-        (true, _) => Step::manual(node, text, None),
+        (true, _) => Step::manual(node, Effect::RestartsTasks, text, None),
         (false, true) => Step::update(member.service, text, changes),
         // Half of it would leave the application between two names. A manager may know the other half.
-        (false, false) if member.spec.is_none() => Step::on_manager(text, None),
+        (false, false) if member.spec.is_none() => Step::on_manager(Effect::RestartsTasks, text, None),
         (false, false) => Step::update(member.service, text, changes).by_hand(),
     };
     steps.push(step);
@@ -106,7 +106,8 @@ fn in_config(member: &Member<'_>, host_setting: &HostSetting, name: &str) -> Opt
     let template = if name.contains("{{.") { ", with template_driver: golang" } else { "" };
     let text =
         format!("write {name} in line {line} of the config {}; in its source too{template}", config.name);
-    is_plain.then(|| Step::on_manager(text, edit_config(member.service, config, &script)))
+    is_plain
+        .then(|| Step::on_manager(Effect::RestartsTasks, text, edit_config(member.service, config, &script)))
 }
 
 /// The option of `docker service update` that gives these arguments new values. `None` where the place of a value is not certain.
@@ -133,6 +134,7 @@ fn own_address(member: &Member<'_>, host_settings: &[&HostSetting], view: &View<
     let manual = |text| {
         Step::manual(
             Target::manager(view.manager()),
+            Effect::RestartsTasks,
             text,
             member.spec.map(|_| format!("docker service inspect --pretty {}", shell_quote(service))),
         )

@@ -1,6 +1,6 @@
 //! Fits the remedies that checks write to the nodes that were examined.
 
-use crate::{Finding, Step, Subject, Target, View};
+use crate::{Command, Effect, Finding, Remedy, Risk, ServiceChange, Step, Subject, Target, View};
 use facts::Snapshot;
 
 /// Gives each step its manager, and the commands of the service manager of its node.
@@ -18,7 +18,49 @@ pub fn fit_remedies(found: &mut [Finding], snapshot: &Snapshot) {
             step.fit_update(view);
             fit_service_manager(step, view);
         }
+        state_impact(remedy, view);
     }
+}
+
+/// Says what the steps break or expose, where the check has not.
+fn state_impact(remedy: &mut Remedy, view: &View<'_>) {
+    let effect = remedy.effect();
+    if remedy.impact.is_empty() && effect != Effect::GrantsAccess {
+        remedy.warn(match effect {
+            Effect::Reads => "These commands change nothing.",
+            Effect::Configures => "Running tasks are not affected.",
+            _ => effect.warning().unwrap_or("The effect depends on what you change."),
+        });
+    }
+    let mut warnings = Vec::new();
+    for step in &mut remedy.steps {
+        let Step::UpdateService { service, changes, .. } = step else { continue };
+        let mut opens_internal = false;
+        for change in changes {
+            if let ServiceChange::Network(network) = change {
+                opens_internal |= is_internal(network, view);
+                let kind = if opens_internal { "internal network" } else { "network" };
+                warnings.push(format!("{service} can then reach everything on the {kind} {network}."));
+            }
+        }
+        // Someone closed that network on purpose, so a person has to open it.
+        if opens_internal {
+            *step = step.by_hand();
+        }
+    }
+    if warnings.is_empty() && remedy.steps.iter().any(|step| step.effect() == Effect::GrantsAccess) {
+        warnings.extend(Effect::GrantsAccess.warning().map(str::to_owned));
+    }
+    let alternative = remedy.steps.iter().filter(|step| step.is_alternative()).map(Step::effect).max();
+    if let Some(risk) = alternative.map(Effect::risk).filter(|risk| *risk > effect.risk().max(Risk::Manual)) {
+        warnings.push(format!("The alternative is {}.", risk.as_str()));
+    }
+    warnings.iter().for_each(|warning| remedy.warn(warning));
+}
+
+fn is_internal(name: &str, view: &View<'_>) -> bool {
+    let lists = view.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok());
+    lists.flat_map(|networks| networks.iter()).any(|network| network.name == name && network.internal)
 }
 
 fn fit_service_manager(step: &mut Step, view: &View<'_>) {
@@ -29,9 +71,11 @@ fn fit_service_manager(step: &mut Step, view: &View<'_>) {
         Step::ReloadEngine { service, .. }
         | Step::StartEngine { service, .. }
         | Step::RestartEngine { service, .. } => *service = own,
-        Step::Manual { commands, .. } | Step::Alternative { commands, .. } => {
-            for command in commands {
-                *command = own.instead_of(command);
+        Step::Manual(instruction) | Step::Alternative(instruction) => {
+            for command in &mut instruction.commands {
+                if let Command::Engine { service, .. } = command {
+                    service.clone_from(&own);
+                }
             }
         }
         _ => {}

@@ -1,20 +1,20 @@
 //! Publishing a port on the nodes that run a task, without the routing mesh.
 
 use crate::port_option;
-use crate::remedy::shell_quote;
+
 use facts::service::PublishedPort;
 use std::fmt::Display;
 
-/// The command that replaces `old` with a port in host mode.
+/// The commands that replace `old` with a port in host mode, and leave the ports in `kept` as they are.
 pub(crate) fn publish_in_host_mode(
     service: &str,
     old: &PublishedPort,
     published: impl Display,
     target: u16,
-) -> String {
-    let removed = port_option::removed(old);
+    kept: &[PublishedPort],
+) -> Vec<String> {
     let added = port_option::added_at(&PublishedPort { ingress: false, target, ..*old }, published);
-    format!("docker service update --publish-rm {removed} --publish-add {added} {}", shell_quote(service))
+    port_option::replace(service, old, Some(added), kept)
 }
 
 #[cfg(test)]
@@ -30,7 +30,7 @@ mod tests {
             (false, Protocol::Tcp, "mode=host,target=53"),
         ] {
             let old = PublishedPort { protocol: Some(protocol), published: 5353, target: 53, ingress };
-            let command = publish_in_host_mode("dns", &old, old.published, old.target);
+            let command = publish_in_host_mode("dns", &old, old.published, old.target, &[]).concat();
             assert!(command.contains(&format!("--publish-rm {removed} ")), "{command}");
         }
     }

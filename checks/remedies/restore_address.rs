@@ -2,7 +2,7 @@
 
 use crate::model::members::local_addresses::uplink_address;
 use crate::remedy::shell_quote;
-use crate::{Evidence, Remedy, Risk, Step, View};
+use crate::{Evidence, Remedy, Step, View};
 use facts::host::{Address, Interface, NeighbourState};
 use facts::{Host, NodeName};
 use std::net::IpAddr;
@@ -96,7 +96,6 @@ pub(crate) fn move_address_back(
 pub(crate) fn give_addresses_back(moved: impl IntoIterator<Item = (NodeName, IpAddr)>) -> Remedy {
     Remedy::new(
         "Give each node the address that it joined with",
-        Risk::Manual,
         "The hosts restart. The managers keep their state, and elect a leader once most have their old address.",
         moved.into_iter().map(|(node, addr)| step!("shared/give-address-back", node, addr)).collect(),
     )

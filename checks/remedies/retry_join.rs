@@ -4,7 +4,7 @@ use super::rejoin::join_command;
 use crate::catalogue::{Kind, Node};
 use crate::model::links::open_port::{Frontend, allow, node_ports};
 use crate::model::members::join_failure::JoinFailure;
-use crate::{Flow, Remedy, Risk, Step, Target};
+use crate::{Effect, Flow, Remedy, Step, Target};
 use facts::Host;
 use facts::swarm::{DATA_PATH_PORT, LocalState};
 use std::net::SocketAddr;
@@ -27,23 +27,30 @@ pub(crate) fn retry_join(
     // A firewall that lacks the port of the managers usually lacks the others, too: the node would join, and reach no task.
     let others = || node_ports(DATA_PATH_PORT).map(|port| allow(port, host));
     let is_blocked = failure.error.is(Kind::BlockedPort);
-    let commands = match is_blocked {
-        true => [allow(Flow::tcp(port.unwrap_or(2377)), host)].into_iter().chain(others()).collect(),
-        false => failure.error.commands(),
+    let first = if is_blocked {
+        let commands = [allow(Flow::tcp(port.unwrap_or(2377)), host)].into_iter().chain(others());
+        Step::manual(on, Effect::Configures, failure.error.remedy(), commands)
+    } else {
+        failure.error.step_on(on)
     };
     let leaves = matches!(state, Some(LocalState::Pending | LocalState::Error));
     // With another error the address that was dialled may be the mistake.
     let through = manager.filter(|_| is_blocked).and_then(|addr| addr.parse().ok());
-    let mut steps = vec![Step::manual(on, failure.error.remedy(), commands)];
+    let mut steps = vec![first];
     if is_blocked && failure.error.row.on == Node::Manager && Frontend::of(host).is_some() {
-        steps.push(Step::manual(host, "open the ports of a node in the firewall here", others()));
+        steps.push(Step::manual(
+            host,
+            Effect::Configures,
+            "open the ports of a node in the firewall here",
+            others(),
+        ));
     }
     steps.extend(join_again(host, leaves, through, failure.as_manager));
-    let (risk, impact) = match leaves {
-        true => (Risk::Disruptive, "Leaving stops the tasks of this node and deletes its swarm state."),
-        false => (Risk::Safe, "Running tasks are not affected."),
-    };
-    Remedy::new("Fix the cause, then join again", risk, impact, steps)
+    let mut remedy = Remedy::from_steps("Fix the cause, then join again", steps);
+    if leaves {
+        remedy.warn("Leaving stops the tasks of this node and deletes its swarm state.");
+    }
+    remedy
 }
 
 /// Joins once more. A host that `leaves` first still has the state of its failed join.
@@ -57,6 +64,6 @@ pub(crate) fn join_again(
     let text = format!(
         "join with the token and the address that `docker swarm join-token {role}` prints on a manager"
     );
-    let join = Step::manual(host, text, [join_command(None, through)]);
+    let join = Step::manual(host, Effect::StartsTasks, text, [join_command(None, through)]);
     leaves.then(|| step!("shared/end-failed-join", host)).into_iter().chain([join]).collect()
 }

@@ -2,7 +2,7 @@ use super::start_error::start_step;
 use crate::catalogue::{Found, Kind, Place, first_sign};
 use crate::model::tasks::missing_image::is_missing_image;
 use crate::model::tasks::present::got_to_its_image;
-use crate::{Evidence, Findings, Judged, Step, Subject, Target, View};
+use crate::{Effect, Evidence, Findings, Judged, Step, Subject, Target, View};
 use facts::Host;
 use facts::log::Line;
 use facts::service::Service;
@@ -116,7 +116,7 @@ fn failure(line: &Line, host: &Host, view: &View<'_>) -> Option<Failure> {
                 Some(known) => (known.cause(), known.remedy()),
                 None => (error.to_owned(), "fix what the error names".to_owned()),
             };
-            let step = Step::manual(node(), text, None);
+            let step = Step::manual(node(), Effect::Varies, text, None);
             Some(Failure { state: format!("its image cannot be pulled: {why}"), step, known })
         }
         "fatal task error" if !is_end_of_program(error) => {

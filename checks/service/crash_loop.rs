@@ -142,7 +142,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 finding.known_error(failing.error());
                 failing.remedy(&service.name, &service.health_test)
             }
-            None => exit.remedy(node).unwrap_or_else(|| remedy(service, last, is_examined)),
+            None => exit.remedy(node, view).unwrap_or_else(|| remedy(service, last, is_examined)),
         };
         if is_given_up && late.is_none() {
             remedy.steps.push(step!("service/start-given-up", Target::AnyManager, service = service.name));

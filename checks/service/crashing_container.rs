@@ -1,5 +1,6 @@
 use crate::catalogue::{Kind, shows};
 use crate::model::tasks::last_words::{exited, explained, last_lines, last_words};
+use crate::steps::Writer;
 use crate::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
 use facts::Host;
 use facts::log::Line;
@@ -53,8 +54,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let container = exited(view, |exited| exited.service.as_str() == id);
         let killed = shows(Kind::Unhealthy, last.error()) || last.error().contains("(137)");
-        let cause =
-            container.filter(|_| !killed).and_then(|(_, exited)| explained(&exited.lines, view.errors));
+        let cause = container
+            .filter(|_| !killed)
+            .and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, view.errors));
         let service = name_of(id, host, container.map(|(_, exited)| exited.name.as_str()));
         let quoted = container.filter(|_| !killed).map(|(_, exited)| last_words(exited)).unwrap_or_default();
         let why = cause.as_ref().map(|cause| format!(": {}", cause.error.cause())).unwrap_or(quoted);
@@ -71,7 +73,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             Some(cause) => {
                 let step = cause.error.with("service", &service).step(host);
                 let ask = step.commands().is_empty().then_some(ask);
-                remedy!("service/stop-crashing", host, service).then([step]).then(ask)
+                remedy!("service/stop-crashing", host, service).then([step]).on_claim().then(ask)
             }
             None => remedy!("service/stop-crashing", host, service)
                 .then([step!("service/read-container", host, id), ask]),

@@ -4,6 +4,7 @@ use crate::model::apps::workload::is_stateful;
 use crate::model::tasks::last_words::{Explained, explained, last_error};
 use crate::paths::listening::sockets;
 use crate::paths::{Caller, Trace, callers};
+use crate::steps::Writer;
 use crate::{Confidence, Findings, Judged, Severity, Subject, Target, View};
 use facts::SignedDuration;
 use facts::connection::{Client, Failure};
@@ -64,8 +65,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let because = found.as_ref().map(|it| format!(", because {}", it.clause)).unwrap_or_default();
         let summary = format!("{name} {state}: {}{because}", cause.error.cause());
         let finding = out.report(Subject::Service(name.to_owned()), summary, caller.evidence(shown));
-        let own =
-            || cause.remedy(format!("Fix the error that {name} logs"), name, caller.service, caller.node());
+        let own = || {
+            cause.remedy(format!("Fix the error that {name} logs"), name, caller.service, caller.node(), view)
+        };
         finding
             .confidence(Confidence::Medium)
             .known_error(&cause.error)
@@ -145,13 +147,12 @@ fn known_error<'a>(
             .any(|kind| cause.error.is(kind))
     };
     // A database logs the errors of its clients.
-    let repeated =
-        explained(&client.repeated, view.errors).filter(|it| is_own(it) || !is_database(caller, view));
+    let repeated = explained(&client.repeated, Writer::Running, view.errors)
+        .filter(|it| is_own(it) || !is_database(caller, view));
     let once = || {
-        client
-            .errors
-            .iter()
-            .find_map(|line| explained(std::slice::from_ref(line), view.errors).filter(is_own))
+        client.errors.iter().find_map(|line| {
+            explained(std::slice::from_ref(line), Writer::Running, view.errors).filter(is_own)
+        })
     };
     repeated.map(|it| (it, true)).or_else(|| Some((once()?, false)))
 }

@@ -4,6 +4,7 @@ use super::reasons::{Needed, Reason, correct_file, needed, reason, refusing};
 use crate::model::tasks::last_update::{SuspectUpdate, changes};
 use crate::model::tasks::last_words::{Explained, exited, explained, is_killed, last_lines, last_words};
 use crate::remedies::roll_back::roll_back;
+use crate::steps::Writer;
 use crate::{Finding, Remedy, Target, View};
 use facts::Seen;
 use facts::app::{Apps, Exited};
@@ -31,7 +32,7 @@ impl<'a> Exit<'a> {
     ) -> Self {
         let container = container(tasks, view);
         let is_killed = tasks.first().is_some_and(|task| is_killed(task));
-        let cause = container.and_then(|(_, exited)| explained(&exited.lines, view.errors));
+        let cause = container.and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, view.errors));
         let cause = cause.filter(|cause| !is_killed || also(cause));
         let needed = cause.as_ref().and_then(|cause| needed(cause, service, view));
         let reason = cause.as_ref().and_then(|cause| reason(cause, service, view));
@@ -85,7 +86,7 @@ impl<'a> Exit<'a> {
     }
 
     /// The remedy for the cause, else for the file that the error names, else for the update that came before. `node` ran the task.
-    pub(super) fn remedy(self, node: Target) -> Option<Remedy> {
+    pub(super) fn remedy(self, node: Target, view: &View<'_>) -> Option<Remedy> {
         let Self { service, container, is_killed, cause, needed, reason, update } = self;
         let name = &service.name;
         // The place in a file says more than a row without a command.
@@ -94,7 +95,7 @@ impl<'a> Exit<'a> {
         let way_back = update.as_ref().filter(|it| is_vague && it.is_cause).map(|_| roll_back(service).steps);
         let of_cause = || {
             let remedy =
-                cause?.remedy(format!("Stop {name} from crashing"), name, Some(service), node.clone());
+                cause?.remedy(format!("Stop {name} from crashing"), name, Some(service), node.clone(), view);
             Some(remedy.then(way_back.into_iter().flatten()))
         };
         let of_file = || correct_file(&container.filter(|_| !is_killed)?.1.lines, service, &node);

@@ -2,7 +2,7 @@ use crate::catalogue::{Found, Place, When};
 use crate::model::tasks::task_slots::{lacks_image, listed, nodes_of, seconds_since, slots};
 use crate::remedies::roll_back::reverts;
 use crate::remedy::shell_quote;
-use crate::{Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
+use crate::{Effect, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
 use facts::service::{Service, Task, name_and_tag};
 use facts::swarm::Node;
 use facts::{NodeName, TaskState};
@@ -121,7 +121,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             let text = format!("return to {old}, which still runs. {}", reverts(service));
             let command = format!("docker service rollback {}", shell_quote(&service.name));
             let again = remedy.steps.pop().map(Step::instead);
-            remedy.steps.insert(0, Step::on_manager(text, [command]));
+            remedy.steps.insert(0, Step::on_manager(Effect::RestartsTasks, text, [command]));
             remedy.steps.extend(again);
         }
         finding.remedy(remedy);

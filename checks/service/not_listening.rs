@@ -3,6 +3,7 @@ use crate::model::tasks::last_words::{explained, last_error};
 use crate::model::tasks::task_slots::seconds_since;
 use crate::paths::{Caller, callers};
 use crate::remedies::roll_back::or_roll_back;
+use crate::steps::Writer;
 use crate::{Confidence, Findings, Judged, Subject, Target, View};
 use facts::connection::Client;
 
@@ -45,7 +46,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 fn judge<'a>(caller: &Caller<'a>, client: &Client, view: &View<'a>, out: &mut Findings<'_>) {
     let (name, service) = (caller.name, caller.service);
-    let cause = explained(&client.errors, view.errors);
+    let cause = explained(&client.errors, Writer::Running, view.errors);
     let found = cause.as_ref().zip(service).and_then(|(cause, service)| reason(cause, service, view));
     let because = found.as_ref().map(|it| format!(", because {}", it.clause)).unwrap_or_default();
     let why = match (&cause, last_error(&client.errors)) {
@@ -66,7 +67,8 @@ fn judge<'a>(caller: &Caller<'a>, client: &Client, view: &View<'a>, out: &mut Fi
     if let Some(server) = cause.as_ref().zip(service).and_then(|(cause, it)| refusing(cause, it, view)) {
         finding.needs_service(server);
     }
-    let of_cause = || Some(cause.as_ref()?.remedy(format!("Let {name} start"), name, service, caller.node()));
+    let of_cause =
+        || Some(cause.as_ref()?.remedy(format!("Let {name} start"), name, service, caller.node(), view));
     let remedy = found
         .map(|it| it.remedy)
         .or_else(|| correct_file(&client.errors, service?, &caller.node()))

@@ -77,8 +77,13 @@ impl<'a> Holder<'a> {
         };
         let moved = service.ports.iter().find(|it| it.published == port).map(|own| {
             let free = port_option::free_port(port, self.listeners.iter().map(|it| it.port));
-            let (old, new) = (port_option::removed(own), port_option::added_at(own, free));
-            step!("service/publish-elsewhere", Target::AnyManager, name = service.name, old, new).instead()
+            let commands = port_option::replace(
+                &service.name,
+                own,
+                Some(port_option::added_at(own, free)),
+                &service.ports,
+            );
+            step!("service/publish-elsewhere", Target::AnyManager).running(commands).instead()
         });
         remedy!("service/free-port", node, port, service = service.name, text).running([command]).then(moved)
     }

@@ -1,4 +1,4 @@
-use crate::port_option::free_port;
+use crate::port_option::{added_at, free_port, in_mesh, replace};
 use crate::{Evidence, Findings, Judged, Remedy, Severity, Subject, Target, View};
 use facts::host::{Listener, Owner, Protocol};
 use facts::join_progress::since_start;
@@ -67,13 +67,11 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 fn publish_another_port(port: &MeshPort, ingress: &Network) -> Remedy {
     let free = free_port(port.published, ingress.ports.iter().map(|it| it.published));
-    remedy!(
-        "service/publish-another-port",
-        Target::AnyManager,
-        service = port.service,
-        target = port.target,
-        free
-    )
+    let all: Vec<_> =
+        ingress.ports.iter().filter(|other| other.service == port.service).map(in_mesh).collect();
+    let old = in_mesh(port);
+    let commands = replace(&port.service, &old, Some(added_at(&old, free)), &all);
+    remedy!("service/publish-another-port", Target::AnyManager, service = port.service).running(commands)
 }
 
 /// Where the sockets cannot be read, as without root, the engine's log names the ports on which it could not listen itself:

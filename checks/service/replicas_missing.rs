@@ -96,7 +96,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         exit.show(finding, view);
         let general = remedy(service, first, at.first().cloned());
-        let of_cause = exit.remedy(Target::manager(at.first().cloned())).filter(|_| !ended.is_empty());
+        let of_cause = exit.remedy(Target::manager(at.first().cloned()), view).filter(|_| !ended.is_empty());
         finding.remedy(match (&unallocated, of_cause) {
             (Some(reason), _) => reason.remedy(service),
             (None, Some(of_cause)) => of_cause.then(general.steps),

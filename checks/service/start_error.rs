@@ -1,8 +1,10 @@
 //! The remedy for a known error of a task, with the values of its service.
 
-use crate::catalogue::{Found, Kind};
+use crate::catalogue::{Found, Kind, has_placeholder};
 use crate::remedy::shell_quote;
 use crate::service_change::update_command;
+use crate::steps::quote::{field, quote_word};
+use crate::steps::{Logged, Mounted, ValueOrigin};
 use crate::{Step, Target, port_option};
 use facts::service::{Mount, Service};
 use std::path::Path;
@@ -12,31 +14,42 @@ pub(super) fn start_step(error: &Found, service: &Service, node: Target) -> Step
     let error = with_values(error.clone(), service);
     let commands = error.row.commands.iter().flat_map(|command| {
         let with = |name: &str, value: String| error.clone().with(name, value).command(command);
-        if command.contains("{each_network}") {
+        if has_placeholder(command, "each_network") {
             service.networks.iter().map(|id| with("each_network", id.to_string())).collect()
-        } else if command.contains("{each_bind}") {
+        } else if has_placeholder(command, "each_bind") {
             let access = |mount: &Mount| if mount.read_only { ",readonly" } else { "" };
-            let option =
-                |it: &Mount| format!("type=bind,source={},target={}{}", it.source, it.target, access(it));
+            let option = |it: &Mount| {
+                format!(
+                    "type=bind,{},{}{}",
+                    field("source", &it.source),
+                    field("target", &it.target),
+                    access(it)
+                )
+            };
             service
                 .mounts
                 .iter()
                 .filter(|it| it.kind == "bind")
                 .map(|it| with("each_bind", option(it)))
                 .collect()
-        } else if command.contains("{each_port}") {
+        } else if has_placeholder(command, "each_port") {
             service.ports.iter().map(|port| with("each_port", port_option::removed(port))).collect()
-        } else if error.row.id == "task-start/bind-source-missing" {
-            folders(error.value("path").unwrap_or_default(), service)
-                .map(|it| with("path", it.to_owned()))
-                .collect()
+        } else if let Some(path) =
+            error.value("path").filter(|_| error.row.id == "task-start/bind-source-missing")
+        {
+            folders(path, service).map(|it| with("path", it.to_owned())).collect()
         } else if let Some(mount) = mount_of(&error, service).filter(|_| error.is(Kind::NoCopy)) {
-            vec![update_command(format!("--mount-add {}", shell_quote(&without_copy(mount))), &service.name)]
+            vec![
+                update_command(format!("--mount-add {}", shell_quote(&without_copy(mount))), &service.name)
+                    .into(),
+            ]
         } else {
             vec![error.command(command)]
         }
     });
-    Step::manual(error.target(node), error.remedy(), commands)
+    Step::manual(error.target(node), error.row.effect, error.remedy(), None)
+        .running(commands)
+        .using(error.logged())
 }
 
 /// A missing folder, and the mounted folders beside it: the engine names only the first one that it misses.
@@ -60,11 +73,10 @@ fn mount_of<'a>(error: &Found, service: &'a Service) -> Option<&'a Mount> {
 /// The value of `--mount-add`, which is a line of CSV.
 fn without_copy(Mount { source, target, driver, options, read_only, .. }: &Mount) -> String {
     let driver = (!driver.is_empty()).then(|| format!("volume-driver={driver}"));
-    let options = options.iter().map(|(name, value)| format!("volume-opt={name}={value}"));
+    let options = options.iter().map(|(name, value)| field("volume-opt", &format!("{name}={value}")));
     let fields = driver.into_iter().chain(options).chain(read_only.then(|| "readonly".to_owned()));
-    let fields: String =
-        fields.map(|it| if it.contains(',') { format!(",\"{it}\"") } else { format!(",{it}") }).collect();
-    format!("type=volume,source={source},target={target},volume-nocopy=true{fields}")
+    let fields: String = fields.map(|it| format!(",{it}")).collect();
+    format!("type=volume,source={source},{},volume-nocopy=true{fields}", field("target", target))
 }
 
 /// Adds the placeholders that the specification fills.
@@ -72,17 +84,18 @@ fn with_values(error: Found, service: &Service) -> Found {
     let source = error.value("volume").or(error.value("path")).unwrap_or_default();
     let mount = mount_of(&error, service);
     let config = format!("{}-{}", service.name, source.rsplit('/').next().unwrap_or_default());
-    let program = error.value("program").unwrap_or_default();
-    let on_node = |mount: &Mount| Some(format!("{}{}", mount.source, program.strip_prefix(&mount.target)?));
+    // Only a file in a bind mount is on the node. The same path outside it is another file.
+    let program = error.value("program").and_then(|path| Logged::new(path, ValueOrigin::EngineMessage));
     let program =
-        service.mounts.iter().filter(|it| it.kind == "bind").find_map(on_node).unwrap_or(program.to_owned());
+        program.and_then(|path| Mounted::find(path, service)).filter(|file| file.mount.kind == "bind");
+    let program = program.map_or_else(|| "FILE".to_owned(), |file| file.under(&file.mount.source));
     let (option, words) = match service.command.is_empty() {
         true => ("--args", &service.args),
         false => ("--entrypoint", &service.command),
     };
     // The client splits the value of both options into words.
     let line =
-        words.iter().enumerate().map(|(at, word)| if at == 0 { word.clone() } else { shell_quote(word) });
+        words.iter().enumerate().map(|(at, word)| if at == 0 { word.clone() } else { quote_word(word) });
     let error = match words.is_empty() {
         true => error,
         false => {

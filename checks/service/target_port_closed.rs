@@ -1,7 +1,8 @@
 use crate::model::tasks::task_slots::seconds_since;
 use crate::paths::listening::{Deaf, deaf, listen_everywhere, owner, shown, sockets};
 use crate::{
-    Confidence, Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, Target, View,
+    Confidence, Evidence, Findings, Instruction, Judged, Remedy, ServiceChange, Severity, Step, Subject,
+    Target, View,
 };
 use facts::connection::Client;
 use facts::container::{Attachment, Container, Netns};
@@ -144,8 +145,7 @@ fn judge(
             let is_taken =
                 |own: &u16| specification().is_some_and(|it| it.ports.iter().any(|it| it.target == *own));
             let to = ports.iter().copied().min_by_key(is_taken).unwrap_or(*target);
-            let change =
-                ServiceChange::Port { published: *published, from: *target, to, ingress: port.ingress };
+            let change = ServiceChange::retarget(port, to, &crate::port_option::ports_of(service, view));
             let text = "publish the port on which the program listens, or let the program listen on the published one";
             let step = Step::update(
                 service,
@@ -164,7 +164,7 @@ fn judge(
             let mut remedy =
                 listen_everywhere(service, specification(), owner(&netns.listeners, *target), *target, view);
             if !addrs.iter().any(IpAddr::is_loopback)
-                && let Some(Step::Manual { text, .. }) = remedy.steps.first_mut()
+                && let Some(Step::Manual(Instruction { text, .. })) = remedy.steps.first_mut()
             {
                 text.push_str("; a program that advertises the address it binds, as NiFi does, must be given its interfaces by name instead");
             }

@@ -5,7 +5,7 @@ use crate::model::networks::network_names::{names_are_known, network_name};
 use crate::model::tasks::task_slots::listed;
 use crate::paths::{Caller, Server};
 use crate::placement::constrain;
-use crate::{Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, View};
+use crate::{Effect, Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, View};
 use facts::connection::Origin;
 use facts::service::Service;
 use facts::{NodeName, Seen};
@@ -139,7 +139,7 @@ fn static_targets<'a>(prometheus: &'a Service, view: &View<'a>, out: &mut Findin
         .severity(Severity::Warning)
         .remedy(Remedy::restarting_tasks(
             format!("Let {name} find each task"),
-            vec![Step::on_manager(text, None)],
+            vec![Step::on_manager(Effect::Varies, text, None)],
         ));
     }
 }

@@ -1,11 +1,11 @@
 //! The change of a service, or of Traefik, after which a route is served.
 
 use super::traefik_proxy::Traefik;
-use crate::model::apps::traefik::{Flaw, flaw};
+use crate::model::apps::traefik::{Flaw, flaw, network_label};
 use crate::model::apps::traefik_provider::with_swarm_provider;
 use crate::paths::Server;
 use crate::service_change::update_command;
-use crate::{Remedy, ServiceChange, Step, Target, View, port_option};
+use crate::{Effect, Remedy, ServiceChange, Step, Target, View, port_option};
 use facts::service::{PublishedPort, Service};
 
 /// Changes labels of a service, which restarts no task.
@@ -23,7 +23,11 @@ pub(super) fn remedy<'a>(
     let of_proxies = |text: String, options: fn(&Service) -> Option<String>| {
         let commands =
             proxies.iter().filter_map(|it| Some(update_command(options(it.service)?, &it.service.name)));
-        remedy!("service/correct-proxy", Target::AnyManager, name).then([Step::on_manager(text, commands)])
+        remedy!("service/correct-proxy", Target::AnyManager, name).then([Step::on_manager(
+            Effect::RestartsTasks,
+            text,
+            commands,
+        )])
     };
     // Where the port is not known, a person has to fill it in.
     let port = || Server::of(service, &[], view).likely_port().map(|port| port.to_string());
@@ -61,9 +65,7 @@ pub(super) fn remedy<'a>(
         }
         (Flaw::Apart(network), _) => {
             // With a second network Traefik has to be told which one to use.
-            let provider =
-                service.labels.keys().any(|it| it.starts_with("traefik.swarm.")).then_some("swarm");
-            let label = format!("traefik.{}.network", provider.unwrap_or("docker"));
+            let label = network_label(service.labels.keys().map(String::as_str)).to_owned();
             let changes =
                 [ServiceChange::Network(network.clone()), ServiceChange::Label(label, network.clone())];
             let step = Step::update(name, "attach the service to a network of Traefik", changes);
@@ -91,7 +93,7 @@ fn in_host_mode(proxy: &Service) -> String {
         let new = PublishedPort { ingress: false, ..port.clone() };
         format!("--publish-rm {} --publish-add {}", port_option::removed(port), port_option::added(&new))
     };
-    proxy.ports.iter().map(moved).collect::<Vec<_>>().join(" ")
+    proxy.ports.iter().filter(|port| port.ingress).map(moved).collect::<Vec<_>>().join(" ")
 }
 
 /// ``(Host(`a`) || Host(`b`)) && PathPrefix(`/c`)`` for `Host:a,b;PathPrefix:/c`; `None` with a matcher that changes the request.

@@ -7,7 +7,8 @@ use crate::model::apps::traefik::{
 };
 use crate::model::networks::network_names::{names_are_known, network_name};
 use crate::remedy::shell_quote;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Step, Subject, View};
+use crate::steps::quote::quote_word;
+use crate::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, Subject, View};
 use facts::Seen;
 use facts::service::Service;
 
@@ -95,7 +96,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             format!("{name} {}", found.text()),
             Evidence::value(services, shown),
         );
-        if matches!(found, Flaw::NoNetwork(_) | Flaw::OnService) {
+        if matches!(found, Flaw::NoNetwork(..) | Flaw::OnService) {
             finding.confidence(Confidence::Medium);
         }
         finding.remedy(remedy(service, &found, &all, view));
@@ -122,7 +123,7 @@ fn report_option(
     let is_option =
         |word: &str| word.trim_start_matches('-').to_ascii_lowercase().starts_with(&format!("{option}="));
     let corrected = |word: &String| {
-        if is_option(word) { format!("--{option}=unix://{SOCKET}") } else { shell_quote(word) }
+        if is_option(word) { format!("--{option}=unix://{SOCKET}") } else { quote_word(word) }
     };
     let line = proxy.args.iter().map(corrected).collect::<Vec<_>>().join(" ");
     let change = match proxy.args.iter().any(|word| is_option(word)) {
@@ -141,7 +142,8 @@ fn report_option(
         name,
         format!("{}, in {}", wrong.fix, file.unwrap_or("the stack file too")),
         options,
-    );
+    )
+    .with_effect(if mount.is_empty() { Effect::RestartsTasks } else { Effect::GrantsAccess });
     out.report(
         Subject::Service(name.clone()),
         summary,

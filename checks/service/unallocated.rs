@@ -110,16 +110,16 @@ impl<'a> Unallocated<'a> {
         match self {
             Self::PortTaken { port, holder, services } => {
                 let free = port_option::free_port(port.published, port_option::published(services));
-                let (old, new) = (port_option::removed(port), port_option::added_at(port, free));
+                let commands =
+                    port_option::replace(name, port, Some(port_option::added_at(port, free)), &service.ports);
                 remedy!(
                     "service/move-port",
                     Target::AnyManager,
                     name,
                     holder = holder.name,
-                    port = port.published,
-                    old,
-                    new
+                    port = port.published
                 )
+                .running(commands)
             }
             Self::Logged { .. } if self.finds_no_address() => {
                 remedy!("service/recount-addresses", Target::AnyManager)

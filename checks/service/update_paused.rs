@@ -3,6 +3,7 @@ use crate::catalogue::{Kind, Place, shows};
 use crate::model::tasks::last_words::{exited, explained, is_killed, last_lines};
 use crate::model::tasks::task_slots::{lacks_image, never_started, nodes_of, seconds_since, slots};
 use crate::remedies::roll_back::{has_way_back, reverts};
+use crate::steps::Writer;
 use crate::{Evidence, Findings, Judged, ServiceChange, Severity, Step, Subject, Target, View};
 use facts::TaskState;
 use facts::service::{Service, Task};
@@ -63,7 +64,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let container = failed
             .filter(|task| !is_killed(task))
             .and_then(|task| exited(view, |exited| exited.task == task.id));
-        let cause = container.and_then(|(_, exited)| explained(&exited.lines, view.errors));
+        let cause = container.and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, view.errors));
         let state = cause.as_ref().map(|cause| format!(": {}", cause.error.cause())).unwrap_or_default();
         let why = failed.map(|task| format!("; {}{state}", task.error)).unwrap_or_default();
         let summary = format!("the update of {} {what}{why}", service.name);

@@ -1,7 +1,7 @@
 use super::{compose, file_and_line, line, manual, subject, surroundings};
 use crate::placement::{is_open, satisfies};
 use crate::remedy::shell_quote;
-use crate::{Evidence, Findings, Judged, Step, View};
+use crate::{Effect, Evidence, Findings, Judged, Step, View};
 use facts::Host;
 
 check! {
@@ -63,6 +63,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                     format!("Create {path} on every node that may run {name}"),
                     Step::manual(
                         host.name.clone(),
+                        Effect::Configures,
                         "create it here and on each other node that the constraints allow",
                         [format!("mkdir -p {}", shell_quote(&path))],
                     ),

@@ -1,6 +1,6 @@
 use super::{compose, edit_of, files, line, surroundings};
 use crate::remedy::shell_quote;
-use crate::{Evidence, Findings, Judged, Remedy, Risk, Step, Subject, View};
+use crate::{Effect, Evidence, Findings, Judged, Remedy, Step, Subject, View};
 use facts::stack::{Compose, Kind, StackResource};
 use facts::{Gap, Host, Source, Why};
 
@@ -120,9 +120,12 @@ fn report(
     let summary = format!("the external {kind} {name} {problem}");
     out.report(Subject::Cluster, summary, at).with(evidence).remedy(Remedy::new(
         format!("Create the {kind} {name}"),
-        Risk::Safe,
         super::NOTHING_RUNS,
-        vec![Step::on_manager("create it before the deployment, or correct its name in the file", commands)],
+        vec![Step::on_manager(
+            Effect::Configures,
+            "create it before the deployment, or correct its name in the file",
+            commands,
+        )],
     ));
 }
 

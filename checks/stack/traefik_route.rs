@@ -79,7 +79,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             line(stack, first.unwrap_or(service.name.line)),
         );
         // Without a proxy with the swarm provider, another one may serve the route.
-        if proxies.is_empty() || matches!(found, Flaw::NoNetwork(_)) {
+        if proxies.is_empty() || matches!(found, Flaw::NoNetwork(..)) {
             finding.confidence(Confidence::Medium);
         }
         let text = match (&found, found.advice(), found.label()) {

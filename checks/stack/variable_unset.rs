@@ -1,6 +1,6 @@
 use super::{compose, line, manual, place, surroundings, unset_variables};
 use crate::remedy::shell_quote;
-use crate::{Evidence, Finding, Findings, Judged, Severity, Step, Subject, Target, View};
+use crate::{Effect, Evidence, Finding, Findings, Judged, Severity, Step, Subject, Target, View};
 use facts::Seen;
 use facts::stack::{Compose, Kind, Stack, Variable};
 use std::collections::BTreeSet;
@@ -114,7 +114,7 @@ fn report(
         }
         false => ("export each variable, or give it a default in the file: ${NAME:-value}", Vec::new()),
     };
-    let step = Step::manual(Target::Described("this host"), text, commands);
+    let step = Step::manual(Target::Described("this host"), Effect::Configures, text, commands);
     let finding = lines.chain([absent]).fold(out.report(Subject::Cluster, summary, first), Finding::with);
     finding.severity(severity).remedy(manual(format!("Set {listed} in the shell that deploys"), step));
     Ok(())

@@ -18,7 +18,9 @@ check! {
     /// of this host is behind, or that the clock of the issuer was ahead.
     ///
     /// ## How to fix it
-    /// Check the clock first. Then leave with `docker swarm leave --force`, join again with a fresh token, and remove the
+    /// Check the clock first.
+    ///
+    /// Then leave with `docker swarm leave --force`, join again with a fresh token, and remove the
     /// old entry on a manager. The only manager of a swarm accepts and renews its expired certificate with
     /// `docker swarm init --force-new-cluster`. Its engine refuses that command ("This node is not a swarm manager") until
     /// it was started without `swarm/docker-state.json`.

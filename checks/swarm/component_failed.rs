@@ -3,7 +3,7 @@ use crate::model::engine::copied_log::{component_error, is_copy, is_locked};
 use crate::model::members::join_failure::{is_about_raft, join_failure};
 use crate::model::members::state_files::damaged_file;
 use crate::phrase::{innermost, minute};
-use crate::{Evidence, Finding, Findings, Judged, Remedy, Step, View};
+use crate::{Effect, Evidence, Finding, Findings, Judged, Remedy, Step, View};
 use facts::engine::Info;
 use facts::join_progress::JoinProgress;
 use facts::log::{Line, Program};
@@ -185,7 +185,12 @@ fn started_before_address(host: &Host, info: &Seen<Info>, out: &mut Findings<'_>
 /// For a component that needs only another start, now and at the next boot.
 fn start_later(host: &Host, at_boot: &str, commands: [&str; 2]) -> Remedy {
     let node = &host.name;
-    remedy!("swarm/restart-component", node).then([Step::manual(node, at_boot, commands.map(str::to_owned))])
+    remedy!("swarm/restart-component", node).then([Step::manual(
+        node,
+        Effect::Configures,
+        at_boot,
+        commands.map(str::to_owned),
+    )])
 }
 
 /// Whether another check explains this error.

@@ -15,7 +15,9 @@ check! {
     /// not leave it. They still show as members, their containers keep running, and no task reaches them.
     ///
     /// ## How to fix it
-    /// Run `docker swarm leave --force` on each of them, then join with a token of this swarm.
+    /// Find out whether these hosts are meant to be nodes of this swarm.
+    ///
+    /// If they are, run `docker swarm leave --force` on each of them, then join with a token of this swarm.
     ///
     /// ## When it is wrong
     /// When another swarm legitimately uses the same network, and one of its nodes is configured with a wrong address.

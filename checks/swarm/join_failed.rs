@@ -27,7 +27,9 @@ check! {
     /// joins raft in the same way, and is listed as Down while that fails.
     ///
     /// ## How to fix it
-    /// Fix the cause that the finding names. Then run `docker swarm leave --force`, if the state is pending or error, and
+    /// Fix the cause that the finding names.
+    ///
+    /// Then run `docker swarm leave --force`, if the state is pending or error, and
     /// join again. `swarm-doctor preflight --join` checks beforehand whether a join would succeed.
     ///
     /// ## When it is wrong

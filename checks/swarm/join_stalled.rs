@@ -17,7 +17,9 @@ check! {
     /// Ready.
     ///
     /// ## How to fix it
-    /// Before the certificate: check 2377/tcp of the manager, or the token. Between certificate and gossip: run
+    /// Before the certificate: check 2377/tcp of the manager, or the token.
+    ///
+    /// Between certificate and gossip: run
     /// `docker swarm leave` and join again, because the node did not receive the gossip keys. At gossip: check which program
     /// listens on 7946, or the advertised address.
     ///

@@ -28,6 +28,8 @@ check! {
     /// same effect.
     ///
     /// ## How to fix it
+    /// Choose an address of the host that the other nodes can reach.
+    ///
     /// A node leaves and joins again with `--advertise-addr` and an address that the others can reach. The only manager of a
     /// new swarm leaves and creates the swarm again.
     ///

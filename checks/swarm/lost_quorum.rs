@@ -16,7 +16,9 @@ check! {
     /// cluster state fails with "context deadline exceeded" or "does not have a leader", at first after 20 s.
     ///
     /// ## How to fix it
-    /// Restore enough of the old managers: their hosts, engines, disks and clocks, and port 2377 between them. Only if they
+    /// Restore enough of the old managers: their hosts, engines, disks and clocks, and port 2377 between them.
+    ///
+    /// Only if they
     /// are permanently lost, run `docker swarm init --force-new-cluster` on one surviving manager, the one with the newest
     /// state, and never on two. With autolock enabled Docker refuses that command ("Swarm is encrypted") and leaves the
     /// engine in no swarm until it is started and unlocked again; only the old managers help then. After the end of a
@@ -140,12 +142,7 @@ fn from_worker(host: &Host, gap: Gap, out: &mut Findings<'_>) -> Judged {
 fn restore(managers: &Managers, own: Option<&Host>) -> Remedy {
     let mut steps = Vec::new();
     for manager in managers.silent() {
-        let (text, commands) = manager.standing.advice();
-        steps.push(Step::manual(
-            Target::Peer(manager.label.to_string()),
-            text,
-            commands.iter().map(|command| (*command).to_owned()),
-        ));
+        steps.push(manager.standing.advice(Target::Peer(manager.label.to_string())));
     }
     if managers.present() + managers.recoverable() >= managers.needed() {
         // A host whose engine left the swarm refuses connections like one whose engine is stopped.

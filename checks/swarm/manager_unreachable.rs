@@ -1,7 +1,7 @@
 use crate::model::members::managers::Managers;
 use crate::model::members::moved_manager::unlisted_caller;
 use crate::model::members::node_entries::replacement;
-use crate::{Evidence, Findings, Judged, Step, Target, View};
+use crate::{Effect, Evidence, Findings, Judged, Step, Target, View};
 use facts::swarm::Node;
 
 check! {
@@ -13,7 +13,9 @@ check! {
     /// permanently lost and was never removed still counts in the majority.
     ///
     /// ## How to fix it
-    /// Restore its host, its engine, and port 2377 in both directions. If it is permanently lost, demote and remove it while
+    /// Restore its host, its engine, and port 2377 in both directions.
+    ///
+    /// If it is permanently lost, demote and remove it while
     /// there is a quorum, and promote another node. Do not use `--force-new-cluster` while there is a leader.
     ///
     /// ## When it is wrong
@@ -56,10 +58,7 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         node.state.as_str()
     );
     let finding = out.report(node, summary, Evidence::value(nodes, shown));
-    let mut advice = (
-        "check the host, then run swarm-doctor there",
-        ["sudo swarm-doctor run", "systemctl status docker"].as_slice(),
-    );
+    let mut advice = step!("swarm/check-host", &node.name);
     for host in &view.snapshot.hosts {
         let Ok(managers) = Managers::seen_from(host, 1) else { continue };
         let Some(seen) = managers.others.iter().find(|other| other.id.as_ref() == Some(&node.id)) else {
@@ -68,22 +67,23 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if let Ok(probes) = host.probes.get() {
             finding.with(Evidence::value(probes, format!("from {}: {}", host.name, seen.standing.story())));
         }
-        advice = seen.standing.advice();
+        advice = seen.standing.advice(&node.name);
         // A hint only, which the run on that node confirms or refutes.
         if let Ok(Some(caller)) = unlisted_caller(host, view) {
             let shown =
                 format!("{} is connected to 2377/tcp of {} and is no listed node", caller.value, host.name);
             finding.with(Evidence::value(&caller, shown));
             finding.suspect(format!("it may have moved to {}", caller.value));
-            advice = (
+            advice = Step::manual(
+                &node.name,
+                Effect::Varies,
                 "compare its addresses with the one that raft dials: if that one is gone, give it back to the host; if the host is \
                  down, start it",
-                &["ip -brief addr", "sudo swarm-doctor run"],
+                ["ip -brief addr", "sudo swarm-doctor run"].map(str::to_owned),
             );
         }
     }
-    let (text, commands) = advice;
-    let mut steps = vec![Step::manual(&node.name, text, commands.iter().map(|command| (*command).into()))];
+    let mut steps = vec![advice];
     if left >= needed {
         steps.push(step!(
             "swarm/replace-lost-manager",

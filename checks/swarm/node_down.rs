@@ -14,9 +14,10 @@ check! {
     /// Its tasks start on other nodes, as far as there is room. If it is a manager, the swarm has lost fault tolerance.
     ///
     /// ## How to fix it
-    /// Run swarm-doctor on that node: it checks the host, the engine, the path to port 2377 of the managers, and the
-    /// certificate. Remove an entry that a rejoined node left behind with `docker node rm`. If the engine of the node runs and
-    /// no other finding explains it, restart the engine.
+    /// Run swarm-doctor on that node: it checks the host, the engine, the path to port 2377 of the managers, and the certificate.
+    /// If the engine of the node runs and no other finding explains it, restart the engine.
+    ///
+    /// Remove an entry that a rejoined node left behind with `docker node rm`.
     ///
     /// ## When it is wrong
     /// When the node was switched off or left the swarm on purpose. Remove its entry then. While a host joins, its entry has no

@@ -16,8 +16,9 @@ check! {
     /// another root CA, or the managers do not answer.
     ///
     /// ## How to fix it
+    /// Fix what the error names.
+    ///
     /// If the node belongs to a swarm that no longer exists, run `docker swarm leave --force` and join with a fresh token.
-    /// Otherwise fix what the error names.
     ///
     /// ## When it is wrong
     /// For some seconds after the restart of a manager or a leader change: the node retries after at most 8 s.

@@ -9,7 +9,7 @@ use crate::remedies::rejoin::{join_renumbered, join_target, rejoin_manager, rejo
 use crate::remedies::restore_address::{
     give_addresses_back, holder_of, move_address_back, restore_address, restore_network,
 };
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, Subject, Target, View};
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
 use facts::host::Interface;
 use facts::join_progress::since_start;
 use facts::swarm::{LocalState, saved_ip};
@@ -26,7 +26,9 @@ check! {
     ///
     /// ## How to fix it
     /// An interface that lost its only address gets it back, and so does a host from whose present address no manager answers: a
-    /// VPN that is not connected, for instance. A worker with a new address leaves and joins again. One of
+    /// VPN that is not connected, for instance.
+    ///
+    /// A worker with a new address leaves and joins again. One of
     /// several managers is demoted, leaves, and joins with its present address. The only manager gets its old address back
     /// as a second one, which is the fastest and safest way; `--force-new-cluster --advertise-addr` does not change the
     /// address that raft has saved. If another machine has the address now, such as a floating address of keepalived, it has
@@ -218,7 +220,6 @@ fn own(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     });
     if only_manager && cannot_listen {
         repair.steps.push(Step::restart_engine(&host.name));
-        repair.risk = repair.risk.max(Risk::Disruptive);
         repair.impact =
             "All tasks on this node restart. Make the address permanent in the network configuration.".into();
     }

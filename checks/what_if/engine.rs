@@ -4,7 +4,9 @@ use super::{Change, Kind, Prediction, meta};
 use crate::Condition::{Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions};
 use crate::engine_version::EngineVersion;
 use crate::model::tasks::task_slots::listed;
-use crate::{Check, Evidence, Finding, Findings, Judged, Remedy, Severity, Step, Subject, View, built_in};
+use crate::{
+    Check, Effect, Evidence, Finding, Findings, Judged, Remedy, Severity, Step, Subject, View, built_in,
+};
 use facts::swarm::Node;
 use facts::{Fact, Gap, Host, Need, Snapshot, Why};
 
@@ -81,10 +83,10 @@ fn quorum(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'_>) 
         ),
     };
     let shown = Evidence::value(nodes, format!("{all} managers, {up} reachable"));
-    let step = Step::manual(&node.name, text, [crate::remedies::BACKUP.to_owned()]);
+    let step = Step::manual(&node.name, Effect::Reads, text, [crate::remedies::BACKUP.to_owned()]);
     out.report(Subject::Node(node.name.clone()), summary, shown)
         .severity(if all == 1 { Severity::Warning } else { Severity::Error })
-        .remedy(Remedy::by_hand("Protect the swarm state first", "Nothing is broken now.", vec![step]));
+        .remedy(Remedy::new("Protect the swarm state first", "Nothing is broken now.", vec![step]));
     Ok(())
 }
 
@@ -118,10 +120,14 @@ fn stays_down(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'
         }
         if cluster.autolock && node.manager.is_some() {
             let summary = format!("{} would start locked, and wait for the unlock key", node.name);
-            let step = Step::on_manager("print the key, and save it", ["docker swarm unlock-key".into()]);
+            let step = Step::on_manager(
+                Effect::Reads,
+                "print the key, and save it",
+                ["docker swarm unlock-key".into()],
+            );
             out.report(subject, summary, Evidence::value(cluster, "AutoLockManagers: true"))
                 .severity(Severity::Warning)
-                .remedy(Remedy::by_hand("Have the unlock key ready", "Nothing is broken now.", vec![step]));
+                .remedy(Remedy::new("Have the unlock key ready", "Nothing is broken now.", vec![step]));
         }
     }
     Ok(())

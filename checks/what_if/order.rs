@@ -3,7 +3,7 @@
 use super::Change;
 use crate::model::tasks::task_slots::listed;
 use crate::remedies::BACKUP;
-use crate::{Step, Target, View, shell_quote};
+use crate::{Effect, Step, Target, View, shell_quote};
 use facts::service::Task;
 use facts::swarm::Node;
 use facts::{Availability, Gap, TaskState};
@@ -17,7 +17,7 @@ pub(super) fn steps(change: &Change, view: &View<'_>) -> Result<Vec<Step>, Gap> 
         Change::Drain(_) => vec![drain(node, view)?],
         Change::Reboot(_) => {
             let is_locked = node.manager.is_some() && view.snapshot.cluster.get()?.autolock;
-            let reboot = Step::manual(&node.name, "reboot", ["reboot".into()]);
+            let reboot = Step::manual(&node.name, Effect::EmptiesNode, "reboot", ["reboot".into()]);
             let unlock = is_locked.then(|| Step::Unlock { node: (&node.name).into() });
             [drain(node, view)?, reboot].into_iter().chain(unlock).chain(restore_availability(node)).collect()
         }
@@ -29,8 +29,8 @@ pub(super) fn steps(change: &Change, view: &View<'_>) -> Result<Vec<Step>, Gap> 
             );
             let ask = format!("swarm-doctor preflight --reboot {}", shell_quote(node.name.as_str()));
             vec![
-                Step::manual(&node.name, "save the swarm state", [BACKUP.into()]),
-                Step::on_manager(order, [ask]),
+                Step::manual(&node.name, Effect::Configures, "save the swarm state", [BACKUP.into()]),
+                Step::on_manager(Effect::RestartsEngine, order, [ask]),
             ]
         }
     })
@@ -42,6 +42,7 @@ fn restore_availability(node: &Node) -> Option<Step> {
     match node.availability {
         Availability::Active => Some(Step::ActivateNode { node: Target::AnyManager, name, id }),
         Availability::Pause => Some(Step::on_manager(
+            Effect::Configures,
             format!("pause {name} again"),
             [format!("docker node update --availability pause {}", shell_quote(&id))],
         )),
@@ -60,6 +61,7 @@ fn drain(node: &Node, view: &View<'_>) -> Result<Step, Gap> {
     }
     let id = shell_quote(node.id.as_str());
     Ok(Step::on_manager(
+        Effect::EmptiesNode,
         text,
         [
             format!("docker node update --availability drain {id}"),

@@ -4,7 +4,7 @@ use super::local_data::{LocalData, local_data};
 use super::schedule::{Fate, Obstacle, without};
 use super::{Kind, Prediction, meta};
 use crate::model::tasks::task_slots::listed;
-use crate::{Evidence, Findings, Judged, Remedy, Severity, Step, Subject, View, shell_quote};
+use crate::{Effect, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, View, shell_quote};
 use facts::swarm::Node;
 
 pub(super) static NO_NODE: Kind = Kind {
@@ -143,7 +143,7 @@ fn no_node(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
         }
     };
     let title = format!("Make room for {}, or plan its downtime", service.name);
-    Some(fewer_tasks(fate, node, &reason, Remedy::by_hand(title, NOT_YET, vec![update(fate, text, options)])))
+    Some(fewer_tasks(fate, node, &reason, Remedy::new(title, NOT_YET, vec![update(fate, text, options)])))
 }
 
 fn fewer_tasks(fate: &Fate<'_>, node: &Node, reason: &str, remedy: Remedy) -> Loss {
@@ -167,7 +167,7 @@ fn allow_restart(fate: &Fate<'_>, node: &Node, option: &str) -> Remedy {
         node.name
     );
     let title = format!("Let swarm replace the tasks of {}", fate.service.name);
-    Remedy::by_hand(title, impact, vec![update(fate, text, options)])
+    Remedy::new(title, impact, vec![update(fate, text, options)])
 }
 
 /// The option that ties a service to the node. A constraint holds for all replicas, so all have to be there already.
@@ -206,7 +206,7 @@ fn data(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
         summary,
         // A path may be shared storage, and replicas copy their data from each other.
         is_certain: matches!(data, LocalData::Volume(_)) && fate.elsewhere == 0,
-        remedy: Remedy::by_hand(format!("Keep {name} with its data"), impact, vec![update(fate, &text, pin)]),
+        remedy: Remedy::new(format!("Keep {name} with its data"), impact, vec![update(fate, &text, pin)]),
     })
 }
 
@@ -222,7 +222,7 @@ fn image(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
     Some(Loss {
         summary: format!("{} would move to {to}, which may be unable to get its image {image}", service.name),
         is_certain: false,
-        remedy: Remedy::by_hand(title, NOT_YET, vec![Step::manual(to, text, [inspect])]),
+        remedy: Remedy::new(title, NOT_YET, vec![Step::manual(to, Effect::Configures, text, [inspect])]),
     })
 }
 
@@ -243,6 +243,6 @@ fn gap(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
             "{name} would be down until its task has started on {to}, because it runs only on {from}"
         ),
         is_certain: true,
-        remedy: Remedy::by_hand(format!("Move {name} without a gap"), NOT_YET, vec![step]),
+        remedy: Remedy::new(format!("Move {name} without a gap"), NOT_YET, vec![step]),
     })
 }

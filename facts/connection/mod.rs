@@ -120,6 +120,9 @@ pub struct Dependency {
     pub port: Option<u16>,
     /// Where it is named.
     pub origin: Origin,
+    /// Whether a setting names only the host, and the port is from the output of the program.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub port_is_logged: bool,
     /// An attempt of the program that failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<Failure>,
@@ -131,7 +134,7 @@ pub struct Dependency {
 impl Dependency {
     /// One that was neither seen to fail nor probed.
     pub fn new(host: &str, port: Option<u16>, origin: Origin) -> Self {
-        Self { host: host.to_owned(), port, origin, failure: None, probe: None }
+        Self { host: host.to_owned(), port, origin, port_is_logged: false, failure: None, probe: None }
     }
 
     /// Whether the program connects to it all the time, inside the swarm, and says nothing where that fails.

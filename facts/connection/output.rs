@@ -103,7 +103,10 @@ pub fn add_failures<'a>(
         for dependency in dependencies.iter_mut() {
             let same = named.iter().find(|address| is_it(dependency, address));
             if same.is_some() || (named.is_empty() && is_mentioned(&dependency.host)) {
-                dependency.port = dependency.port.or(same.and_then(|(_, port)| *port));
+                if let (None, Some((_, Some(port)))) = (dependency.port, same) {
+                    dependency.port = Some(*port);
+                    dependency.port_is_logged = true;
+                }
                 count(&mut dependency.failure, &failure);
                 is_known = true;
             }

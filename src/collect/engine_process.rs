@@ -450,7 +450,7 @@ mod tests {
         assert_eq!(found(None).manager, ServiceManager::Unknown);
         std::fs::create_dir_all(path("etc/init.d")).unwrap();
         std::fs::write(path("etc/init.d/docker"), "").unwrap();
-        assert_eq!(found(None).command("start"), "/etc/init.d/docker start");
+        assert_eq!(found(None).command(facts::engine::EngineAction::Start), "/etc/init.d/docker start");
         std::fs::create_dir_all(path("run/systemd/system")).unwrap();
         std::fs::create_dir_all(path("etc/systemd/system/docker.service.d")).unwrap();
         std::fs::write(path("etc/systemd/system/docker.service.d/proxy.conf"), "").unwrap();
@@ -466,7 +466,10 @@ mod tests {
         assert!(!found(None).disabled);
         std::fs::create_dir_all(path("proc/7")).unwrap();
         std::fs::write(path("proc/7/cgroup"), "0::/system.slice/snap.docker.dockerd.service\n").unwrap();
-        assert_eq!(found(Some(7)).command("restart"), "snap restart docker.dockerd");
+        assert_eq!(
+            found(Some(7)).command(facts::engine::EngineAction::Restart),
+            "snap restart docker.dockerd"
+        );
     }
 
     #[test]

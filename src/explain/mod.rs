@@ -11,16 +11,18 @@ mod similar;
 mod trial;
 
 use crate::error::ExpectedError;
-use checks::catalogue::{Kind, KnownErrors, Meaning, Place, Row, shows};
+use checks::catalogue::{KnownErrors, Meaning, Place, Row};
 use checks::conditions::{Layer, Role};
 use checks::engine::{Known, known_line};
-use checks::{Condition, Meta, Severity, built_in};
+use checks::{Condition, Effect, Meta, Severity, built_in};
 use facts::log::{Level, Line, Program};
 use paste::{Entry, Paste};
 use std::cmp::Reverse;
 
 /// The most different messages that are looked up.
 const MESSAGES: usize = 400;
+/// The most bytes that these messages have together.
+const MESSAGE_BYTES: usize = 256 << 10;
 /// The check that names a state file as the reason why dockerd does not start.
 const DAMAGED: &str = "swarm/state-damaged";
 /// The check that reads the last lines of a program.
@@ -37,6 +39,8 @@ pub struct Explained {
     pub unknown: Vec<String>,
     /// How many different messages were not looked up.
     pub skipped: usize,
+    /// How many lines at the start of a very long text were not read.
+    pub unread_lines: usize,
     /// Whether a message is cut off.
     pub is_cut: bool,
 }
@@ -87,19 +91,13 @@ pub struct Advice {
 }
 
 impl Advice {
-    /// An instruction whose commands say what they cost, and what a text leaves open.
-    fn of(text: String, mut commands: Vec<String>) -> Self {
-        for command in commands.iter_mut().filter(|it| !it.contains(" # ")) {
-            let words: Vec<_> = command.split(' ').skip_while(|word| *word == "sudo").collect();
-            let note = match words[..] {
-                ["mkdir", ..] => "only for a folder; if it is to be a file, copy that there",
-                ["systemctl", "restart" | "stop", "docker" | "docker.socket", ..] => {
-                    "stops the containers of this node; on a manager, the others need a quorum without it"
-                }
-                ["docker", "service", "update", ..] => "can replace the tasks of the service",
-                _ => continue,
-            };
-            command.extend(["  # ", note]);
+    /// An instruction that says what it costs. Anyone may have written the text, so it gets no command that widens access.
+    fn new(mut text: String, effect: Effect, mut commands: Vec<String>) -> Self {
+        if effect == Effect::GrantsAccess {
+            commands.clear();
+        }
+        if let Some(warning) = effect.warning() {
+            text = format!("{}. {warning}", text.trim_end_matches('.'));
         }
         Self { text, commands }
     }
@@ -156,12 +154,6 @@ fn meta(id: &str) -> Option<&'static Meta> {
     built_in().map(|check| &check.meta).find(|meta| meta.id == id)
 }
 
-/// Whether a text has a shell command that can lose membership, state or data. Such a step needs two independent facts, and a
-/// pasted text is one at most.
-pub fn is_destructive(text: &str) -> bool {
-    shows(Kind::Destructive, text)
-}
-
 /// Explains a text.
 ///
 /// # Errors
@@ -173,11 +165,18 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
     }
     let paste = Paste::read(text).map_err(|error| bug(error))?;
     let mut entries: Vec<&Entry> = paste.entries.iter().collect();
-    let mut explained = Explained { skipped: entries.len().saturating_sub(MESSAGES), ..Explained::default() };
+
     entries.sort_by_key(|it| {
         Reverse((it.logged.is_some() && it.level() >= Level::Warning, it.level(), it.numbers.last()))
     });
     entries.truncate(MESSAGES);
+    let mut bytes = 0;
+    entries.retain(|entry| {
+        bytes += entry.text.len();
+        bytes <= MESSAGE_BYTES
+    });
+    let skipped = paste.entries.len() - entries.len();
+    let mut explained = Explained { skipped, unread_lines: paste.unread_lines, ..Explained::default() };
     entries.sort_by_key(|entry| entry.numbers.first());
     let is_start = |entry: &Entry| entry.logged.as_ref().is_some_and(Line::is_engine_start);
     let of_engine = entries.iter().any(|entry| is_start(entry) || rows::is_of_engine(entry, errors));
@@ -196,8 +195,15 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
         let is_new = |answer: &Answer| {
             !paste.entries.iter().filter(is_answered).any(|entry| rows::selects(entry, answer, errors))
         };
+        let mut bytes = 0;
+        let is_in_budget = |entry: &Entry| {
+            bytes += entry.text.len();
+            bytes <= MESSAGE_BYTES
+        };
         let known = |entry| rows::of_wrapped(&entry, errors).filter(is_new).map(|answer| (entry, answer));
-        if let Some((entry, answer)) = paste.unwrapped().take(MESSAGES).find_map(known) {
+        if let Some((entry, answer)) =
+            paste.unwrapped().take(MESSAGES).take_while(is_in_budget).find_map(known)
+        {
             let parts = paste.entries.iter().filter(|part| entry.text.contains(&part.text));
             let parts: Vec<_> = parts.map(|part| &part.quote).collect();
             explained.unknown.retain(|quote| !parts.contains(&quote));

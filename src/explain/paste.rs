@@ -13,6 +13,8 @@ use std::sync::LazyLock;
 pub(super) const ORIGIN: &str = "the text";
 /// The most bytes of a line that are read, also after its wrapped parts are joined.
 const LONGEST: usize = 16 << 10;
+/// The most lines that are read, from the end.
+const MAX_LINES: usize = 200_000;
 
 /// The most lines that are taken for one wrapped message.
 const WRAPPED: usize = 6;
@@ -23,12 +25,14 @@ const ANSWER: &str = "Error response from daemon: ";
 
 /// The lines of a paste.
 pub(super) struct Paste {
-    /// The lines in the forms that the reader of logs knows, each under its number in the input.
+    /// The lines in the forms that the reader of logs knows, without the unread ones.
     pub(super) log: String,
     /// Its different messages, in the order in which they first occur.
     pub(super) entries: Vec<Entry>,
     /// The last time that the engine wrote, which has a year and a zone.
     pub(super) end: Option<Timestamp>,
+    /// How many lines at its start were not read.
+    pub(super) unread_lines: usize,
 }
 
 /// One message.
@@ -71,7 +75,7 @@ impl Entry {
     /// and what it has in quotes.
     pub(super) fn inner_errors(&self) -> impl Iterator<Item = Self> {
         let text = self.text.replace('\\', "");
-        let starts = [": ", "] ", " - "].iter().flat_map(|mark| text.match_indices(mark));
+        let starts = [": ", "] ", " - "].iter().flat_map(|mark| text.match_indices(mark).take(INNER.1));
         let ends = starts.map(|(at, mark)| &text[at + mark.len()..]);
         let parts = ends.chain(text.split('"').skip(1).step_by(2));
         let mut parts: Vec<String> = parts
@@ -232,14 +236,17 @@ impl Paste {
         static SHAPES: LazyLock<Result<Shapes, regex::Error>> = LazyLock::new(Shapes::new);
         let shapes = SHAPES.as_ref()?;
         let text = decoded(bytes).replace("\r\n", "\n");
-        let text = redaction::redact_output(&text);
+        let start = text.rmatch_indices(['\n', '\r']).nth(MAX_LINES).map_or(0, |(at, _)| at + 1);
+        let unread_lines = text[..start].matches(['\n', '\r']).count();
+        let first_number = u32::try_from(unread_lines + 1).unwrap_or(1);
+        let text = redaction::redact_output(&text[start..]);
         let mut lines: Vec<String> = text.split(['\n', '\r']).map(|line| shapes.bare(line)).collect();
         join_records(&mut lines);
         join_wrapped(&mut lines, shapes);
         let (mut entries, mut end) = (Vec::<Entry>::new(), None);
         let mut positions: HashMap<String, usize> = HashMap::new();
         let (mut command, mut is_foreign) = (String::new(), false);
-        for (line, number) in lines.iter_mut().zip(1..) {
+        for (line, number) in lines.iter_mut().zip(first_number..) {
             if let Some(prompt) = shapes.prompt.captures(line.trim_end()) {
                 command = prompt.get(1).map_or("", |it| it.as_str()).into();
                 line.clear();
@@ -310,7 +317,7 @@ impl Paste {
         for entry in &mut entries {
             entry.is_listed_twice = node_row(&entry.text).is_some_and(|(name, _)| ready.contains(name));
         }
-        Ok(Self { log: lines.join("\n"), entries, end })
+        Ok(Self { log: lines.join("\n"), entries, end, unread_lines })
     }
 
     /// Each few lines in a row without the form of a log or a table, as one message.

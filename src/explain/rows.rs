@@ -1,9 +1,10 @@
 //! Looks a message up in the catalogue. A check knows the place of its text; here the words around it have to show that.
 
 use super::paste::Entry;
-use super::{Advice, Answer, is_destructive, meta, similar};
+use super::{Advice, Answer, meta, similar};
 use checks::catalogue::{Found, KnownErrors, Node, Place, Row, When};
-use checks::{Condition, Meta, Severity};
+use checks::{Command, Condition, Effect, Meta, Severity};
+use facts::engine::EngineAction;
 use facts::log::Level;
 
 /// How many characters more than a symptom a row has to match where nothing shows its place.
@@ -64,7 +65,10 @@ pub(super) fn of_cut(entry: &Entry, errors: KnownErrors) -> Option<Answer> {
         false => format!("docker service ps --no-trunc {service}"),
     };
     let whole = vec![format!("{whole} | swarm-doctor explain")];
-    answer.advice.insert(0, Advice::of("Read the whole error before you change anything.".into(), whole));
+    answer.advice.insert(
+        0,
+        Advice::new("Read the whole error before you change anything.".into(), Effect::Reads, whole),
+    );
     Some(Answer { summary: format!("if the cut message goes on as usual: {}", answer.summary), ..answer })
 }
 
@@ -208,7 +212,7 @@ fn within(context: &'static Row, lead: &str, found: Found, entry: &Entry) -> Ans
     let around = of_service(Found::of(context, &entry.text), entry);
     let (remedy, commands) = harmless(&found);
     let around = around.with("cause", found.cause()).with("remedy", remedy);
-    let commands = if commands.is_empty() { around.commands() } else { commands };
+    let commands = if commands.is_empty() { harmless(&around).1 } else { commands };
     let check = context.check.as_deref().and_then(meta);
     let answer = Answer::new(check, Severity::Error, around.filled(lead), entry);
     advised(answer, found.row, &around.remedy(), commands)
@@ -223,38 +227,38 @@ fn answer(found: Found, entry: &Entry) -> Answer {
 }
 
 /// The remedy of a row with its commands, as far as they lose no state.
-fn harmless(found: &Found) -> (String, Vec<String>) {
-    match &found.row.harmless {
-        Some(part) => {
-            (found.filled(&part.remedy), part.commands.iter().map(|it| found.command(it)).collect())
-        }
-        None => (found.remedy(), found.commands()),
-    }
+fn harmless(found: &Found) -> (String, Vec<Command>) {
+    let (remedy, commands) = match &found.row.harmless {
+        Some(part) => (&part.remedy, &part.commands[..]),
+        // A row of a user may lack the harmless part.
+        None if found.row.effect.needs_two_facts() => (&found.row.remedy, &[][..]),
+        None => (&found.row.remedy, &found.row.commands[..]),
+    };
+    (found.filled(remedy), commands.iter().map(|command| found.command(command)).collect())
 }
 
 fn of_service(found: Found, entry: &Entry) -> Found {
     entry.service.iter().fold(found, |found, service| found.with("service", service))
 }
 
-/// Adds a remedy. A row of a user may have a destructive command all the same; the commands end before it.
-fn advised(mut answer: Answer, row: &'static Row, remedy: &str, mut commands: Vec<String>) -> Answer {
-    let harmless = commands.iter().take_while(|command| !is_destructive(command)).count();
+/// Adds the harmless part of the remedy of a row.
+fn advised(mut answer: Answer, row: &'static Row, remedy: &str, mut commands: Vec<Command>) -> Answer {
+    let is_partial = row.harmless.is_some() || row.effect.needs_two_facts();
     // A refused deployment leaves nothing that a run could find.
-    answer.is_withheld =
-        (row.harmless.is_some() || harmless < commands.len()) && row.place() != Some(Place::Deployment);
-    commands.truncate(harmless);
+    answer.is_withheld = is_partial && row.place() != Some(Place::Deployment);
     // A check adds the start to the commands of a row; here nothing else does.
-    let last_switch =
-        commands.iter().rfind(|it| it.contains("systemctl stop docker") || it.contains("start docker"));
-    if last_switch.is_some_and(|it| !it.contains("start docker")) {
-        commands.push("systemctl start docker".to_owned());
+    if commands.iter().rfind(|command| matches!(command, Command::Engine { .. }))
+        == Some(&EngineAction::Stop.into())
+    {
+        commands.push(EngineAction::Start.into());
     }
     if let Some((first, rest)) = remedy.split_at_checked(1) {
         let text = match row.on {
             Node::Manager => format!("On a manager: {remedy}."),
             Node::Node => format!("{}{rest}.", first.to_uppercase()),
         };
-        answer.advice.push(Advice::of(text, commands));
+        let effect = if is_partial { Effect::Varies } else { row.effect };
+        answer.advice.push(Advice::new(text, effect, commands.iter().map(Command::line).collect()));
     }
     Answer { row: Some(row), is_vague: row.ambiguous, is_pointer: row.pointer, ..answer }
 }

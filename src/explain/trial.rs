@@ -4,8 +4,8 @@
 //! what both answers share is kept: it follows from the text alone.
 
 use super::paste::{Entry, ORIGIN, Paste, parsed};
-use super::{Advice, Answer, is_destructive};
-use checks::catalogue::{KnownErrors, Place};
+use super::{Advice, Answer};
+use checks::catalogue::KnownErrors;
 use checks::{BuiltIn, Check as _, Evidence, Finding, Findings, Risk, Step, View, built_in};
 use facts::artifact::{self, Artifact as _};
 use facts::bundle::{self, ArtifactStatus, Bundle, Manifest};
@@ -50,6 +50,7 @@ pub(super) fn of_log(paste: &Paste, errors: KnownErrors) -> Vec<Answer> {
         let mut last = log.lines.iter().find_map(|line| line.at).unwrap_or(stand_in.now);
         for line in &mut log.lines {
             last = *line.at.get_or_insert(last);
+            line.number += u32::try_from(paste.unread_lines).unwrap_or(0);
         }
         log
     });
@@ -179,21 +180,15 @@ fn shared(finding: &Finding, again: &Finding, entry: &Entry) -> Option<Answer> {
     let mut answer = Answer { is_vague, ..Answer::new(Some(meta), finding.severity, summary, entry) };
     let (Some(remedy), Some(other)) = (&finding.remedy, &again.remedy) else { return Some(answer) };
     let steps = remedy.steps.iter().filter(|step| other.steps.contains(step));
-    let is_of_row = |place: &&Place| finding.known_error.is_some_and(|id| id.starts_with(place.name()));
-    let mut rows = Place::ALL.iter().filter(is_of_row).flat_map(|place| place.rows());
-    let loses_state = remedy.risk == Risk::Destructive
-        || rows.any(|row| Some(&*row.id) == finding.known_error && row.harmless.is_some());
+    let loses_state = remedy.risk() == Risk::Destructive;
     // Later steps may depend on the one that is left out.
-    let is_harmless = |step: &&Step| !loses_state && !is_destructive_step(step);
+    let is_harmless = |step: &&Step| !loses_state && !step.effect().needs_two_facts();
     answer.is_withheld = !steps.clone().all(|step| is_harmless(&step));
-    let advice = |step: &Step| Advice::of(format!("On {}: {}", step.target(), step.text()), step.commands());
+    let advice = |step: &Step| {
+        Advice::new(format!("On {}: {}", step.target(), step.text()), step.effect(), step.commands())
+    };
     answer.advice = steps.take_while(is_harmless).map(advice).collect();
     Some(answer)
-}
-
-fn is_destructive_step(step: &Step) -> bool {
-    matches!(step, Step::RenewCertificate { .. } | Step::Join { .. })
-        || step.commands().iter().chain([&step.text()]).any(|text| is_destructive(text))
 }
 
 /// The clauses at the end of a sentence that the other one has too.

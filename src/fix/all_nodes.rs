@@ -1,6 +1,7 @@
 //! Fixes on all nodes, one node at a time. Each node examines itself, applies, verifies and rolls back as it does for a person
 //! who is logged in there. The next node is touched only when the swarm has no problem that it did not have before.
 
+use super::plan::note_open_steps;
 use super::{Ended, Interrupts, Level, Plan, ensure_answerable, fix};
 use crate::cli::{Fixing, Fleet, Run};
 use crate::error::ExpectedError;
@@ -70,7 +71,7 @@ enum Mode {
 impl Rollout<'_> {
     async fn run(&self) -> Expected<Ended> {
         let mut swarm = self.examine().await?;
-        let (mut tried, mut fixed, mut failure) = (BTreeSet::new(), 0, None);
+        let (mut tried, mut fixed, mut failure) = (BTreeSet::new(), Vec::new(), None);
         while failure.is_none() {
             let is_new = |fix: &NodeFix| tried.insert((fix.node.clone(), fix.plan.finding.check.clone()));
             let Some(next) = swarm.fixes(self.level).find(is_new) else { break };
@@ -86,13 +87,13 @@ impl Rollout<'_> {
             swarm = after;
             let problem = if applied { problem } else { Some("the fix failed".to_owned()) };
             failure = problem.map(|problem| format!(" Stopped after {}: {problem}.", next.node));
-            fixed += usize::from(failure.is_none());
+            fixed.extend(failure.is_none().then_some(next.plan));
         }
-        let left = swarm.diagnosis.findings.len();
+        let left = swarm.diagnosis.findings.len() + note_open_steps(&fixed, &mut swarm.diagnosis);
         Ok(Ended {
             diagnosis: Some(swarm.diagnosis),
             exit: failure.is_some().then_some(ExitCode::Refused),
-            summary: format!("Fixed {fixed}, {left} left for you.{}", failure.unwrap_or_default()),
+            summary: format!("Fixed {}, {left} left for you.{}", fixed.len(), failure.unwrap_or_default()),
         })
     }
 

@@ -2,7 +2,7 @@
 
 use super::level::Level;
 use crate::judge::Diagnosis;
-use checks::{Confidence, Evidence, Finding, Risk, Step, Subject};
+use checks::{Confidence, Effect, Evidence, Finding, Remedy, Risk, Step, Subject};
 use facts::NodeName;
 use std::collections::BTreeSet;
 
@@ -56,6 +56,25 @@ pub(super) fn returned(resolved: &BTreeSet<(String, String)>, diagnosis: &Diagno
     resolved.iter().find_map(again)
 }
 
+/// Adds to a diagnosis the steps that applied plans have left open, and returns how many plans those are. A finding that is still
+/// there shows its own steps.
+pub(super) fn note_open_steps(applied: &[Plan], diagnosis: &mut Diagnosis) -> usize {
+    let mut unfinished = 0;
+    for plan in applied {
+        let is_same = |finding: &Finding| {
+            finding.check == plan.finding.check && finding.subject == plan.finding.subject
+        };
+        let mut open = plan.open_steps();
+        // The fix of another node may have done it.
+        open.retain(|step| !applied.iter().any(|other| other.here.contains(step)));
+        if !open.is_empty() && !diagnosis.all_findings().any(is_same) {
+            diagnosis.open_steps.extend(open);
+            unfinished += 1;
+        }
+    }
+    unfinished
+}
+
 /// The subject of a receipt.
 fn parsed(text: &str) -> Subject {
     if text == Subject::Cluster.to_string() {
@@ -102,9 +121,7 @@ impl Plan {
         let rest = steps.split_off(count);
         // Half of what belongs together on one node would leave it between two states. An address is of use by itself.
         let is_whole = matches!(steps.as_slice(), [Step::AddAddress { .. }]);
-        if !is_whole
-            && rest.iter().any(|step| step.target().is(here) && !matches!(step, Step::Alternative { .. }))
-        {
+        if !is_whole && rest.iter().any(|step| step.target().is(here) && !step.is_alternative()) {
             plan(Vec::new(), [steps, rest].concat())
         } else {
             plan(steps, rest)
@@ -142,13 +159,25 @@ impl Plan {
         self
     }
 
-    /// The level of the remedy, whatever its steps.
+    /// The level that each part of it needs. A destructive remedy is not begun with less consent than it takes to finish it.
     pub(super) fn least(&self) -> Level {
-        match self.finding.remedy.as_ref().map(|remedy| remedy.risk) {
+        match self.finding.remedy.as_ref().map(Remedy::risk) {
             Some(Risk::Destructive) => Level::Destructive,
-            Some(Risk::Manual) => Level::Disruptive,
             _ => Level::Safe,
         }
+    }
+
+    /// The changes that someone still has to make after the steps here.
+    pub(super) fn open_steps(&self) -> Vec<Step> {
+        // A forced cluster takes the place of the other steps.
+        if matches!(self.here[..], [Step::ForceNewCluster { .. }]) {
+            return Vec::new();
+        }
+        self.rest
+            .iter()
+            .filter(|step| !step.is_alternative() && step.effect() != Effect::Reads)
+            .cloned()
+            .collect()
     }
 }
 
@@ -171,8 +200,27 @@ fn too_weak(finding: &Finding) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use super::parsed;
-    use checks::Subject;
+    use super::*;
+    use crate::report::{Format as _, Human, Page};
+
+    #[test]
+    fn a_fix_with_an_open_step_is_not_called_healthy() {
+        let mut diagnosis = crate::demo::diagnosis().unwrap();
+        let node = NodeName::from("node1");
+        let mut plan = Plan::all(&diagnosis, &node).remove(0);
+        let by_hand = |effect, command: &str| Step::manual(&node, effect, "go on", [command.to_owned()]);
+        plan.rest = vec![by_hand(Effect::Reads, "uptime"), by_hand(Effect::Configures, "ip route replace")];
+        diagnosis.findings.clear();
+        assert_eq!(note_open_steps(&[plan], &mut diagnosis), 1);
+        let mut shown = Vec::new();
+        Human { page: Page::PLAIN }.render(&diagnosis, &mut shown).unwrap();
+        let shown = String::from_utf8(shown).unwrap();
+        assert!(
+            shown.contains("Not finished: 1 step left for you") && shown.contains("ip route replace"),
+            "{shown}"
+        );
+        assert!(!shown.contains("Healthy"), "{shown}");
+    }
 
     #[test]
     fn the_subject_of_a_receipt_is_read_as_it_was_written() {

@@ -5,7 +5,7 @@ use super::error::{FixError, Result};
 use super::journal::{self, Begun, Outcome, Receipt, Record};
 use super::lock::State;
 use super::ops::{FileEdit, Operation, Planned, aftermath};
-use super::plan::{Verification, returned, verification};
+use super::plan::{Verification, note_open_steps, returned, verification};
 use super::run::{self, Interrupted, Progress};
 use super::system::real::RealSystem;
 use super::{Ended, FixContext, Interrupts, Level, Plan, script, show};
@@ -52,7 +52,7 @@ pub(super) struct Session<'a> {
 #[derive(Default)]
 struct Tally {
     tried: BTreeSet<(String, String)>,
-    fixed: usize,
+    applied: Vec<Plan>,
     /// The last receipt that can be undone.
     undoable: Option<String>,
     /// The findings, by check and subject, that these fixes resolved.
@@ -112,14 +112,15 @@ impl Session<'_> {
     }
 
     /// The last line, and the exit code where a fix failed.
-    fn ended(&self, diagnosis: Diagnosis, context: &FixContext<'_>, tally: &Tally) -> Ended {
+    fn ended(&self, mut diagnosis: Diagnosis, context: &FixContext<'_>, tally: &Tally) -> Ended {
         let left = Plan::all(&diagnosis, &context.here).iter().filter(|plan| self.wanted(plan)).count();
+        let left = left + note_open_steps(&tally.applied, &mut diagnosis);
         let failed = if tally.failed > 0 { format!(", {} failed", tally.failed) } else { String::new() };
         let undo =
             tally.undoable.as_ref().map(|id| format!(" Undo: swarm-doctor undo {id}")).unwrap_or_default();
         Ended {
             diagnosis: Some(diagnosis),
-            summary: format!("Fixed {}{failed}, {left} left for you.{undo}", tally.fixed),
+            summary: format!("Fixed {}{failed}, {left} left for you.{undo}", tally.applied.len()),
             // A fix that failed must not look like a finding that was left alone.
             exit: (tally.failed > 0).then_some(ExitCode::Refused),
         }
@@ -365,10 +366,13 @@ impl Session<'_> {
         };
         let result = match outcome {
             Outcome::DoneHere => "Done on this node. The other nodes still need their steps.",
+            _ if !plan.open_steps().is_empty() => {
+                "The check passes now, but the steps by hand are still open."
+            }
             _ => "Fixed.",
         };
         self.console.say(MessageKind::Good, &format!("{result} {undo}"));
-        tally.fixed += 1;
+        tally.applied.push(plan.clone());
         if outcome == Outcome::Fixed {
             tally.resolved.insert(plan.key());
         }

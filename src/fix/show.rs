@@ -5,6 +5,7 @@ use super::plan::Plan;
 use crate::terminal::text::sentence;
 use crate::terminal::writer::{Indent, Span, Style};
 use crate::terminal::{Console, steps};
+use checks::Risk;
 
 /// Writes a plan: the finding, what would be done here with its risk, and what is left to do by hand. Without
 /// operations, the steps of the remedy are shown.
@@ -35,9 +36,13 @@ pub(crate) fn plan(
                 Level::Destructive => Style::Red,
             };
             let undo = if plan.is_final() { " It cannot be undone." } else { "" };
+            let scope = match remedy.risk() {
+                Risk::Disruptive if level == Level::Safe => " for the steps here, disruptive with the rest",
+                _ => "",
+            };
             let risk = [
                 Span::plain("Risk: "),
-                Span::solid(style, format!("{}.", level.as_str())),
+                Span::solid(style, format!("{}{scope}.", level.as_str())),
                 Span::plain(if remedy.impact.is_empty() { "" } else { " " }),
                 Span::plain(sentence(&remedy.impact)),
                 Span::plain(undo),
@@ -62,6 +67,9 @@ pub(crate) fn plan(
         if !plan.rest.is_empty() {
             let lead = if plan.here.is_empty() { "By hand:" } else { "Then, by hand:" };
             writer.flow(Indent(2, 4), &[Span::plain(lead)])?;
+            if plan.here.is_empty() {
+                writer.flow(Indent(2, 4), &[Span::plain(crate::report::risk_line(remedy))])?;
+            }
             steps(writer, 0, &plan.rest)?;
         }
         Ok(())

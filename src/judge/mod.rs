@@ -47,6 +47,8 @@ pub struct Diagnosis {
     pub collected: BTreeMap<Need, Duration>,
     /// What to do next, where a preflight found nothing in the way.
     pub next: Vec<Step>,
+    /// What a fix has left to a person, although its check may pass already.
+    pub open_steps: Vec<Step>,
     /// What happened in the last day, where `run` has the logs of all examined nodes at once.
     pub timeline: Option<crate::timeline::Timeline>,
 }
@@ -278,7 +280,18 @@ fn concluded(
         let took = collected.entry(entry.need).or_default();
         *took = (*took).max(Duration::from_micros(entry.took_us));
     }
-    Diagnosis { header, map, findings, verdicts, ignored, notes, collected, next: Vec::new(), timeline: None }
+    Diagnosis {
+        header,
+        map,
+        findings,
+        verdicts,
+        ignored,
+        notes,
+        collected,
+        next: Vec::new(),
+        open_steps: Vec::new(),
+        timeline: None,
+    }
 }
 
 /// What one check has to say.

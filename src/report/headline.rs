@@ -42,6 +42,10 @@ pub(super) fn headline(diagnosis: &Diagnosis) -> Headline {
             let rest = format!(", {}.{incomplete}", tally.findings());
             (Style::Cyan, Symbol::Severity(severity), "No errors or warnings", rest)
         }
+        None if !diagnosis.open_steps.is_empty() => {
+            let rest = format!(": {} left for you.{incomplete}", count(diagnosis.open_steps.len(), "step"));
+            (Style::Yellow, Symbol::Severity(Severity::Warning), "Not finished", rest)
+        }
         // What was not seen is never called healthy.
         None if tally.incomplete > 0 => {
             let of = format!("{} of {}", tally.incomplete, count(diagnosis.verdicts.len(), "check"));

@@ -106,8 +106,13 @@ fn healthy(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) ->
     go_on(writer, diagnosis)
 }
 
-/// What a preflight was for, where it found nothing in the way.
+/// What a fix has left open, or what a preflight was for, where it found nothing in the way.
 fn go_on(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
+    if !diagnosis.open_steps.is_empty() {
+        writer.blank()?;
+        writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "To finish the fix:")])?;
+        steps(writer, 0, &diagnosis.open_steps)?;
+    }
     if diagnosis.next.is_empty() {
         return Ok(());
     }

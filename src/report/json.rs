@@ -49,6 +49,8 @@ pub(super) struct Report<'a> {
     notes: &'a [String],
     #[serde(skip_serializing_if = "Vec::is_empty")]
     next: Vec<Action>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    open_steps: Vec<Action>,
 }
 
 #[derive(Serialize)]
@@ -174,6 +176,7 @@ impl<'a> Report<'a> {
             peers: peers.collect(),
             notes: &diagnosis.notes,
             next: diagnosis.next.iter().map(finding::action).collect(),
+            open_steps: diagnosis.open_steps.iter().map(finding::action).collect(),
         }
     }
 }

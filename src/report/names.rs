@@ -1,7 +1,7 @@
 //! Names for the nodes that findings know only by their addresses, as they do on a worker and without a leader.
 
 use crate::judge::Diagnosis;
-use checks::{Finding, Step, Subject, Target};
+use checks::{Finding, Instruction, Step, Subject, Target};
 use facts::NodeName;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -45,7 +45,7 @@ fn rename(finding: &mut Finding, names: &Names<'_>) {
         }
     }
     for step in finding.remedy.iter_mut().flat_map(|remedy| &mut remedy.steps) {
-        if let Step::Manual { node, .. } | Step::Alternative { node, .. } = step
+        if let Step::Manual(Instruction { node, .. }) | Step::Alternative(Instruction { node, .. }) = step
             && let Some(name) = name_of(&node.to_string())
         {
             *node = Target::Node(name);

@@ -1,7 +1,7 @@
 //! The answer of `explain` for a text: its root cause in full, and the other problems in a line each.
 
 use super::Terminal;
-use crate::explain::{Answer, Explained, is_destructive};
+use crate::explain::{Answer, Explained};
 use crate::terminal::text::{count, cut};
 use crate::terminal::writer::{Indent, ReportWriter, Span, Style};
 use checks::Meta;
@@ -16,7 +16,7 @@ const QUOTED: usize = 220;
 pub fn paste(explained: &Explained, terminal: Terminal, out: &mut dyn Write) -> io::Result<()> {
     let writer = &mut ReportWriter::new(out, terminal);
     let say = |writer: &mut ReportWriter<'_>, text: &str| writer.flow(Indent(0, 2), &[Span::plain(text)]);
-    let Explained { answers, routine, unknown, skipped, is_cut } = explained;
+    let Explained { answers, routine, unknown, skipped, unread_lines, is_cut } = explained;
     match answers.first() {
         Some(first) => cause(writer, first)?,
         None if *routine > 0 && unknown.is_empty() => {
@@ -40,6 +40,12 @@ pub fn paste(explained: &Explained, terminal: Terminal, out: &mut dyn Write) -> 
         say(
             writer,
             "A message is cut off. `docker service ps --no-trunc` and `journalctl --no-pager` print it whole.",
+        )?;
+    }
+    if *unread_lines > 0 {
+        say(
+            writer,
+            &format!("The text is very long, so its first {} were not read.", count(*unread_lines, "line")),
         )?;
     }
     if *skipped > 0 {
@@ -71,7 +77,7 @@ fn cause(writer: &mut ReportWriter<'_>, answer: &Answer) -> io::Result<()> {
     writer.flow(Indent(0, 0), &[Span::new(Style::Bold, title)])?;
     for (meaning, number) in answer.meanings.iter().zip(1..) {
         writer.flow(Indent(2, 5), &[Span::plain(format!("{number}. {}", meaning.cause))])?;
-        meaning.commands.iter().try_for_each(|command| writer.line(7, Style::Cyan, command))?;
+        meaning.commands.iter().try_for_each(|command| writer.line(7, Style::Cyan, &command.line()))?;
         meaning
             .remedy
             .iter()
@@ -93,11 +99,10 @@ fn cause(writer: &mut ReportWriter<'_>, answer: &Answer) -> io::Result<()> {
     Ok(())
 }
 
-/// The first paragraph under "How to fix it" in the explanation of a check, unless it has a destructive command.
+/// The first paragraph under "How to fix it" in the explanation of a check. A step that can lose state stands in a later one.
 fn how_to_fix(check: &Meta) -> Option<String> {
     let lines = check.explain.split_once("## How to fix it")?.1.trim_start().lines().map(str::trim);
-    let text = lines.take_while(|line| !line.is_empty()).collect::<Vec<_>>().join(" ");
-    Some(text).filter(|text| !is_destructive(text))
+    Some(lines.take_while(|line| !line.is_empty()).collect::<Vec<_>>().join(" "))
 }
 
 fn list(writer: &mut ReportWriter<'_>, title: &str, items: &[String]) -> io::Result<()> {

@@ -3,20 +3,20 @@
 use crate::terminal::steps;
 use crate::terminal::text::sentence;
 use crate::terminal::writer::{Indent, ReportWriter, Span, Style};
-use checks::{Remedy, Risk, Step};
+use checks::{Remedy, Risk};
 use std::io;
 
 /// Writes a remedy.
 pub(super) fn write(writer: &mut ReportWriter<'_>, indent: usize, remedy: &Remedy) -> io::Result<()> {
     let lead = Span::new(Style::Bold, "Remedy: ");
     writer.flow(Indent(indent, indent + 2), &[lead, Span::plain(remedy.title.as_ref())])?;
-    let style = match remedy.risk {
+    let style = match remedy.risk() {
         Risk::Safe => Style::Green,
         Risk::Disruptive | Risk::Manual => Style::Yellow,
         Risk::Destructive => Style::Red,
     };
     let risk = [
-        Span::solid(style, label(remedy.risk)),
+        Span::solid(style, label(remedy.risk())),
         Span::plain(if remedy.impact.is_empty() { "" } else { " " }),
         Span::plain(sentence(&remedy.impact)),
     ];
@@ -26,7 +26,7 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, indent: usize, remedy: &Remed
 
 /// `step 1 of 3`, where the first way of a remedy has more steps than one.
 pub(super) fn first_of(remedy: &Remedy) -> Option<String> {
-    let steps = remedy.steps.iter().take_while(|step| !matches!(step, Step::Alternative { .. })).count();
+    let steps = remedy.steps.iter().take_while(|step| !step.is_alternative()).count();
     (steps > 1).then(|| format!("step 1 of {steps}"))
 }
 
@@ -39,6 +39,6 @@ fn label(risk: Risk) -> String {
 }
 
 /// The risk of a remedy with its impact: `Risk: safe. Running tasks are not affected.`
-pub(super) fn risk(remedy: &Remedy) -> String {
-    format!("{} {}", label(remedy.risk), sentence(&remedy.impact)).trim_end().to_owned()
+pub(crate) fn risk(remedy: &Remedy) -> String {
+    format!("{} {}", label(remedy.risk()), sentence(&remedy.impact)).trim_end().to_owned()
 }

@@ -129,15 +129,15 @@ fn next(
         let text = Span::plain(format!(
             "{} ({}). This shows the plan and asks first:",
             remedy.title,
-            remedy.risk.as_str()
+            remedy.risk().as_str()
         ));
         writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Next: "), text])?;
         let sudo = if diagnosis.header.unprivileged { "sudo " } else { "" };
         return writer.line(2, Style::Cyan, &format!("{sudo}swarm-doctor run --fix"));
     }
     let mut notes = Vec::from_iter(super::remedy::first_of(remedy));
-    if matches!(remedy.risk, Risk::Disruptive | Risk::Destructive) {
-        notes.push(format!("{} remedy", remedy.risk.as_str()));
+    if matches!(remedy.risk(), Risk::Disruptive | Risk::Destructive) {
+        notes.push(format!("{} remedy", remedy.risk().as_str()));
     }
     let notes = if notes.is_empty() { String::new() } else { format!(" ({})", notes.join(", ")) };
     let lead = Span::new(Style::Bold, format!("Next, on {}{notes}: ", step.target()));

@@ -52,8 +52,11 @@ pub(super) fn read(
         Fault { file: file.to_owned(), line, column, what, id: None }
     };
     let written: Written = toml::from_str(text).map_err(|error| vec![fault(wrong(&error))])?;
-    let (starts, rows): (Vec<_>, Vec<_>) =
-        written.error.into_iter().map(|row| (row.span().start, row.into_inner())).unzip();
+    let (starts, rows): (Vec<_>, Vec<_>) = written
+        .error
+        .into_iter()
+        .map(|row| (row.span().start, Row { is_own: true, ..row.into_inner() }))
+        .unzip();
     let rows: &'static [Row] = rows.leak();
     let own: Vec<_> = rows.iter().collect();
     let errors = KnownErrors { own: own.leak() };

@@ -7,7 +7,7 @@ use super::message::{Message, shown};
 use super::values::{self, Part};
 use cel::common::value::Val;
 use cel::{Context, Value};
-use checks::{Check, Evidence, Findings, Meta, Risk, Subject, Target, View, shell_quote};
+use checks::{Check, Effect, Evidence, Findings, Meta, Subject, Target, View, shell_quote};
 use facts::{Gap, Host, Need, NodeName, Snapshot, Source, Why};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,9 +51,8 @@ pub(super) fn by_hand(title: String, commands: Vec<String>, node: Target) -> che
     let text = if commands.is_empty() { title.clone() } else { "run these commands".to_owned() };
     checks::Remedy {
         title: Cow::Owned(title),
-        risk: Risk::Manual,
         impact: Cow::Borrowed("The rule does not state the effect."),
-        steps: vec![checks::Step::Manual { node, text, commands }],
+        steps: vec![checks::Step::manual(node, Effect::Varies, text, commands)],
     }
 }
 

@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::support::{fixtures, healthy, hide, report, scenarios};
-use checks::{Check, Findings, Step, Target, View, built_in};
+use checks::{Check, Findings, Target, View, built_in};
 use facts::{Need, NodeName, Snapshot};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -180,7 +180,8 @@ fn no_worker_is_given_a_command_for_managers() {
         let workers: BTreeSet<&NodeName> = workers.chain(hosts.map(|host| &host.name)).collect();
         let (out, _) = judge(check_named(&scenario.check), &snapshot);
         for step in out.found.iter().filter_map(|finding| finding.remedy.as_ref()).flat_map(|it| &it.steps) {
-            let Step::Manual { node: Target::Node(name), commands, .. } = step else { continue };
+            let Target::Node(name) = step.target() else { continue };
+            let commands = step.commands();
             let refused = |command: &&String| for_managers.iter().any(|noun| command.starts_with(noun));
             let wrong = commands.iter().find(refused).filter(|_| workers.contains(name));
             assert_eq!(wrong, None, "{}: {name} is a worker", scenario.folder.display());

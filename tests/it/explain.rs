@@ -26,7 +26,7 @@ fn is_destructive(text: &str) -> bool {
             "drain the node|replace the snap|leave and join|remove the (old |other )?(service|network)";
         Regex::new(&format!("(?i){data}|{swarm}")).unwrap()
     });
-    swarm_doctor::explain::is_destructive(text) || WORDS.is_match(text)
+    crate::harm::loses_state(text) || WORDS.is_match(text)
 }
 
 #[test]
@@ -129,7 +129,9 @@ fn no_folder_is_made_for_a_path_that_may_be_a_file() {
     {
         assert!(of(path).contains(path) && !of(path).contains("mkdir"), "{}", of(path));
     }
-    assert!(of("/srv/data").contains("mkdir -p /srv/data # only for a folder"));
+    assert!(of("/srv/data").contains("if it is a file, copy it"));
+    // The effect is that of the step, whatever words its values have.
+    assert!(of("/srv/fsck").contains("mkdir -p /srv/fsck"));
 }
 
 #[test]
@@ -290,7 +292,7 @@ fn a_step_names_its_cost_and_none_takes_a_node_away() {
     for (text, wanted, risky) in [
         (
             "starting container failed: could not find bridge docker_gwbridge",
-            "# stops the containers",
+            "restarts all tasks on the node",
             "reboot",
         ),
         ("starting container failed: bridge docker0 failed: exchange full", "can lose state", "reboot"),
@@ -600,4 +602,13 @@ fn another_line_puts_a_meaning_first() {
 fn the_address_that_does_not_answer_is_the_dialled_one() {
     let said = printed("dial tcp 172.29.0.7:0->172.29.0.27:8300: connect: no route to host");
     assert!(said.contains("no answer from 172.29.0.27"), "{said}");
+}
+
+#[test]
+fn a_very_long_text_is_read_from_its_end_and_within_a_budget() {
+    let text = "\n".repeat(250_000) + "bind source path does not exist: /srv/data";
+    let explained = explain(text.as_bytes()).unwrap();
+    assert_eq!((explained.unread_lines, explained.answers[0].line), (50_000, 250_001));
+    let long_line = |word: char| format!("error {word} {}\n", "x ".repeat(7_900));
+    assert_eq!(explain(('a'..='t').map(long_line).collect::<String>().as_bytes()).unwrap().skipped, 4);
 }

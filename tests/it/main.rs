@@ -9,6 +9,7 @@ mod damaged;
 mod explain;
 mod field;
 mod formats;
+mod harm;
 mod imports;
 mod isolated;
 mod limits;

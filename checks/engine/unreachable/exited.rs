@@ -7,7 +7,7 @@ use crate::engine::panic::{frames, is_of_database, package};
 use crate::engine_version::EngineVersion;
 use crate::model::engine::copied_log::is_copy;
 use crate::model::engine::regressions::fixed_panic;
-use crate::{Condition, Confidence, Evidence, Finding, Findings, Remedy, Risk, Step, Subject, View};
+use crate::{Condition, Confidence, Effect, Evidence, Finding, Findings, Remedy, Step, Subject, View};
 use facts::log::{Level, Line, Log, Program};
 use facts::{Gap, Host, Seen};
 
@@ -84,7 +84,7 @@ pub(super) fn failed(
             let steps = [cause.step(&host.name)].into_iter().chain(reset(host, log));
             let steps = steps.chain([Step::start_engine(&host.name)]).collect();
             let impact = "The tasks of this node start.";
-            Remedy::new(cause.filled(&cause.row.title), Risk::Disruptive, impact, steps)
+            Remedy::new(cause.filled(&cause.row.title), impact, steps)
         }
         // The cause still exists, so a plain start would fail again.
         None => remedy!("engine/correct-and-start", host),
@@ -158,6 +158,7 @@ fn reset(host: &Host, log: &Log) -> Option<Step> {
     gave_up(log)?;
     Some(Step::manual(
         &host.name,
+        Effect::Configures,
         "reset systemd's counter of failed starts",
         ["systemctl reset-failed docker.service".to_owned()],
     ))

@@ -3,7 +3,7 @@
 use super::exited::{failed, gave_up, panicked, report_exit};
 use crate::catalogue::{Kind, shows};
 use crate::engine::exit_reason::{ExitReason, blocking_containerd_exit, containerd_exit, exit_reason};
-use crate::{Evidence, Findings, Judged, Remedy, Step, Subject, View};
+use crate::{Effect, Evidence, Findings, Judged, Remedy, Step, Subject, View};
 use facts::engine::{EngineProcess, EngineService};
 use facts::log::{Line, Log, Program};
 use facts::{Gap, Host, Seen};
@@ -132,7 +132,10 @@ fn start(host: &Host, seen: bool, masked: Option<&EngineService>) -> Remedy {
     };
     let commands = service.masked.iter().map(|unit| format!("systemctl unmask {unit}"));
     let mut remedy = remedy!("engine/unmask-and-start", host);
-    remedy.steps.insert(0, Step::manual(&host.name, "unmask the units that the engine needs", commands));
+    remedy.steps.insert(
+        0,
+        Step::manual(&host.name, Effect::Configures, "unmask the units that the engine needs", commands),
+    );
     remedy
 }
 

@@ -10,8 +10,8 @@ use crate::phrase::{counted, joined};
 use crate::remedies::forget_flows::forget_flows;
 use crate::remedy::shell_quote;
 use crate::{
-    Confidence, Evidence, Finding, Findings, FirewallChange, Flow, Judged, Remedy, Risk, Severity, Step,
-    Subject, Target, View,
+    Confidence, Evidence, Finding, Findings, FirewallChange, Flow, Judged, Remedy, Severity, Step, Subject,
+    Target, View,
 };
 use facts::firewall::{Direction, Location, Outcome, Ruleset, conditions, evaluate};
 use facts::host::{NeighbourState, Protocol};
@@ -220,7 +220,7 @@ fn report<'out>(
         let own = firewall_remedy(owner, &blocked.rules, &firewall.value).step(node);
         std::iter::once(own).chain(on_other_nodes(host, owner, blocked)).collect()
     };
-    finding.remedy(Remedy::new(title, Risk::Safe, "Running tasks are not affected.", steps));
+    finding.remedy(Remedy::new(title, "Running tasks are not affected.", steps));
     Some(finding)
 }
 

@@ -3,7 +3,7 @@
 use super::required_flow::{FlowKind, Port};
 use super::rule_owner::{BanProgram, RuleOwner};
 use crate::remedy::shell_quote;
-use crate::{FirewallChange, Step};
+use crate::{Effect, FirewallChange, Step};
 use facts::NodeName;
 use facts::firewall::{Condition, Direction, Field, Location, Rule, Ruleset, conditions};
 use facts::host::Protocol;
@@ -45,7 +45,7 @@ impl FirewallRemedy {
         };
         match self.changes.iter().map(automatic).collect() {
             Some(changes) => Step::ChangeFirewall { node: node.into(), text: self.text, changes },
-            None => Step::manual(node, self.text, self.changes.iter().map(command)),
+            None => Step::manual(node, Effect::Configures, self.text, self.changes.iter().map(command)),
         }
     }
 }

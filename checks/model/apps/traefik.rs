@@ -182,7 +182,7 @@ pub(crate) enum Flaw {
     /// It shares no network with Traefik: one of Traefik's.
     Apart(String),
     /// No label chooses between its networks, of which Traefik is not on all: the one that both are on.
-    NoNetwork(String),
+    NoNetwork(&'static str, String),
     /// The label names a network that it is not on, or one without Traefik: the label, its value, and the right one.
     WrongNetwork(String, String, String),
     /// Its rule has the syntax of version 2: the label and the rule for version 3.
@@ -313,14 +313,24 @@ pub(crate) fn network_flaw<'a>(
         return None;
     }
     let label = labels.clone().find(|(name, _)| NETWORK.contains(name));
+    let new_label = network_label(labels.map(|(name, _)| name));
     let default = proxies.iter().find_map(|proxy| proxy.network.as_deref());
     match label.map(|(_, value)| value).or(default) {
-        None => Some(Flaw::NoNetwork(common.clone())),
+        None => Some(Flaw::NoNetwork(new_label, common.clone())),
         Some(chosen) if networks.iter().any(|network| network == chosen && reached(network)) => None,
         Some(chosen) => {
-            let name = label.map_or(NETWORK.first().copied().unwrap_or_default(), |(name, _)| name);
+            let name = label.map_or(new_label, |(name, _)| name);
             Some(Flaw::WrongNetwork(name.to_owned(), chosen.to_owned(), common.clone()))
         }
+    }
+}
+
+/// The label for the network that goes with these labels. Traefik skips a service that has labels of both providers.
+pub(crate) fn network_label<'a>(mut names: impl Iterator<Item = &'a str>) -> &'static str {
+    if names.any(|name| name.starts_with("traefik.swarm.")) {
+        "traefik.swarm.network"
+    } else {
+        "traefik.docker.network"
     }
 }
 
@@ -354,7 +364,7 @@ impl Flaw {
             Self::Apart(network) => {
                 format!("asks Traefik for a route, and shares no network with it (Traefik is on {network})")
             }
-            Self::NoNetwork(network) => format!(
+            Self::NoNetwork(_, network) => format!(
                 "is on several networks, of which Traefik is on {network}, and no label names it: Traefik may connect to an \
                  address that it does not reach"
             ),
@@ -403,7 +413,7 @@ impl Flaw {
             | Self::AllowList(_) => None,
             Self::OldRule(label, rule) => Some((label.clone(), rule.clone())),
             Self::NoPort(label) => Some((label.clone(), "PORT".to_owned())),
-            Self::NoNetwork(network) => Some(("traefik.docker.network".to_owned(), network.clone())),
+            Self::NoNetwork(label, network) => Some(((*label).to_owned(), network.clone())),
             Self::WrongNetwork(label, _, network) => Some((label.clone(), network.clone())),
         }
     }
@@ -496,7 +506,12 @@ mod tests {
             network_flaw(labels.iter().copied(), &names(networks), std::slice::from_ref(&proxy))
         };
         assert_eq!(of(&[ROUTER], &["proxy"]), None);
-        assert_eq!(of(&[ROUTER], &["app", "proxy"]), Some(Flaw::NoNetwork("proxy".into())));
+        assert_eq!(
+            of(&[ROUTER], &["app", "proxy"]),
+            Some(Flaw::NoNetwork("traefik.docker.network", "proxy".into()))
+        );
+        let beside_swarm_label = of(&[ROUTER, ("traefik.swarm.lbswarm", "true")], &["app", "proxy"]);
+        assert_eq!(beside_swarm_label.unwrap().label().unwrap().0, "traefik.swarm.network");
         assert_eq!(of(&[ROUTER, ("traefik.docker.network", "proxy")], &["app", "proxy"]), None);
         assert_eq!(of(&[ROUTER], &["app"]), Some(Flaw::Apart("proxy".into())));
     }

@@ -1,6 +1,6 @@
 //! How a port between nodes is opened where no rule that blocks it was seen.
 
-use crate::{Flow, Remedy, Step, Target};
+use crate::{Effect, Flow, Remedy, Step, Target};
 use facts::swarm::GOSSIP_PORT;
 use facts::{Host, NodeName};
 
@@ -22,7 +22,7 @@ pub(crate) fn open_port(node: NodeName, port: Flow, direction: Direction, seen: 
         // Without gossip no overlay is probed, and a firewall that lacks this port usually lacks the other two.
         let is_gossip = port == Flow::tcp(GOSSIP_PORT);
         let ports = if is_gossip { node_ports(seen.data_path_port()).to_vec() } else { vec![port] };
-        Step::manual(&node, text, ports.into_iter().map(|port| allow(port, seen)))
+        Step::manual(&node, Effect::Configures, text, ports.into_iter().map(|port| allow(port, seen)))
     };
     let steps = match direction {
         Direction::Out => vec![step!("shared/allow-outgoing-packets", node.clone())],
@@ -76,5 +76,5 @@ pub(crate) fn run_on_peer(node: NodeName) -> Step {
     let text = format!(
         "run swarm-doctor on {node}: it names the cause, unless that is in the network between the nodes"
     );
-    Step::manual(node, text, ["sudo swarm-doctor run".into()])
+    Step::manual(node, Effect::Configures, text, ["sudo swarm-doctor run".into()])
 }

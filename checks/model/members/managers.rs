@@ -1,6 +1,8 @@
 //! The managers as one node sees them: which of them answer, and what is wrong with the others.
 
 use crate::model::links::reachability::tested;
+use crate::{Command, Effect, Step, Target};
+use facts::engine::EngineAction;
 use facts::host::Protocol;
 use facts::link::{Attempt, Outcome};
 use facts::swarm::GOSSIP_PORT;
@@ -54,30 +56,36 @@ impl Standing {
     }
 
     /// What to do on that node after `swarm-doctor run` there.
-    pub(crate) fn advice(self) -> (&'static str, &'static [&'static str]) {
-        match self {
+    pub(crate) fn advice(self, node: impl Into<Target>) -> Step {
+        let (effect, text, commands): (_, _, Vec<Command>) = match self {
             Self::Answers => (
+                Effect::Varies,
                 "run swarm-doctor there: it shows whether dockerd hangs and whether it reaches the other managers on \
                  2377/tcp",
-                &["sudo swarm-doctor run"],
+                Vec::new(),
             ),
             Self::Hangs => (
+                Effect::RestartsEngine,
                 "run swarm-doctor there; resume a stopped dockerd, restart one that hangs",
-                &["sudo swarm-doctor run", "kill -CONT $(pidof dockerd)", "systemctl restart docker"],
+                vec!["kill -CONT $(pidof dockerd)".into(), EngineAction::Restart.into()],
             ),
             Self::PortShut => (
+                Effect::Configures,
                 "run swarm-doctor there; open 2377/tcp in its firewall",
-                &["sudo swarm-doctor run", "iptables -S INPUT"],
+                vec!["iptables -S INPUT".into()],
             ),
             Self::EngineOff => (
+                Effect::StartsTasks,
                 "run swarm-doctor there; start dockerd",
-                &["sudo swarm-doctor run", "systemctl start docker"],
+                vec![EngineAction::Start.into()],
             ),
             Self::Silent => (
+                Effect::Varies,
                 "check the power and the network of the host; once it is up, run swarm-doctor there",
-                &["sudo swarm-doctor run", "systemctl status docker"],
+                vec![EngineAction::Status.into()],
             ),
-        }
+        };
+        Step::manual(node, effect, text, ["sudo swarm-doctor run".to_owned()]).running(commands)
     }
 }
 

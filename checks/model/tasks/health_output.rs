@@ -2,7 +2,7 @@
 
 use crate::catalogue::{Found, Kind, KnownErrors, Place};
 use crate::remedy::shell_line;
-use crate::{Evidence, Remedy, ServiceChange, Step, Target, View};
+use crate::{Claim, Evidence, Remedy, ServiceChange, Step, Target, View};
 use facts::Seen;
 use facts::app::{Apps, Exited};
 use facts::connection::host_and_port;
@@ -78,7 +78,10 @@ impl Cause {
     /// Corrects the health check of a service. `test` is `CMD` or `CMD-SHELL`, and the command.
     pub(crate) fn remedy(&self, service: &str, test: &[String]) -> Remedy {
         let error = self.error().clone().with("service", service);
-        let other = error.value("program").and_then(|it| Some((it, without(it, &command_line(test))?)));
+        let other = error
+            .claim("program")
+            .map(Claim::unconfirmed)
+            .and_then(|it| Some((it, without(it, &command_line(test))?)));
         let step = match other {
             Some((program, other)) => Step::update(
                 service,

@@ -1,9 +1,11 @@
 //! Why a program exits, by the last lines that it wrote.
 
 mod command;
+mod mounted_files;
 
 use crate::catalogue::{Found, Kind, KnownErrors, Place, When, shows};
 use crate::model::members::local_addresses::is_public;
+use crate::steps::{Claim, Writer};
 use crate::{Evidence, View};
 use facts::Seen;
 use facts::app::{Apps, Exited};
@@ -47,6 +49,7 @@ pub(crate) fn last_lines(
 pub(crate) struct Explained<'a> {
     pub(crate) error: Found,
     pub(crate) line: &'a str,
+    pub(crate) writer: Writer,
 }
 
 /// How many of the last lines may name any cause.
@@ -62,7 +65,7 @@ fn is_of_object(line: &str) -> bool {
 /// The cause that the last lines of a program name. The last line counts first.
 ///
 /// Before them only the errors that end a program count: many programs report on their shutdown after the error.
-pub(crate) fn explained(lines: &[String], errors: KnownErrors) -> Option<Explained<'_>> {
+pub(crate) fn explained(lines: &[String], writer: Writer, errors: KnownErrors) -> Option<Explained<'_>> {
     let lines = lines.iter().map(|line| line.trim());
     let lines: Vec<&str> = lines.filter(|line| !line.is_empty() && !is_of_object(line)).collect();
     let (earlier, last) = lines.split_at(lines.len().saturating_sub(LAST));
@@ -71,8 +74,12 @@ pub(crate) fn explained(lines: &[String], errors: KnownErrors) -> Option<Explain
     let known = |(place, line)| {
         let error = errors.find(place, line)?;
         // Packets to a public address pass no overlay.
-        let is_outside = error.value("name").and_then(|name| name.parse().ok()).is_some_and(is_public);
-        Some(Explained { error: error.when(When::PublicAddress, is_outside), line })
+        let is_outside = error
+            .claim("name")
+            .map(Claim::unconfirmed)
+            .and_then(|name| name.parse().ok())
+            .is_some_and(is_public);
+        Some(Explained { error: error.when(When::PublicAddress, is_outside), line, writer })
     };
     let found = of_last.chain(before).find_map(known)?;
     // A start script goes on after it failed to write the file that the program then misses.
@@ -87,7 +94,7 @@ pub(crate) fn explained(lines: &[String], errors: KnownErrors) -> Option<Explain
 pub(crate) fn is_unresolved_in(line: &str, host: &str) -> bool {
     let row =
         KnownErrors::BUILT_IN.matching(Place::Program, line).find(|row| row.kind == Some(Kind::Unresolved));
-    row.is_some_and(|row| Found::of(row, line.trim()).value("name") == Some(host))
+    row.is_some_and(|row| Found::of(row, line.trim()).claim("name").map(Claim::unconfirmed) == Some(host))
 }
 
 /// The most characters of a line that are quoted.
@@ -130,10 +137,10 @@ fn is_mild(line: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{Explained, KnownErrors, last_error};
+    use super::{Claim, Explained, KnownErrors, Writer, last_error};
 
     fn explained(lines: &[String]) -> Option<Explained<'_>> {
-        super::explained(lines, KnownErrors::BUILT_IN)
+        super::explained(lines, Writer::Exited, KnownErrors::BUILT_IN)
     }
 
     #[test]
@@ -174,6 +181,9 @@ mod tests {
                    type: 'Unknown',\nservers: Map(1) {\n'mongo:27017' => [ServerDescription]\n},\nstale: false,\n\
                    compatible: true,\n},\ncode: undefined\n}\nNode.js v18.19.0";
         let lines: Vec<String> = log.lines().map(str::to_owned).collect();
-        assert!(explained(&lines).is_some_and(|it| it.error.value("name") == Some("10.0.1.2")));
+        assert!(
+            explained(&lines)
+                .is_some_and(|it| it.error.claim("name").map(Claim::unconfirmed) == Some("10.0.1.2"))
+        );
     }
 }

@@ -17,8 +17,9 @@ check! {
     /// joining: its gossip did not start, or `docker_gwbridge` could not be created.
     ///
     /// ## How to fix it
-    /// If the swarm has none, create it on a manager. If a worker has none, free or open its gossip port, then restart its
-    /// engine; as a last resort run `docker swarm leave` and join again.
+    /// If the swarm has none, create it on a manager. If a worker has none, free or open its gossip port, then restart its engine.
+    ///
+    /// As a last resort run `docker swarm leave` and join again.
     ///
     /// ## When it is wrong
     /// On a worker the network is absent after it was re-created, until the first task with a published port arrives. The

@@ -23,8 +23,10 @@ check! {
     ///
     /// ## How to fix it
     /// Open the UDP port in both directions between all nodes: in the firewall of each host and in the cloud's security
-    /// groups. Opening the port for TCP has no effect. Some hypervisors (VMware NSX) reserve 4789; then create the swarm
-    /// with another data-path port.
+    /// groups. Opening the port for TCP has no effect. Some hypervisors (VMware NSX) reserve 4789.
+    ///
+    /// Only a new swarm can have another port: all nodes leave, a manager runs `docker swarm init --data-path-port 7789`, and the
+    /// stacks and secrets are deployed again.
     ///
     /// ## When it is wrong
     /// If the other node sends from an address that it does not advertise, this node drops its packets; run the doctor on
@@ -230,7 +232,8 @@ fn is_vmware(host: &Host) -> bool {
 
 /// What to do where the hypervisor uses the port itself. VMware NSX drops the packets of its guests to 4789/udp.
 fn reserved_port(echo: &OverlayEcho<'_>, is_vmware: bool) -> Option<Step> {
-    let user = if is_vmware { "VMware NSX uses" } else { "the provider may use" };
-    (echo.plane.port == DATA_PATH_PORT)
-        .then(|| step!("network/change-data-path-port", Target::AnyManager, user))
+    (echo.plane.port == DATA_PATH_PORT).then(|| match is_vmware {
+        true => step!("network/change-data-path-port", Target::AnyManager),
+        false => step!("network/suspect-data-path-port", Target::AnyManager),
+    })
 }

@@ -1,5 +1,5 @@
 use crate::remedy::shell_quote;
-use crate::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Severity, Step, View};
+use crate::{Confidence, Effect, Evidence, Finding, Findings, Judged, Remedy, Severity, Step, View};
 use facts::join_progress::since_start;
 use facts::log::{Line, Log};
 use facts::network::Network;
@@ -150,7 +150,7 @@ fn report_device<'f>(
     }
     let text = "check that no other product uses the device, and delete it; otherwise re-create the Docker network, which gives \
                 it another VNI";
-    let mut steps = vec![Step::manual(&host.name, text, commands)];
+    let mut steps = vec![Step::manual(&host.name, Effect::ChangesTraffic, text, commands)];
     let mut impact =
         "If the device belongs to another product (flannel, Calico, Proxmox SDN), its network stops."
             .to_owned();
@@ -159,7 +159,7 @@ fn report_device<'f>(
         steps.push(Step::restart_engine(&host.name));
         impact.push_str(" All tasks on this node restart.");
     }
-    finding.remedy(Remedy::by_hand(format!("Delete the VXLAN device {name} on {}", host.name), impact, steps))
+    finding.remedy(Remedy::new(format!("Delete the VXLAN device {name} on {}", host.name), impact, steps))
 }
 
 /// The directory of the engine's namespaces.

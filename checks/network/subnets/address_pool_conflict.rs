@@ -3,7 +3,7 @@ use crate::model::networks::free_subnet::free_subnet;
 use crate::model::tasks::present::{got_to_its_image, starts_tasks_again};
 use crate::remedies::larger_subnet::with_subnet;
 use crate::remedies::remove_network::{create_again_in_use, save_and_remove};
-use crate::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Risk, Step, Target, View};
+use crate::{Confidence, Effect, Evidence, Finding, Findings, Judged, Remedy, Step, Target, View};
 use facts::host::{Address, Route};
 use facts::log::{Line, Program};
 use facts::network::Network;
@@ -169,14 +169,13 @@ fn overlap<'f>(
              \"default-address-pools\" there",
             host.daemon_json_path()
         );
-        steps.push(Step::manual(node(), text, None));
+        steps.push(Step::manual(node(), Effect::Configures, text, None));
         steps.push(Step::restart_engine(node()));
     }
     let finding = out.report(host, summary, proof);
     finding.with(Evidence::value(networks, format!("bridge networks in 10.0.0.0/8: {}", listed.join(", "))));
     finding.remedy(Remedy::new(
         format!("Re-create the bridge network of {} with another subnet", host.name),
-        Risk::Disruptive,
         if predefined.is_empty() {
             "Containers on the bridge network stop until it is created again."
         } else {

@@ -14,6 +14,8 @@ check! {
     /// without an error.
     ///
     /// ## How to fix it
+    /// Find out which other network has its subnet, with `docker network inspect`.
+    ///
     /// Remove the network (`docker network rm`) and create it again with a subnet that no other network uses.
     ///
     /// ## When it is wrong

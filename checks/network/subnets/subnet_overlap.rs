@@ -1,7 +1,7 @@
 use crate::engine_version::EngineVersion;
 use crate::model::networks::free_subnet::free_subnet;
 use crate::remedies::remove_network::{about_services, create_again_in_use, save_and_remove};
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Risk, Severity, Step, View};
+use crate::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, View};
 use facts::host::{Address, Interface};
 use facts::network::Network;
 use facts::service::Service;
@@ -201,7 +201,6 @@ fn re_create_ingress(
     here.then(|| {
         Remedy::new(
             format!("Re-create {} with a free subnet", network.name),
-            Risk::Disruptive,
             impact,
             vec![Step::RecreateIngress {
                 node: host.name.clone().into(),

@@ -2,7 +2,7 @@ use crate::model::links::blocked_port::report;
 use crate::model::links::reachability::{Reach, by_peer, note_untested};
 use crate::model::members::node_entries::replacement;
 use crate::remedies::retry_join::join_again;
-use crate::{Findings, Judged, Remedy, Risk, View};
+use crate::{Findings, Judged, Remedy, View};
 use facts::Host;
 use facts::link::{Outcome, Peer};
 use facts::swarm::{LocalState, Node};
@@ -56,7 +56,6 @@ fn finish_join(mut remedy: Remedy, host: &Host) -> Remedy {
     let has_given_up = host.info.get().is_ok_and(|info| info.swarm.state == LocalState::Error);
     let state = host.swarm_state.get().ok().and_then(|it| it.value.as_ref());
     let Some(join) = state.filter(|it| has_given_up && it.join_in_progress) else { return remedy };
-    remedy.risk = remedy.risk.max(Risk::Disruptive);
     remedy.impact = format!("Leaving deletes the swarm state of the failed join on {}.", host.name).into();
     remedy.then(join_again(host, true, join.remote_addr.parse().ok(), false))
 }

@@ -47,7 +47,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         Err(gap) => return Err(gap),
     }
     for (service, old, proof) in published {
-        let (port, removed) = (old.published, port_option::removed(&old));
+        let port = old.published;
+        let commands = port_option::replace(&service, &old, None, &port_option::ports_of(&service, view));
         let protocol = old.protocol.unwrap_or(Protocol::Tcp);
         let use_of = if port == GOSSIP_PORT { "gossip" } else { "the managers" };
         let summary = format!(
@@ -55,13 +56,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         );
         let finding = out.report(Subject::Service(service.clone()), summary, proof);
         finding.also_affects_all(&view.snapshot.hosts);
-        finding.remedy(remedy!(
-            "network/remove-published-port",
-            Target::AnyManager,
-            port,
-            service,
-            shell_removed = removed
-        ));
+        finding.remedy(
+            remedy!("network/remove-published-port", Target::AnyManager, port, service).running(commands),
+        );
     }
     Ok(())
 }
@@ -76,7 +73,7 @@ fn of_mesh(view: &View<'_>, published: &mut Vec<(String, PublishedPort, Evidence
             let shown = format!("ingress: {} -> {}:{}", port.published, port.service, port.target);
             published.push((
                 port.service.clone(),
-                PublishedPort { protocol, published: port.published, target: port.target, ingress: true },
+                port_option::in_mesh(port),
                 Evidence::value(networks, shown),
             ));
         }

@@ -2,7 +2,7 @@
 
 use super::Reason;
 use crate::service_edit::mounted;
-use crate::{Target, shell_quote};
+use crate::{Claim, Target, shell_quote};
 use facts::service::{ConfigFile, Service};
 use std::path::Path;
 
@@ -33,7 +33,8 @@ pub(super) fn closed_config(line: &str, service: &Service) -> Option<Reason> {
     })
 }
 
-pub(super) fn reason(path: &str, service: &Service) -> Option<Reason> {
+pub(super) fn reason(path: Claim<'_>, service: &Service) -> Option<Reason> {
+    let path = path.unconfirmed();
     let mounted = service.mounts.iter().map(|it| it.target.as_str());
     let configs = service.configs.iter().map(|it| it.path.as_str());
     let secrets = service.secrets.iter().map(|(_, file)| file.as_str());

@@ -2,13 +2,13 @@
 
 use crate::model::tasks::last_words::is_error;
 use crate::remedy::shell_quote;
-use crate::{Remedy, Step, Target};
+use crate::{Claim, Effect, Remedy, Step, Target};
 use facts::service::Service;
 
 /// Sends the operator to the place that the last errors name, where the file comes from the node or from the swarm.
 pub(in crate::service) fn correct_file(lines: &[String], service: &Service, node: &Target) -> Option<Remedy> {
     let mut places = lines.iter().rev().filter(|line| is_error(line)).flat_map(|line| places(line));
-    places.find_map(|(path, line)| correct(path, line, service, node))
+    places.find_map(|(path, line)| correct(Claim::new(path), line, service, node))
 }
 
 /// The absolute paths in a line, each with the number behind it or behind the word `line`.
@@ -21,11 +21,11 @@ fn places(text: &str) -> Vec<(&str, Option<u32>)> {
     paths.map(|(at, path)| (*path, number(at).or(of_line))).collect()
 }
 
-fn correct(path: &str, line: Option<u32>, service: &Service, node: &Target) -> Option<Remedy> {
+fn correct(path: Claim<'_>, line: Option<u32>, service: &Service, node: &Target) -> Option<Remedy> {
     let name = &service.name;
     let place = |file: &str| line.map_or_else(|| file.to_owned(), |line| format!("line {line} of {file}"));
     let excerpt = line.map(|line| format!("sed -n {},{line}p", line.saturating_sub(3).max(1)));
-    let (file, step) = match service.configs.iter().find(|config| config.path == path) {
+    let (file, step) = match service.configs.iter().find(|config| config.path == path.unconfirmed()) {
         Some(config) => {
             let file = format!("the config {}", config.name);
             let read = format!(
@@ -37,28 +37,19 @@ fn correct(path: &str, line: Option<u32>, service: &Service, node: &Target) -> O
                 "correct {} in its source, and deploy it under a new name: a config cannot change",
                 place(&file)
             );
-            (file, Step::on_manager(text, [command]))
+            (file, Step::on_manager(Effect::RestartsTasks, text, [command]))
         }
         None => {
             // Without a line it may be any data that the program works on.
             let excerpt = excerpt?;
-            let below =
-                service.mounts.iter().filter_map(|it| Some((it, path.strip_prefix(it.target.as_str())?)));
-            let (mount, rest) = below
-                .filter(|(_, rest)| rest.is_empty() || rest.starts_with('/'))
-                .min_by_key(|(_, rest)| rest.len())
-                .filter(|(mount, _)| mount.kind == "bind")?;
-            let file = format!("{}{rest}", mount.source);
+            let path = path.in_mount(service).filter(|path| path.mount.kind == "bind")?;
+            let file = path.under(&path.mount.source);
             let text = format!("correct {}; the next task reads it", place(&file));
             let command = format!("{excerpt} {}", shell_quote(&file));
-            (file, Step::manual(node.clone(), text, [command]))
+            (file, Step::manual(node.clone(), Effect::Configures, text, [command]).using([path.path]))
         }
     };
-    Some(Remedy::by_hand(
-        format!("Correct {file}, which {name} refuses"),
-        "Running tasks are not affected.",
-        vec![step],
-    ))
+    Some(Remedy::from_steps(format!("Correct {file}, which {name} refuses"), vec![step]))
 }
 
 #[cfg(test)]

@@ -9,7 +9,10 @@ pub(super) fn reason(service: &Service, view: &View<'_>) -> Reason {
     let name = &service.name;
     if service.networks.iter().any(|id| network_name(id, view) == "host") {
         let clause = "on the network host that needs root with CAP_NET_BIND_SERVICE".to_owned();
-        return Reason { clause, remedy: remedy!("service/bind-as-root", Target::AnyManager, name) };
+        return Reason {
+            clause,
+            remedy: remedy!("service/bind-as-root", Target::AnyManager, name).on_claim(),
+        };
     }
     let clause = match service.sysctls.get("net.ipv4.ip_unprivileged_port_start") {
         Some(first) => format!("the service sets ip_unprivileged_port_start to {first}"),

@@ -2,7 +2,10 @@
 
 use super::Reason;
 use crate::remedy::shell_quote;
-use crate::{Remedy, Step};
+use crate::service_edit::rights;
+use crate::steps::quote::field;
+use crate::steps::{Claim, Writer};
+use crate::{Effect, Remedy, Step};
 use facts::service::Service;
 use std::path::Path;
 
@@ -13,50 +16,62 @@ struct Given {
     moved: (String, String),
 }
 
-pub(super) fn reason(missing: &str, service: &Service) -> Option<Reason> {
+pub(super) fn reason(missing: Claim<'_>, writer: Writer, service: &Service) -> Option<Reason> {
     let name = &service.name;
-    let change = |text: &str, options: String| {
-        let step = Step::update_by_hand(name, format!("{text}, in the stack file too"), options);
-        Remedy::restarting_tasks(format!("Give {name} the file {missing}"), vec![step])
-    };
+    let title = format!("Give {name} the file {}", missing.unconfirmed());
     let given = given(service);
-    if let Some(file) = meant(missing, &given) {
-        let repointed =
-            service.env.iter().filter(|(_, value)| value.starts_with('/')).filter_map(|(variable, value)| {
-                Some(format!(
-                    "--env-add {}",
-                    shell_quote(&format!("{variable}={}", meant(value, &given)?.path))
-                ))
-            });
-        let repointed: Vec<String> = repointed.collect();
-        // A certificate comes with its key, whose variable is redacted.
-        let stem = |it: &Given| Path::new(&it.path).file_stem().map(ToOwned::to_owned);
-        let together: Vec<&Given> = given.iter().filter(|it| stem(it) == stem(file)).collect();
-        let moved = |it: &&Given| {
-            let name = Path::new(&it.path).file_name().filter(|_| it.path != file.path);
-            let target = name.map_or_else(|| missing.into(), |name| Path::new(missing).with_file_name(name));
-            format!("{} {}", it.moved.0, shell_quote(&format!("{},target={}", it.moved.1, target.display())))
-        };
-        let remedy =
-            match service.env.values().any(|value| value == missing) && repointed.len() >= together.len() {
-                true => change("write the paths that the files have", repointed.join(" ")),
-                false => {
-                    change("mount it at that path", together.iter().map(moved).collect::<Vec<_>>().join(" "))
-                }
-            };
-        return Some(Reason { clause: format!("it is at {}", file.path), remedy });
+    if let Some(file) = meant(missing.unconfirmed(), &given) {
+        let remedy = Remedy::restarting_tasks(title, vec![bring_together(missing, file, &given, service)]);
+        return Some(Reason { clause: format!("it is at {}", file.path), remedy: remedy.on_claim() });
     }
-    let above =
-        service.mounts.iter().filter(|it| it.kind != "tmpfs" && Path::new(missing).starts_with(&it.target));
-    let mount = above.max_by_key(|mount| mount.target.len())?;
+    let is_absolute = missing.unconfirmed().starts_with('/');
+    let mount = missing.in_mount(service).filter(|path| is_absolute && path.mount.kind != "tmpfs")?.mount;
     let text = format!(
-        "put the file into {} on each node that runs {name}. If the image has it, remove the mount",
+        "put the file into {} on each node that runs {name}. If the image has it, remove the mount, in the stack file too",
         mount.source
     );
+    // A running web server writes such a line for each request of a page that does not exist.
+    let option = (writer == Writer::Exited).then(|| format!("--mount-rm {}", shell_quote(&mount.target)));
     Some(Reason {
         clause: format!("{} is mounted over {} and does not have it there", mount.source, mount.target),
-        remedy: change(&text, format!("--mount-rm {}", shell_quote(&mount.target))),
+        remedy: Remedy::restarting_tasks(title, vec![Step::update_by_hand(name, text, option)]),
     })
+}
+
+/// Points the variables of the service at the file, or else moves the file to where the program looks for it.
+fn bring_together(missing: Claim<'_>, file: &Given, given: &[Given], service: &Service) -> Step {
+    let mut repointed = Vec::new();
+    for (variable, value) in service.env.iter().filter(|(_, value)| value.starts_with('/')) {
+        if let Some(meant) = meant(value, given) {
+            repointed.push(format!("--env-add {}", shell_quote(&format!("{variable}={}", meant.path))));
+        }
+    }
+    // A certificate comes with its key, whose variable is redacted.
+    let stem = Path::new(&file.path).file_stem();
+    let together: Vec<&Given> =
+        given.iter().filter(|other| Path::new(&other.path).file_stem() == stem).collect();
+    if service.env.values().any(|value| value == missing.unconfirmed()) && repointed.len() >= together.len() {
+        let text = "write the paths that the files have, in the stack file too";
+        return Step::update_by_hand(&service.name, text, repointed.join(" "));
+    }
+    // Any other path could be one that the program serves to its clients.
+    let Some(wanted) = missing.in_settings(service).or_else(|| missing.beside(&file.path)) else {
+        let text = format!(
+            "let the program read {}, or mount that file where the program is meant to look",
+            file.path
+        );
+        return Step::on_manager(Effect::GrantsAccess, text, None);
+    };
+    let mut options = Vec::new();
+    for Given { path, moved: (option, fields) } in together {
+        let target = match Path::new(path).file_name().filter(|_| *path != file.path) {
+            Some(name) => Path::new(wanted.as_str()).with_file_name(name).display().to_string(),
+            None => wanted.as_str().to_owned(),
+        };
+        options.push(format!("{option} {}", shell_quote(&format!("{fields},{}", field("target", &target)))));
+    }
+    Step::update_by_hand(&service.name, "mount it at that path, in the stack file too", options.join(" "))
+        .using([wanted])
 }
 
 /// The file with the name of this path, where it is elsewhere and nothing is at the path.
@@ -85,12 +100,23 @@ fn given(service: &Service) -> Vec<Given> {
     let secrets = service.secrets.iter().map(|(name, file)| {
         of_swarm("secret", name, Path::new("/run/secrets").join(file).display().to_string())
     });
-    let configs = service.configs.iter().map(|it| of_swarm("config", &it.name, it.path.clone()));
+    let configs = service.configs.iter().map(|config| {
+        let mut file = of_swarm("config", &config.name, config.path.clone());
+        file.moved.1 += &rights(config);
+        file
+    });
     let files =
         service.mounts.iter().filter(|it| it.kind == "bind" && Path::new(&it.target).extension().is_some());
     let files = files.map(|it| Given {
         path: it.target.clone(),
-        moved: ("--mount-add".to_owned(), format!("type=bind,source={}", it.source)),
+        moved: (
+            "--mount-add".to_owned(),
+            format!(
+                "type=bind,{}{}",
+                field("source", &it.source),
+                if it.read_only { ",readonly" } else { "" }
+            ),
+        ),
     });
     secrets.chain(configs).chain(files).collect()
 }
@@ -103,8 +129,11 @@ mod tests {
     fn the_paths_follow_the_files_or_the_file_follows_the_program() {
         let secrets = ["site.crt", "site.key"].map(|name| (name.to_owned(), name.to_owned())).to_vec();
         let mut service = Service { name: "web".into(), secrets, ..Service::default() };
-        let command =
-            |service: &Service, path| reason(path, service).map(|it| it.remedy.steps[0].commands().concat());
+        let command = |service: &Service, path| {
+            reason(Claim::new(path), Writer::Exited, service).map(|it| it.remedy.steps[0].commands().concat())
+        };
+        assert_eq!(command(&service, "/certs/site.crt").unwrap(), "");
+        service.args = vec!["--cert=/certs/site.crt".into()];
         assert_eq!(
             command(&service, "/certs/site.crt").unwrap(),
             "docker service update --secret-rm site.crt --secret-add source=site.crt,target=/certs/site.crt \

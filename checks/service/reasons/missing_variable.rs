@@ -2,16 +2,19 @@
 
 use super::Reason;
 use crate::remedies::spec_value;
-use crate::{Remedy, Step, View};
+use crate::steps::{Claim, Writer};
+use crate::{Effect, Remedy, Step, View};
 use facts::service::Service;
 
 /// `None` where the service sets it, or where its value is empty, which `service/value-lost` reports.
-pub(super) fn reason(variable: &str, service: &Service, view: &View<'_>) -> Option<Reason> {
+pub(super) fn reason(claim: Claim<'_>, writer: Writer, service: &Service, view: &View<'_>) -> Option<Reason> {
+    let variable = claim.unconfirmed();
     if variable.is_empty() || service.env.contains_key(variable) {
         return None;
     }
     let name = &service.name;
-    let copied = |from: &Service, old: &str| spec_value(from, false, &format!("s/^{old}=//p"));
+    let title = format!("Set {variable} for {name}");
+    let copied = |old: &str| spec_value(service, false, &format!("s/^{old}=//p"));
     let is_plain = |own: &&String| own.chars().all(|char| char.is_ascii_alphanumeric() || char == '_');
     let is_near =
         |own: &&String| strsim::osa_distance(&own.to_ascii_uppercase(), variable) <= variable.len() / 8;
@@ -20,7 +23,7 @@ pub(super) fn reason(variable: &str, service: &Service, view: &View<'_>) -> Opti
     let all = view.snapshot.services.get().ok()?;
     let mut of_stack = all.iter().filter(|it| it.stack().is_some() && it.stack() == service.stack());
     let (clause, text, value) = if let Some(own) = service.env.keys().filter(is_plain).find(is_near) {
-        (format!("the service calls it {own}"), "correct the name".to_owned(), Some(copied(service, own)))
+        (format!("the service calls it {own}"), "correct the name".to_owned(), Some(copied(own)))
     } else if let Some(given) = service.env.keys().find(is_file).or(secret.map(|(secret, _)| secret)) {
         let text = format!(
             "let the command of the service read it: sh -c 'export {variable}=\"$(cat FILE)\"; exec PROGRAM'"
@@ -30,16 +33,19 @@ pub(super) fn reason(variable: &str, service: &Service, view: &View<'_>) -> Opti
         of_stack.find(|it| it.env.get(variable).is_some_and(|value| !value.is_empty()))
     {
         let clause = format!("only {} has it", other.name);
-        (clause, format!("give it the value that {} has", other.name), Some(copied(other, variable)))
+        let text = format!("if {name} is meant to have it, give it the value that {} has", other.name);
+        // The value may be a secret of the neighbour.
+        let step = Step::on_manager(Effect::GrantsAccess, text, None);
+        return Some(Reason { clause, remedy: Remedy::restarting_tasks(title, vec![step]).on_claim() });
     } else {
         let text =
             "write the value that the documentation of its image asks for in place of VALUE".to_owned();
         ("the service does not set it".to_owned(), text, Some("VALUE".to_owned()))
     };
-    let option = value.map(|value| format!("--env-add \"{variable}={value}\""));
+    let confirmed = claim.at_exit(writer).zip(value);
+    let option =
+        confirmed.as_ref().map(|(variable, value)| format!("--env-add \"{}={value}\"", variable.as_str()));
     let step = Step::update_by_hand(name, format!("{text}, in the stack file too"), option);
-    Some(Reason {
-        clause,
-        remedy: Remedy::restarting_tasks(format!("Set {variable} for {name}"), vec![step]),
-    })
+    let step = step.using(confirmed.map(|(variable, _)| variable));
+    Some(Reason { clause, remedy: Remedy::restarting_tasks(title, vec![step]) })
 }

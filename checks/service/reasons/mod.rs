@@ -17,6 +17,7 @@ pub(super) use needed_service::{Needed, needed};
 use crate::catalogue::Kind;
 use crate::model::tasks::last_words::Explained;
 use crate::paths::Caller;
+use crate::steps::Writer;
 use crate::{Remedy, View};
 use facts::service::Service;
 
@@ -29,19 +30,26 @@ pub(super) struct Reason {
 
 /// `None` where the specifications show no reason.
 pub(super) fn reason<'a>(cause: &Explained<'_>, service: &'a Service, view: &View<'a>) -> Option<Reason> {
-    let removed = || last_update::removed(cause.name(), service);
-    match cause.error.row.kind? {
+    let removed = || last_update::removed(cause.claim().unconfirmed(), service);
+    let reason = match cause.error.row.kind? {
         Kind::RefusedLogin => refused_login::reason(cause, service, view),
-        Kind::MissingFile => removed().or_else(|| missing_file::reason(cause.name(), service)),
+        Kind::MissingFile => removed().or_else(|| missing_file::reason(cause.claim(), cause.writer, service)),
         Kind::OwnMount => denied_path::closed_config(cause.line, service)
             .or_else(|| last_update::other_user(service, view))
-            .or_else(|| denied_path::reason(cause.name(), service)),
+            .or_else(|| denied_path::reason(cause.claim(), service)),
         Kind::LowPort => Some(low_port::reason(service, view)),
-        Kind::MissingVariable => removed().or_else(|| missing_variable::reason(cause.name(), service, view)),
+        Kind::MissingVariable => {
+            removed().or_else(|| missing_variable::reason(cause.claim(), cause.writer, service, view))
+        }
         Kind::AsksWorker => socket_proxy::reason(service, view),
         Kind::Underscore => underscore::reason(service, view),
         _ => None,
-    }
+    }?;
+    // While the program runs, nothing but its output says that anything is wrong. For a refused login or name, the
+    // specifications of both ends show the fault.
+    let is_claim = cause.writer == Writer::Running
+        && !matches!(cause.error.row.kind, Some(Kind::RefusedLogin | Kind::Underscore));
+    Some(if is_claim { Reason { remedy: reason.remedy.on_claim(), ..reason } } else { reason })
 }
 
 /// The service that answers with the error, so that a fault in its settings may be the cause.

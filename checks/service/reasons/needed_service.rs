@@ -26,7 +26,7 @@ pub(in crate::service) fn needed<'a>(
     view: &View<'a>,
 ) -> Option<Needed<'a>> {
     if !cause.error.is(Kind::WithoutHost) {
-        return behind(cause.name(), by, view);
+        return behind(cause.claim().unconfirmed(), by, view);
     }
     let mut configured = configured_hosts(by).filter_map(|(_, host)| behind(host, by, view));
     configured.find(|needed| needed.is_called && needed.running == 0)

@@ -6,7 +6,8 @@ use crate::model::tasks::last_words::Explained;
 use crate::paths::{Caller, Server};
 use crate::remedies::spec_value;
 use crate::remedy::shell_quote;
-use crate::{Remedy, Step, Target, View};
+use crate::{Effect, Remedy, Step, Target, View};
+use facts::connection::Origin;
 use facts::hidden::is_password;
 use facts::service::Service;
 
@@ -16,7 +17,8 @@ pub(super) fn server<'a>(cause: &Explained<'_>, caller: &Caller<'a>, view: &View
     let is_unique = |host: &str| {
         view.services_called(host).filter(|it| own.iter().any(|id| it.goes_by(host, id))).nth(1).is_none()
     };
-    let hosts = caller.dependencies.iter().map(|it| it.host.as_str()).filter(|host| is_unique(host));
+    let configured = caller.dependencies.iter().filter(|dependency| dependency.origin != Origin::Output);
+    let hosts = configured.map(|it| it.host.as_str()).filter(|host| is_unique(host));
     let servers = hosts.filter_map(|host| Server::behind(host, caller, view));
     let databases = servers.filter(|it| it.service.is_some_and(|it| is_stateful(&it.image)));
     // Of several, the one that the line names.
@@ -66,8 +68,12 @@ fn line_break(client: &Caller<'_>, secret: &str, file: &str) -> Reason {
             shell_quote(&format!("source={new},target={file}"))
         ),
     ];
-    let step =
-        Step::manual(client.node(), "create it again without the line break; use printf, not echo", commands);
+    let step = Step::manual(
+        client.node(),
+        Effect::RestartsTasks,
+        "create it again without the line break; use printf, not echo",
+        commands,
+    );
     Reason {
         clause: format!("its secret {secret} ends with a line break, as echo writes it"),
         remedy: Remedy::restarting_tasks(
@@ -92,10 +98,10 @@ fn older_in_data(server: &Server<'_>, database: &Service) -> Option<Reason> {
     let changed = if database.hidden.login_changed { "was changed, and its" } else { "is the same, but its" };
     Some(Reason {
         clause: format!("the password of {name} {changed} data keeps the one that it was created with"),
-        remedy: Remedy::by_hand(
+        remedy: Remedy::new(
             format!("Change the password inside {name}"),
             "Clients that still have the old password are refused.",
-            vec![Step::manual(node, text, command)],
+            vec![Step::manual(node, Effect::ChangesTraffic, text, command)],
         ),
     })
 }
@@ -107,12 +113,36 @@ fn different(client: &Service, database: &Service) -> Option<Reason> {
     let is_plain = |name: &str| shell_quote(name) == name;
     let command = format!("docker service update --env-add \"{own}={value}\" {}", shell_quote(&client.name));
     let command = (is_password(own) && is_plain(own) && is_plain(its)).then_some(command);
-    let step = Step::on_manager(format!("set the same password in {own}, in the stack file too"), command);
+    let step = Step::on_manager(
+        Effect::GrantsAccess,
+        format!("set the same password in {own}, in the stack file too"),
+        command,
+    );
+    let remedy = Remedy::restarting_tasks(
+        format!("Give {} the password of {}", client.name, database.name),
+        vec![step],
+    );
     Some(Reason {
         clause: format!("the password in {own} differs from {its} of {}", database.name),
-        remedy: Remedy::restarting_tasks(
-            format!("Give {} the password of {}", client.name, database.name),
-            vec![step],
-        ),
+        remedy: if is_same_account(client, database, its) { remedy } else { remedy.on_claim() },
     })
+}
+
+/// Whether the specifications show that the client logs in as the user whose password the database has in this variable. A client
+/// with an account of its own has another password by design, and must not get that of the administrator.
+fn is_same_account(client: &Service, database: &Service, variable: &str) -> bool {
+    let account = match database.env.get(&variable.replace("PASSWORD", "USER")) {
+        Some(user) => user.as_str(),
+        None if variable.contains("ROOT") => "root",
+        None if variable.starts_with("POSTGRES") => "postgres",
+        // A server such as Redis has one password and no users.
+        None => return !client.env.keys().any(|name| name.contains("USER")),
+    };
+    let in_variable = client.env.iter().any(|(name, value)| name.contains("USER") && value == account);
+    let words: Vec<&str> =
+        client.command.iter().chain(&client.args).flat_map(|text| text.split([' ', '='])).collect();
+    let in_command = words
+        .windows(2)
+        .any(|pair| ["-U", "-u", "--user", "--username"].contains(&pair[0]) && pair[1] == account);
+    !account.contains("***") && (in_variable || in_command)
 }

@@ -7,7 +7,7 @@ use crate::port_option::{free_port, published};
 use crate::remedies::host_mode::publish_in_host_mode;
 use crate::remedies::remove_service::save_and_remove;
 use crate::remedy::shell_quote;
-use crate::{Remedy, Risk, ServiceChange, Step, Target};
+use crate::{Effect, Remedy, Risk, ServiceChange, Step, Target};
 use facts::service::{PublishedPort, Service, Task};
 use facts::swarm::Node;
 use facts::{Availability, NodeName, TaskState};
@@ -17,23 +17,23 @@ pub(super) struct Diagnosis {
     pub(super) reason: String,
     /// What the nodes have, as evidence.
     pub(super) nodes: Vec<String>,
-    risk: Risk,
     steps: Vec<Step>,
 }
 
 impl Diagnosis {
-    fn new(reason: String, nodes: Vec<String>, risk: Risk, steps: impl Into<Vec<Step>>) -> Self {
-        Self { reason, nodes, risk, steps: steps.into() }
+    fn new(reason: String, nodes: Vec<String>, steps: impl Into<Vec<Step>>) -> Self {
+        Self { reason, nodes, steps: steps.into() }
     }
 
     pub(super) fn remedy(self, service: &Service) -> Remedy {
-        let effect = match self.risk {
+        let mut remedy = Remedy::from_steps(format!("Make {} schedulable", service.name), self.steps);
+        let effect = match remedy.risk() {
             Risk::Safe | Risk::Manual => "Running tasks are not affected.",
             Risk::Disruptive => "Running tasks may restart.",
             Risk::Destructive => "All running tasks of the service stop, and their logs are deleted.",
         };
-        let impact = format!("{effect} Pending tasks start as soon as a node fits.");
-        Remedy::new(format!("Make {} schedulable", service.name), self.risk, impact, self.steps)
+        remedy.warn(&format!("{effect} Pending tasks start as soon as a node fits."));
+        remedy
     }
 }
 
@@ -74,7 +74,7 @@ impl Scheduling<'_> {
             format!("the scheduler has not tried again, although it could use {} now", listed(&names));
         let step =
             Step::update(&self.service.name, "let swarm create the tasks again", [ServiceChange::Force]);
-        Diagnosis::new(reason, Vec::new(), Risk::Disruptive, [step])
+        Diagnosis::new(reason, Vec::new(), [step])
     }
 
     pub(super) fn constraints(&self) -> Diagnosis {
@@ -95,7 +95,7 @@ impl Scheduling<'_> {
         let together = format!("no node satisfies all of {}", all.join(", "));
         let Some(text) = nowhere.or_else(|| all.iter().find(lacks_label)) else {
             let step = step!("scheduling/complete-node", Target::AnyManager, name);
-            return Diagnosis::new(together, self.compared(all), Risk::Safe, [step]);
+            return Diagnosis::new(together, self.compared(all), [step]);
         };
         let constraint = Constraint::parse(text);
         let known = constraint.as_ref().is_some_and(Constraint::is_known);
@@ -125,7 +125,7 @@ impl Scheduling<'_> {
             }
             None => vec![remove],
         };
-        Diagnosis::new(reason, self.compared(nowhere.map_or(all, std::slice::from_ref)), Risk::Safe, steps)
+        Diagnosis::new(reason, self.compared(nowhere.map_or(all, std::slice::from_ref)), steps)
     }
 
     /// The node that lacks only this constraint. One on which the service ran before may have its data.
@@ -173,9 +173,9 @@ impl Scheduling<'_> {
         };
         let mut steps: Vec<Step> = closed.map(open).collect();
         if steps.is_empty() {
-            steps.push(Step::on_manager("bring a node back, or remove the constraint", None));
+            steps.push(Step::on_manager(Effect::Varies, "bring a node back, or remove the constraint", None));
         }
-        Diagnosis::new(reason, standing, Risk::Safe, steps)
+        Diagnosis::new(reason, standing, steps)
     }
 
     fn resources(&self, open: &[&Node]) -> Diagnosis {
@@ -228,7 +228,7 @@ impl Scheduling<'_> {
         });
         let step =
             Step::update_by_hand(&self.service.name, "reserve less, or add a node", self.what_fits(open));
-        Diagnosis::new(reason, nodes.collect(), Risk::Disruptive, [step])
+        Diagnosis::new(reason, nodes.collect(), [step])
     }
 
     /// The options with reservations that leave room for all tasks on the node with the most free memory.
@@ -268,7 +268,7 @@ impl Scheduling<'_> {
         let text = "list the node's devices under `node-generic-resources` in its daemon.json and restart its engine, or reserve less";
         let step = Step::update_by_hand(&self.service.name, text, remove.collect::<Vec<_>>().join(" "));
         let reason = format!("each task reserves {}, and no node has that much", listed(&asked));
-        Diagnosis::new(reason, open.iter().take(8).map(has).collect(), Risk::Disruptive, [step])
+        Diagnosis::new(reason, open.iter().take(8).map(has).collect(), [step])
     }
 
     /// Memory and CPUs that the tasks of a node reserve.
@@ -320,7 +320,7 @@ impl Scheduling<'_> {
             ),
         };
         let allow = step!("scheduling/allow-more-tasks", Target::AnyManager, name, count);
-        Diagnosis::new(reason, standing, Risk::Disruptive, [allow, other.instead()])
+        Diagnosis::new(reason, standing, [allow, other.instead()])
     }
 
     fn host_port(&self, open: usize) -> Diagnosis {
@@ -346,13 +346,20 @@ impl Scheduling<'_> {
         };
         let name = &self.service.name;
         let moved = |port: &PublishedPort| {
-            publish_in_host_mode(name, port, free_port(port.published, published(self.others)), port.target)
+            publish_in_host_mode(
+                name,
+                port,
+                free_port(port.published, published(self.others)),
+                port.target,
+                &[],
+            )
         };
         let text = "let updates stop the old task before they start the new one";
         let step = match holder {
             Some(_) => Step::on_manager(
+                Effect::RestartsTasks,
                 "publish another host port",
-                self.service.ports.iter().filter(|it| !it.ingress).map(moved),
+                self.service.ports.iter().filter(|it| !it.ingress).flat_map(moved),
             ),
             None if fewer.is_empty() => Step::update(name, text, [ServiceChange::StopFirst]),
             None => Step::update_by_hand(
@@ -361,7 +368,7 @@ impl Scheduling<'_> {
                 format!("--update-order stop-first {}", fewer.trim_end()),
             ),
         };
-        Diagnosis::new(reason, Vec::new(), Risk::Disruptive, [step])
+        Diagnosis::new(reason, Vec::new(), [step])
     }
 
     fn platform(&self, open: &[&Node]) -> Diagnosis {
@@ -375,24 +382,21 @@ impl Scheduling<'_> {
         let for_arm = self.service.placement.platforms.iter().any(|platform| platform.architecture == "arm");
         let mut names = open.iter().map(|node| node.platform.architecture.as_str());
         if let Some(name) = names.find(|name| for_arm && name.starts_with("armv")) {
-            let (risk, step) = match self.service.stack() {
+            let step = match self.service.stack() {
                 // A deployment replaces the whole specification, and only the registry's answer adds platforms to it.
                 Some(stack) => {
-                    (Risk::Disruptive, step!("scheduling/deploy-unresolved", Target::AnyManager, stack))
+                    step!("scheduling/deploy-unresolved", Target::AnyManager, stack)
                 }
                 // `docker service update` has no option for the platforms.
                 None => {
                     let Service { name, image, .. } = self.service;
                     let shell_remove = save_and_remove(name);
-                    (
-                        Risk::Destructive,
-                        step!("scheduling/create-unresolved", Target::AnyManager, shell_remove, name, image),
-                    )
+                    step!("scheduling/create-unresolved", Target::AnyManager, shell_remove, name, image)
                 }
             };
             let reason =
                 format!("the image is built for arm, and the scheduler does not match that name with {name}");
-            return Diagnosis::new(reason, nodes, risk, [step]);
+            return Diagnosis::new(reason, nodes, [step]);
         }
         let platform = |node: &&Node| {
             let architecture =
@@ -402,7 +406,7 @@ impl Scheduling<'_> {
         let (wanted, name) = (open.first().map(platform).unwrap_or_default(), &self.service.name);
         let image = self.service.image.split('@').next().unwrap_or_default();
         let step = step!("scheduling/build-for-platform", Target::AnyManager, wanted, image, name);
-        Diagnosis::new(format!("the image is built only for {}", listed(&built)), nodes, Risk::Manual, [step])
+        Diagnosis::new(format!("the image is built only for {}", listed(&built)), nodes, [step])
     }
 
     /// A cluster volume, which the managers create through its CSI plugin and give to a node.
@@ -416,12 +420,7 @@ impl Scheduling<'_> {
             )
         });
         let step = step!("scheduling/create-cluster-volume", Target::AnyManager).running(create);
-        Diagnosis::new(
-            format!("no node can use its cluster volume {}", listed(&volumes)),
-            Vec::new(),
-            Risk::Manual,
-            [step],
-        )
+        Diagnosis::new(format!("no node can use its cluster volume {}", listed(&volumes)), Vec::new(), [step])
     }
 
     fn plugin(&self) -> Diagnosis {
@@ -439,15 +438,13 @@ impl Scheduling<'_> {
         // Fixed in 17.09.1 by moby/swarmkit@9608c637.
         let faulty = self.nodes.iter().find(|node| node.wants_manager && node.engine.starts_with("17.09.0"));
         let name = &self.service.name;
-        let (reason, risk, steps) = match (lacking.first(), log, faulty) {
+        let (reason, steps) = match (lacking.first(), log, faulty) {
             (Some(plugin), ..) => (
                 format!("no node has the volume plugin {}", listed(&lacking)),
-                Risk::Manual,
                 vec![step!("scheduling/load-volume-plugin", Target::EachNode, plugin)],
             ),
             (None, Some(driver), _) => (
                 format!("no node has the log driver {driver}"),
-                Risk::Disruptive,
                 vec![
                     step!("scheduling/set-log-driver", Target::AnyManager, name),
                     step!("scheduling/install-plugin", Target::EachNode, driver).instead(),
@@ -458,16 +455,14 @@ impl Scheduling<'_> {
                     "engine 17.09.0 on {} looks for a log plugin where the service names no log driver, or the driver none",
                     manager.name
                 ),
-                Risk::Disruptive,
                 vec![step!("scheduling/name-log-driver", Target::AnyManager, name)],
             ),
             (None, None, None) => (
                 "no node has all the volume, network and log plugins that it requires".to_owned(),
-                Risk::Manual,
                 vec![step!("scheduling/list-plugins", Target::EachNode)],
             ),
         };
-        Diagnosis::new(reason, Vec::new(), risk, steps)
+        Diagnosis::new(reason, Vec::new(), steps)
     }
 }
 

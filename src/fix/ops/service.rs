@@ -310,7 +310,7 @@ mod tests {
             env("A", "x=y"),
             env("C", ""),
             ServiceChange::HostEntryGone { name: "db".into(), addr: "192.0.2.1".into() },
-            ServiceChange::Port { published: 80, from: 8080, to: 8443, ingress: false },
+            ServiceChange::Port { published: 80, from: 8080, to: 8443, ingress: false, beside: Vec::new() },
         ] {
             make(&change, &mut spec).unwrap();
         }
@@ -332,7 +332,7 @@ mod tests {
         let spec = json!({"Name": "nifi"});
         for change in [
             ServiceChange::HostEntryGone { name: "db".into(), addr: "192.0.2.1".into() },
-            ServiceChange::Port { published: 80, from: 8080, to: 8443, ingress: false },
+            ServiceChange::Port { published: 80, from: 8080, to: 8443, ingress: false, beside: Vec::new() },
             ServiceChange::ConstraintGone("node.role==worker".into()),
         ] {
             assert!(make(&change, &mut spec.clone()).is_err());

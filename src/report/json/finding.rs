@@ -2,7 +2,7 @@
 
 use super::subject::{JsonSubject, json_subject};
 use crate::judge::{Cause, Ignored};
-use checks::{Confidence, Evidence, Finding, Remedy, Step};
+use checks::{Confidence, Effect, Evidence, Finding, Logged, Remedy, Step};
 use facts::{Need, Timestamp};
 use serde::Serialize;
 
@@ -58,8 +58,12 @@ struct JsonRemedy<'a> {
 pub(super) struct Action {
     node: String,
     kind: &'static str,
+    effect: Effect,
+    risk: &'static str,
     text: String,
     commands: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    logged_values: Vec<Logged>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     alternative: bool,
 }
@@ -113,7 +117,7 @@ fn proof(evidence: &Evidence) -> Proof<'_> {
 fn json_remedy(remedy: &Remedy) -> JsonRemedy<'_> {
     JsonRemedy {
         title: &remedy.title,
-        risk: remedy.risk.as_str(),
+        risk: remedy.risk().as_str(),
         impact: &remedy.impact,
         steps: remedy.steps.iter().map(action).collect(),
     }
@@ -123,8 +127,11 @@ pub(super) fn action(step: &Step) -> Action {
     Action {
         node: step.target().to_string(),
         kind: step.kind(),
+        effect: step.effect(),
+        risk: step.effect().risk().as_str(),
         text: step.text(),
         commands: step.commands(),
-        alternative: matches!(step, Step::Alternative { .. }),
+        logged_values: step.logged().to_vec(),
+        alternative: step.is_alternative(),
     }
 }

@@ -1,6 +1,8 @@
 //! Scripted checks.
 
-use checks::{BuiltIn, Confidence, Evidence, Findings, Judged, Meta, Remedy, Risk, Run, Step, Subject, View};
+use checks::{
+    BuiltIn, Confidence, Effect, Evidence, Findings, Judged, Meta, Remedy, Run, Step, Subject, View,
+};
 use facts::{Gap, Need, NodeName, Source, Why};
 use std::borrow::Cow;
 
@@ -141,14 +143,11 @@ pub(super) fn denied(need: Need) -> Judged {
 fn stale(_: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let subject = Subject::Node("m3".into());
     let first = value(Need::Nodes, "GET /nodes", "ManagerStatus.Addr 192.0.2.3:2377");
-    let by_hand = |node: &str, text: &str, command: &str| Step::Manual {
-        node: checks::Target::Node(node.into()),
-        text: text.into(),
-        commands: vec![command.into()],
+    let by_hand = |node: &str, text: &str, command: &str| {
+        Step::manual(checks::Target::Node(node.into()), Effect::ResetsMembership, text, [command.into()])
     };
     let remedy = Remedy {
         title: "Rejoin the manager from its present address".into(),
-        risk: Risk::Destructive,
         impact: "the swarm has one manager fewer until the node has joined again".into(),
         steps: vec![
             by_hand("m1", "demote the node, from a manager that answers", "docker node demote m3"),
@@ -200,13 +199,13 @@ fn dns(_: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let node = NodeName::from("m1");
     let remedy = Remedy {
         title: "Name servers that answer".into(),
-        risk: Risk::Safe,
         impact: "containers get the new servers when they start the next time".into(),
-        steps: vec![Step::Manual {
-            node: checks::Target::Node(node),
-            text: "give the service name servers that answer".into(),
-            commands: vec![LONG_COMMAND.into()],
-        }],
+        steps: vec![Step::manual(
+            node,
+            Effect::Configures,
+            "give the service name servers that answer",
+            [LONG_COMMAND.into()],
+        )],
     };
     out.report(subject, "10.0.0.53 has not answered 41 questions since 02:10", first)
         .with(value(Need::ResolvConf, "/etc/resolv.conf", "nameserver 10.0.0.53"))
@@ -228,7 +227,6 @@ fn ipvs(_: &View<'_>, out: &mut Findings<'_>) -> Judged {
     )
     .remedy(Remedy {
         title: "Load the module".into(),
-        risk: Risk::Safe,
         impact: "services answer on their virtual addresses from then on".into(),
         steps: vec![Step::LoadModule { node: checks::Target::Node(node), module: "ip_vs".into() }],
     });

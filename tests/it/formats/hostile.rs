@@ -1,7 +1,7 @@
 //! A report in which everything that comes from the swarm wants to be something else.
 
 use checks::{
-    Check, Confidence, Evidence, Finding, Findings, Meta, Remedy, Risk, Severity, Step, Subject, View,
+    Check, Confidence, Effect, Evidence, Finding, Findings, Meta, Remedy, Severity, Step, Subject, View,
 };
 use facts::{Gap, Need, Source, Why};
 use swarm_doctor::judge::{Diagnosis, Link, PeerAnswers, Role, Spot};
@@ -61,11 +61,11 @@ impl Check for Hostile {
             found.confidence(Confidence::Low);
             let node = || checks::Target::Node((*nasty).into());
             let steps = vec![
-                Step::Manual { node: node(), text: all(), commands: vec![(*nasty).into(), all()] },
+                Step::manual(node(), Effect::LosesData, all(), [(*nasty).into(), all()]),
                 Step::LoadModule { node: node(), module: (*nasty).into() },
             ];
             let (title, impact) = ((*nasty).to_owned().into(), (*nasty).to_owned().into());
-            found.remedy(Remedy { title, risk: Risk::Destructive, impact, steps });
+            found.remedy(Remedy { title, impact, steps });
             let why = Why::Malformed { line: 1, what: (*nasty).into() };
             out.inconclusive(Subject::Service((*nasty).into()), Gap { source: source(nasty), why });
         }

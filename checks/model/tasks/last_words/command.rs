@@ -1,29 +1,19 @@
 //! The command that removes a known cause, with the values of the service.
+//!
+//! The line only selects among the things that the specification has. A command may make usable what the specification already gives
+//! to a program that exits without it. Any other access is advice without a command.
 
 use super::Explained;
+use super::mounted_files::{chown, is_own_data, make_private};
 use crate::catalogue::Kind;
 use crate::model::apps::traefik_provider::with_swarm_provider;
-use crate::remedy::shell_quote;
+use crate::remedies::state_files::root;
 use crate::service_edit::edit_config;
-use crate::{Remedy, Risk, Step, Target};
+use crate::steps::quote::field;
+use crate::steps::{Claim, Writer};
+use crate::{Effect, Remedy, Step, Target, View, shell_quote};
 use facts::service::{Mount, Service, name_and_tag};
 use std::path::Path;
-
-/// Folders of the node whose owner must stay.
-const OF_SYSTEM: &[&str] = &[
-    "/bin",
-    "/boot",
-    "/dev",
-    "/etc",
-    "/lib",
-    "/proc",
-    "/run",
-    "/sys",
-    "/usr",
-    "/var/lib/docker",
-    "/var/log",
-    "/var/run",
-];
 
 impl Explained<'_> {
     /// What to do for the service with this name; `node` ran the task. A worker does not have the specification.
@@ -33,158 +23,180 @@ impl Explained<'_> {
         name: &str,
         service: Option<&Service>,
         node: Target,
+        view: &View<'_>,
     ) -> Remedy {
-        let quoted = shell_quote(name);
-        let error = self.error.clone().with("service", name);
-        let mut impact = "An update restarts the tasks of the service.".to_owned();
-        let update =
-            |options: String| (Target::AnyManager, format!("docker service update {options} {quoted}"));
-        let cure = service.and_then(|service| match error.row.kind? {
-            Kind::EarlierImage => {
-                self.earlier_image(service).map(|it| update(format!("--image {}", shell_quote(&it))))
-            }
-            Kind::ReadableSecret => self.readable_secret(service).map(update),
-            Kind::SwarmProvider => with_swarm_provider(service).map(update),
-            Kind::ReadOnly => self.writable(service).map(update),
-            Kind::NoSpace => self.larger_tmpfs(service).map(update),
-            Kind::OwnMount => {
-                let mount = self.denied_mount(service)?;
-                impact = format!(
-                    "The command changes the owner of all files and folders in {}, and does not save the old owners. Other \
-                     programs that use them may lose access.",
-                    mount.source
-                );
-                Some((node.clone(), chown(mount, service)))
-            }
-            _ => None,
-        });
-        if let Some(steps) =
-            service.filter(|_| error.is(Kind::PrivateFile)).and_then(|it| self.private(it, &node))
-        {
-            return Remedy::restarting_tasks(title, steps);
+        if let Some(cure) = service.and_then(|service| self.cure(&title, service, &node, view)) {
+            return cure;
         }
-        if let (Some(line), Some([config])) = (&error.row.config_line, service.map(|it| &it.configs[..])) {
-            let step = Step::on_manager(error.remedy(), edit_config(name, config, &format!("1i {line}")));
-            return Remedy::restarting_tasks(title, vec![step]);
+        let mut error = self.error.clone().with("service", name);
+        if let Some(service) = service.filter(|_| self.writer == Writer::Exited) {
+            error = error.confirmed_by(service);
         }
-        let logs = format!("docker service logs --tail 50 {quoted}");
-        let steps = match (cure, error.target(node)) {
-            (Some((node, command)), _) => vec![Step::manual(node, error.remedy(), [command])],
-            (None, Target::AnyManager) => {
-                vec![Step::on_manager(error.remedy(), error.commands().into_iter().chain([logs]))]
-            }
+        let logs = format!("docker service logs --tail 50 {}", shell_quote(name));
+        let step = match error.target(node) {
             // That node may be a worker, which refuses commands about services.
-            (None, node) if !error.commands().is_empty() => vec![error.step(node)],
-            (None, _) => vec![Step::on_manager(error.remedy(), [logs])],
+            node if node != Target::AnyManager && !error.row.commands.is_empty() => error.step(node),
+            _ => error.step(Target::AnyManager).running([logs]),
         };
-        Remedy::new(title, Risk::Manual, impact, steps)
+        Remedy::from_steps(title, vec![step]).on_claim()
     }
 
-    /// The host, file or number that the cause names.
-    pub(crate) fn name(&self) -> &str {
-        self.error.value("name").unwrap_or_default()
+    /// The host, file or number that the line names.
+    pub(crate) fn claim(&self) -> Claim<'_> {
+        self.error.claim("name").unwrap_or_default()
     }
 
-    fn earlier_image(&self, service: &Service) -> Option<String> {
-        let of_line = || {
-            let (repository, tag) = name_and_tag(&service.image);
-            // Alpine and Debian sort text differently, so the variant stays.
-            let variant = if tag.is_some_and(|tag| tag.contains("alpine")) { "-alpine" } else { "" };
-            self.name()
-                .starts_with(|char: char| char.is_ascii_digit())
-                .then(|| format!("{repository}:{}{variant}", self.name()))
+    /// The remedy for which the specification has all that it takes.
+    fn cure(&self, title: &str, service: &Service, node: &Target, view: &View<'_>) -> Option<Remedy> {
+        let title = title.to_owned();
+        if let (Some(line), [config]) = (&self.error.row.config_line, &service.configs[..]) {
+            let commands = edit_config(&service.name, config, &format!("1i {line}"));
+            let step = Step::on_manager(Effect::RestartsTasks, self.error.remedy(), commands);
+            return Some(Remedy::restarting_tasks(title, vec![step]));
+        }
+        let data_roots: Vec<String> = view.snapshot.hosts.iter().map(root).collect();
+        let has_exited = self.writer == Writer::Exited;
+        let steps = match self.error.row.kind? {
+            Kind::EarlierImage if has_exited => vec![self.earlier_image(service)?],
+            Kind::ReadableSecret if has_exited => vec![self.readable_secret(service)?],
+            Kind::OwnMount if has_exited => return self.own_mount(title, service, node, &data_roots),
+            Kind::SocketDenied if has_exited && service.mounts_engine_socket() => {
+                vec![self.error.clone().with("service", &service.name).step(Target::AnyManager)]
+            }
+            Kind::SwarmProvider => vec![self.update(service, with_swarm_provider(service)?)],
+            Kind::NoSpace => vec![self.update(service, self.larger_tmpfs(service)?)],
+            Kind::PrivateFile => self.private(service, node, &data_roots)?,
+            Kind::ReadOnly => {
+                return Some(Remedy::restarting_tasks(title, vec![self.writable(service)?]).on_claim());
+            }
+            _ => return None,
         };
-        service.previous_image.clone().filter(|image| *image != service.image).or_else(of_line)
+        Some(Remedy::restarting_tasks(title, steps))
     }
 
-    fn readable_secret(&self, service: &Service) -> Option<String> {
-        let (source, file) =
-            service.secrets.iter().find(|(_, file)| file.rsplit('/').next() == Some(self.name()))?;
-        let uid = uid(service);
-        let rights = uid.map_or_else(|| "mode=0444".to_owned(), |uid| format!("uid={uid},mode=0400"));
-        let added = shell_quote(&format!("source={source},target={file},{rights}"));
-        Some(format!("--secret-rm {} --secret-add {added}", shell_quote(source)))
+    fn update(&self, service: &Service, options: String) -> Step {
+        Step::update_by_hand(&service.name, self.error.remedy(), options)
+    }
+
+    fn earlier_image(&self, service: &Service) -> Option<Step> {
+        let with_image = |image: &str| self.update(service, format!("--image {}", shell_quote(image)));
+        if let Some(previous) = service.previous_image.as_ref().filter(|image| **image != service.image) {
+            return Some(with_image(previous));
+        }
+        let version = self.claim().at_exit(self.writer)?;
+        if !version.as_str().starts_with(|char: char| char.is_ascii_digit()) {
+            return None;
+        }
+        let (repository, tag) = name_and_tag(&service.image);
+        // Alpine and Debian sort text differently, so the variant stays.
+        let variant = if tag.is_some_and(|tag| tag.contains("alpine")) { "-alpine" } else { "" };
+        Some(with_image(&format!("{repository}:{}{variant}", version.as_str())).using([version]))
+    }
+
+    fn readable_secret(&self, service: &Service) -> Option<Step> {
+        let named = self.claim().unconfirmed();
+        let (secret, file) =
+            service.secrets.iter().find(|(_, file)| file.rsplit('/').next() == Some(named))?;
+        let rights =
+            uid(service).map_or_else(|| "mode=0444".to_owned(), |uid| format!("uid={uid},mode=0400"));
+        let added = shell_quote(&format!("source={secret},{},{rights}", field("target", file)));
+        let options = format!("--secret-rm {} --secret-add {added}", shell_quote(secret));
+        Some(self.update(service, options).with_effect(Effect::GrantsAccess))
     }
 
     /// Takes the file in the line away from others: on the node, or in the reference to its secret.
-    fn private(&self, service: &Service, node: &Target) -> Option<Vec<Step>> {
-        let update =
-            |options: String| format!("docker service update {options} {}", shell_quote(&service.name));
-        let path = |file: &str| Path::new("/run/secrets").join(file);
-        if let Some((secret, file)) =
-            service.secrets.iter().find(|(_, file)| path(file) == Path::new(self.name()))
-        {
+    fn private(&self, service: &Service, node: &Target, data_roots: &[String]) -> Option<Vec<Step>> {
+        let named = Path::new(self.claim().unconfirmed());
+        let secret = service.secrets.iter().find(|(_, file)| Path::new("/run/secrets").join(file) == named);
+        if let Some((secret, file)) = secret {
+            // The secret gets a new owner, too.
+            if self.writer == Writer::Running {
+                return None;
+            }
             let owner = uid(service).map_or_else(|| asked_uid(service), |uid| uid.to_string());
-            let added =
-                format!("{},uid={owner}", shell_quote(&format!("source={secret},target={file},mode=0400")));
-            let command = update(format!("--secret-rm {} --secret-add {added}", shell_quote(secret)));
-            return Some(vec![Step::on_manager(self.error.remedy(), [command])]);
+            let added = shell_quote(&format!("source={secret},{},mode=0400", field("target", file)));
+            let options = format!("--secret-rm {} --secret-add {added},uid={owner}", shell_quote(secret));
+            return Some(vec![self.update(service, options)]);
         }
-        let mount = self.mount_above(service).filter(|mount| mount.kind == "bind")?;
-        let source = format!(
-            "{}{}",
-            mount.source,
-            format!("/{}", self.name().trim_start_matches('/')).strip_prefix(&mount.target)?
-        );
-        Some(vec![
-            step!("shared/restrict-file-mode", node.clone(), source),
-            Step::on_manager("restart the service", [update("--force".into())]),
-        ])
-    }
-
-    /// The innermost mount above the path in the line.
-    fn mount_above<'s>(&self, service: &'s Service) -> Option<&'s Mount> {
-        let path = Path::new("/").join(self.name());
-        service.mounts.iter().filter(|mount| path.starts_with(&mount.target)).max_by_key(|it| it.target.len())
-    }
-
-    fn writable(&self, service: &Service) -> Option<String> {
-        // A config or a secret is always read-only.
-        if self.name().starts_with("/run/secrets") || service.configs.iter().any(|it| it.path == self.name())
-        {
+        let file = self.claim().in_mount(service)?;
+        // In a folder that the program may only read, it does not get to choose a file to change.
+        let is_chosen = file.mount.read_only && !file.below().as_os_str().is_empty();
+        if file.mount.kind != "bind" || is_chosen || !is_own_data(file.mount, data_roots) {
             return None;
         }
-        match self.mount_above(service) {
-            Some(Mount { kind, source, target, read_only: true, options, .. }) if options.is_empty() => {
-                Some(format!(
-                    "--mount-add {}",
-                    shell_quote(&format!("type={kind},source={source},target={target}"))
-                ))
-            }
-            Some(_) => None,
-            None => service.read_only.then(|| "--read-only=false".to_owned()),
+        let text = format!("let only its owner read {}", file.under(&file.mount.source));
+        let restrict = Step::manual(node.clone(), Effect::Configures, text, [make_private(&file, service)]);
+        let restart = Step::update_by_hand(&service.name, "restart the service", "--force".to_owned());
+        Some(vec![restrict.using([file.path]), restart])
+    }
+
+    /// Names the setting that makes the path read-only.
+    fn writable(&self, service: &Service) -> Option<Step> {
+        let named = self.claim().unconfirmed();
+        // A config or a secret is always read-only.
+        if named.starts_with("/run/secrets") || service.configs.iter().any(|config| config.path == named) {
+            return None;
         }
+        let change = match self.claim().in_mount(service).map(|path| path.mount) {
+            Some(Mount { source, target, read_only: true, .. }) => {
+                format!("mount {source} at {target} without ro")
+            }
+            None if service.read_only => "mount a volume or a tmpfs there, or remove read_only".to_owned(),
+            _ => return None,
+        };
+        let text = format!("if {} is meant to write there, {change}", service.name);
+        Some(Step::on_manager(Effect::GrantsAccess, text, None))
     }
 
     fn larger_tmpfs(&self, service: &Service) -> Option<String> {
-        let mut limited = service.mounts.iter().filter(|mount| mount.size_bytes > 0);
-        let only = limited.next().filter(|_| self.name().is_empty() && limited.next().is_none());
-        let mount = only.or_else(|| self.mount_above(service)).filter(|mount| mount.size_bytes > 0)?;
+        let limited: Vec<&Mount> = service.mounts.iter().filter(|mount| mount.size_bytes > 0).collect();
+        let mount = match (&limited[..], self.claim().unconfirmed()) {
+            ([only], "") => *only,
+            _ => {
+                self.claim().in_mount(service).map(|path| path.mount).filter(|mount| mount.size_bytes > 0)?
+            }
+        };
         let mib = (mount.size_bytes >> 20).saturating_mul(4).max(256);
-        Some(format!(
-            "--mount-add {}",
-            shell_quote(&format!("type=tmpfs,target={},tmpfs-size={mib}m", mount.target))
-        ))
+        let value = format!("type=tmpfs,{},tmpfs-size={mib}m", field("target", &mount.target));
+        Some(format!("--mount-add {}", shell_quote(&value)))
     }
 
-    /// The mount with the path in the line; for a line without an absolute path, the only one.
-    fn denied_mount<'s>(&self, service: &'s Service) -> Option<&'s Mount> {
-        let is_data = |mount: &&Mount| match mount.kind.as_str() {
-            "volume" => !mount.source.is_empty() && !mount.source.contains("{{") && mount.options.is_empty(),
-            // Not `/srv`, and not a whole home folder.
-            "bind" => {
-                let source = Path::new(&mount.source);
-                let depth = if source.starts_with("/home") { 3 } else { 2 };
-                source.iter().count() > depth && !OF_SYSTEM.iter().any(|folder| source.starts_with(folder))
+    /// Gives the user of the service a folder that the specification mounts for writing.
+    fn own_mount(
+        &self,
+        title: String,
+        service: &Service,
+        node: &Target,
+        data_roots: &[String],
+    ) -> Option<Remedy> {
+        let (mount, path) = match &service.mounts[..] {
+            _ if self.claim().unconfirmed().starts_with('/') => {
+                let path = self.claim().in_mount(service)?;
+                (path.mount, Some(path))
             }
-            _ => false,
+            // A line without an absolute path can only mean this one.
+            [only] => (only, None),
+            _ => return None,
         };
-        let mount = if self.name().starts_with('/') {
-            self.mount_above(service)
-        } else {
-            service.mounts.first().filter(|_| service.mounts.len() == 1)
-        };
-        mount.filter(is_data)
+        if mount.read_only || !is_own_data(mount, data_roots) {
+            return None;
+        }
+        // A volume belongs to the service as a whole. On the node, only the folder of the denied file changes.
+        let path = path.filter(|_| mount.kind == "bind");
+        let folder = path.as_ref().and_then(|path| path.below().parent()).unwrap_or(Path::new(""));
+        let changed = Path::new(&mount.source).join(folder).display().to_string();
+        let impact = format!(
+            "The command changes the owner of all files and folders in {}, and does not save the old owners. Other programs that \
+             use them may lose access.",
+            changed.trim_end_matches('/')
+        );
+        let step = Step::manual(
+            node.clone(),
+            Effect::GrantsAccess,
+            self.error.remedy(),
+            [chown(mount, folder, service)],
+        );
+        Some(Remedy::new(title, impact, vec![step.using(path.map(|path| path.path))]))
     }
 }
 
@@ -204,17 +216,4 @@ fn asked_uid(service: &Service) -> String {
         format!(" --user {}", shell_quote(&service.user))
     };
     format!("\"$(docker run --rm --network none{user} --entrypoint id {} -u)\"", shell_quote(&service.image))
-}
-
-/// Changes the owner from inside the image, which knows the number of its user.
-fn chown(mount: &Mount, service: &Service) -> String {
-    let image = shell_quote(&service.image);
-    let user = match service.user.as_str() {
-        "" => format!("\"$(docker image inspect -f '{{{{.Config.User}}}}' {image})\""),
-        user => shell_quote(user),
-    };
-    let volume = shell_quote(&format!("{}:/mounted", mount.source));
-    format!(
-        "docker run --rm --network none --user root --entrypoint chown -v {volume} {image} -R {user} /mounted"
-    )
 }

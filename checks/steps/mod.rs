@@ -1,4 +1,14 @@
-//! One step of a remedy on one node.
+//! One step of a remedy on one node. The printed command and the operation of `--fix` are two renderings of it.
+
+mod claim;
+mod effect;
+mod instruction;
+pub(crate) mod quote;
+
+pub use claim::{Claim, Logged, ValueOrigin};
+pub(crate) use claim::{Mounted, Writer};
+pub use effect::Effect;
+pub use instruction::{Command, Instruction};
 
 use crate::remedies::BACKUP;
 use crate::remedies::rejoin::join_command;
@@ -7,7 +17,7 @@ use crate::remedy::shell_quote;
 use crate::service_change::update_command;
 use crate::{FirewallChange, JsonRepair, ServiceChange, Target, port_option};
 use facts::NodeName;
-use facts::engine::EngineService;
+use facts::engine::{EngineAction, EngineService};
 use facts::network::Network;
 use facts::service::PublishedPort;
 use std::net::{IpAddr, SocketAddr};
@@ -201,40 +211,12 @@ pub enum Step {
         prefix: u8,
     },
     /// An instruction that only a person can carry out.
-    Manual {
-        /// The node on which it is applied.
-        node: Target,
-        /// The instruction.
-        text: String,
-        /// Commands for it, possibly none.
-        commands: Vec<String>,
-    },
-    /// Another way for a person, in place of the steps before it.
-    Alternative {
-        /// The node on which it is applied.
-        node: Target,
-        /// The instruction. It starts with "or".
-        text: String,
-        /// Commands for it, possibly none.
-        commands: Vec<String>,
-    },
+    Manual(Instruction),
+    /// Another way for a person, in place of the steps before it. Its text starts with "or".
+    Alternative(Instruction),
 }
 
 impl Step {
-    /// An instruction for a person.
-    pub(crate) fn manual(
-        node: impl Into<Target>,
-        text: impl Into<String>,
-        commands: impl IntoIterator<Item = String>,
-    ) -> Self {
-        Self::Manual { node: node.into(), text: text.into(), commands: commands.into_iter().collect() }
-    }
-
-    /// An instruction for a person on any manager.
-    pub(crate) fn on_manager(text: impl Into<String>, commands: impl IntoIterator<Item = String>) -> Self {
-        Self::manual(Target::AnyManager, text, commands)
-    }
-
     /// [`Self::SetSysctl`].
     pub(crate) fn set_sysctl(node: impl Into<Target>, key: &str, to: impl ToString) -> Self {
         Self::SetSysctl { node: node.into(), key: key.to_owned(), to: to.to_string() }
@@ -255,20 +237,33 @@ impl Step {
         Self::RestartEngine { node: node.into(), service: EngineService::default() }
     }
 
-    /// The same step as another way, in place of the steps before it.
-    pub(crate) fn instead(self) -> Self {
-        let (node, text, commands) = (self.target().clone(), format!("or {}", self.text()), self.commands());
-        Self::Alternative { node, text, commands }
-    }
-
-    /// The same step, on which a person has to decide.
-    pub(crate) fn by_hand(&self) -> Self {
-        Self::manual(self.target().clone(), self.text(), self.commands())
-    }
-
-    /// Whether only a person carries it out.
-    pub fn is_manual(&self) -> bool {
-        matches!(self, Self::Manual { .. } | Self::Alternative { .. })
+    /// What it does to the swarm.
+    pub fn effect(&self) -> Effect {
+        match self {
+            Self::EditJson { .. }
+            | Self::RepairJson { .. }
+            | Self::SetSysctl { .. }
+            | Self::LoadModule { .. }
+            | Self::ChangeFirewall { .. }
+            | Self::ReloadEngine { .. }
+            | Self::CreateIngress { .. }
+            | Self::Unlock { .. } => Effect::Configures,
+            Self::StartEngine { .. } | Self::ActivateNode { .. } => Effect::StartsTasks,
+            Self::AddAddress { .. } => Effect::ChangesTraffic,
+            Self::UpdateService { changes, .. } => {
+                changes.iter().map(ServiceChange::effect).max().unwrap_or_default()
+            }
+            Self::RestartEngine { .. } => Effect::RestartsEngine,
+            Self::RemoveNode { .. } => Effect::RemovesObject,
+            Self::RecreateIngress { .. } => Effect::UnpublishesPorts,
+            Self::DemoteManager { .. }
+            | Self::Leave { .. }
+            | Self::Join { .. }
+            | Self::Init { .. }
+            | Self::ForceNewCluster { .. }
+            | Self::RenewCertificate { .. } => Effect::ResetsMembership,
+            Self::Manual(instruction) | Self::Alternative(instruction) => instruction.effect,
+        }
     }
 
     /// The node on which it is applied.
@@ -295,8 +290,8 @@ impl Step {
             | Self::Join { node, .. }
             | Self::Init { node, .. }
             | Self::AddAddress { node, .. }
-            | Self::Manual { node, .. }
-            | Self::Alternative { node, .. } => node,
+            | Self::Manual(Instruction { node, .. })
+            | Self::Alternative(Instruction { node, .. }) => node,
         }
     }
 
@@ -347,8 +342,8 @@ impl Step {
             }
             Self::ChangeFirewall { text, .. }
             | Self::UpdateService { text, .. }
-            | Self::Manual { text, .. }
-            | Self::Alternative { text, .. } => text.clone(),
+            | Self::Manual(Instruction { text, .. })
+            | Self::Alternative(Instruction { text, .. }) => text.clone(),
             Self::ReloadEngine { .. } => "reload the configuration of dockerd; nothing restarts".to_owned(),
             Self::StartEngine { .. } => "start dockerd if it does not run".to_owned(),
             Self::RestartEngine { .. } => "restart dockerd".to_owned(),
@@ -402,7 +397,7 @@ impl Step {
         }
     }
 
-    /// The equivalent commands, on a host with systemd.
+    /// The commands that do the same.
     pub fn commands(&self) -> Vec<String> {
         let one = |command: &str| vec![command.to_owned()];
         match self {
@@ -418,9 +413,9 @@ impl Step {
                 ]
             }
             Self::ChangeFirewall { changes, .. } => changes.iter().map(FirewallChange::command).collect(),
-            Self::ReloadEngine { service, .. } => vec![service.command("reload")],
-            Self::StartEngine { service, .. } => vec![service.command("start")],
-            Self::RestartEngine { service, .. } => vec![service.command("restart")],
+            Self::ReloadEngine { service, .. } => vec![service.command(EngineAction::Reload)],
+            Self::StartEngine { service, .. } => vec![service.command(EngineAction::Start)],
+            Self::RestartEngine { service, .. } => vec![service.command(EngineAction::Restart)],
             Self::ActivateNode { name, .. } => {
                 vec![format!("docker node update --availability active {}", shell_quote(name.as_str()))]
             }
@@ -430,7 +425,11 @@ impl Step {
             }
             Self::UpdateService { service, changes, .. } => {
                 let flags: Vec<_> = changes.iter().map(ServiceChange::flag).collect();
-                vec![update_command(flags.join(" "), service)]
+                let again = changes.iter().filter_map(ServiceChange::later_flag);
+                std::iter::once(flags.join(" "))
+                    .chain(again)
+                    .map(|flags| update_command(flags, service))
+                    .collect()
             }
             Self::CreateIngress { .. } => one("docker network create --driver overlay --ingress ingress"),
             Self::RecreateIngress { network, subnet, published, .. } => {
@@ -473,7 +472,9 @@ impl Step {
             Self::AddAddress { device, addr, prefix, .. } => {
                 vec![format!("ip addr add {addr}/{prefix} dev {}", shell_quote(device))]
             }
-            Self::Manual { commands, .. } | Self::Alternative { commands, .. } => commands.clone(),
+            Self::Manual(instruction) | Self::Alternative(instruction) => {
+                instruction.commands.iter().map(Command::line).collect()
+            }
         }
     }
 }
