@@ -132,7 +132,9 @@ mod tests {
 
     #[test]
     fn the_loopback_interface_has_features() {
-        let Ok(family) = family() else { return };
+        let Ok(family) = family() else {
+            return lab::skip("this kernel has no netlink interface for ethtool");
+        };
         let names = features(family, "lo").unwrap();
         assert!(names.iter().any(|name| name.starts_with("tx-checksum")), "{names:?}");
     }

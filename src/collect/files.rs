@@ -459,15 +459,15 @@ mod tests {
 
     #[test]
     fn a_forbidden_file_is_not_an_absent_one() {
-        if nix::unistd::geteuid().is_root() {
-            return;
-        }
-        let directory = tempfile::tempdir().unwrap();
-        let closed = directory.path().join("closed");
-        std::fs::create_dir(&closed).unwrap();
-        std::fs::set_permissions(&closed, PermissionsExt::from_mode(0o000)).unwrap();
-        let denied = read(&closed.join("none")).unwrap_err();
-        assert!(matches!(&denied, Why::Denied { what } if what.starts_with("read /")), "{denied}");
+        lab::unprivileged(|| {
+            let directory = tempfile::tempdir().unwrap();
+            let closed = directory.path().join("closed");
+            std::fs::create_dir(&closed).unwrap();
+            std::fs::set_permissions(&closed, PermissionsExt::from_mode(0o000)).unwrap();
+            let denied = read(&closed.join("none")).unwrap_err();
+            assert!(matches!(&denied, Why::Denied { what } if what.starts_with("read /")), "{denied}");
+            std::fs::remove_dir(closed).unwrap();
+        });
     }
 
     #[test]

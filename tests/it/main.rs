@@ -1,5 +1,5 @@
 //! The integration tests, as one program: one link instead of seven. `cargo test --test it contract::` runs one module;
-//! `live::` needs root and engines, and each of its tests notes why it is skipped where they are missing.
+//! the tests in `live::` start engines, and are ignored unless `cargo xtask test` or `cargo xtask live` runs them.
 
 mod anonymous;
 mod busy_log;
@@ -16,6 +16,7 @@ mod limits;
 #[path = "../live/mod.rs"]
 mod live;
 mod merged;
+mod no_engine;
 mod preflight;
 mod releases;
 mod remedies;

@@ -39,10 +39,13 @@ impl Node {
         Ok(())
     }
 
-    /// Sends SIGTERM, as `systemctl stop docker` does, and waits for the exit.
+    /// Sends SIGTERM and waits for the exit. Like `systemctl stop docker`, it sends SIGKILL after 90 seconds.
     pub fn stop_engine(&self) -> Result<()> {
         self.signal_engine("TERM")?;
-        self.wait_for_engine_to_end()
+        let Err(hung) = self.wait_for_engine_to_end() else { return Ok(()) };
+        // Cargo would hide `eprintln!` in a test that passes.
+        writeln!(std::io::stderr(), "{hung:#}\n{}: sending SIGKILL", self.name())?;
+        self.kill_engine()
     }
 
     /// Sends SIGKILL to dockerd only. Containers, socket and pid file remain, as after a crash.

@@ -43,6 +43,7 @@ mod sudo;
 mod swarm;
 mod switch;
 mod time_limit;
+mod unprivileged;
 
 pub use builder::Builder;
 pub use engine::{Engine, SUITES};
@@ -55,3 +56,4 @@ pub use registry::{names, sweep};
 pub use requirements::{APT_PACKAGES, balances, encrypts, missing};
 pub use skip::{SKIPS, skip};
 pub use time_limit::slowed;
+pub use unprivileged::unprivileged;

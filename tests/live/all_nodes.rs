@@ -38,6 +38,7 @@ fn impostor(node: &Node, collect: &str) {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn one_command_examines_every_node_over_ssh_and_leaves_nothing() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).workers(2).up().unwrap();
@@ -147,6 +148,7 @@ fn nothing_left(lab: &Lab) {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn the_swarm_itself_examines_every_node_and_nothing_is_left() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).workers(2).up().unwrap();

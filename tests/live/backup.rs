@@ -10,6 +10,7 @@ use std::time::Duration;
 const FILE: &str = "/root/swarm.tar.zst";
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_swarm_comes_back_from_its_backup_on_another_host() {
     needs_a_lab!();
     let lab = Lab::builder().managers(3).nodes(1).up().unwrap();
@@ -70,6 +71,7 @@ fn each_kill(
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_killed_backup_keeps_the_old_file_and_a_killed_restore_is_completed_by_the_next() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).up().unwrap();

@@ -5,6 +5,7 @@ use crate::live::needs_a_lab;
 use lab::Lab;
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_saved_bundle_gives_the_report_of_the_run_that_saved_it() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();

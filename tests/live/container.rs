@@ -28,6 +28,7 @@ fn in_container(node: &Node, flags: &[&str]) -> Report {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_container_sees_its_host_or_says_how() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();

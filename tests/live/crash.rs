@@ -77,6 +77,7 @@ fn each_kill(node: &Node, inject: &dyn Fn(), verify: &dyn Fn(&str)) -> (u64, u64
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_killed_fix_leaves_old_or_new_content_and_the_next_fix_completes_it() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).up().unwrap();
@@ -107,6 +108,7 @@ fn a_killed_fix_leaves_old_or_new_content_and_the_next_fix_completes_it() {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_fix_killed_between_leave_and_join_is_completed_by_the_next_fix() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();
@@ -159,6 +161,7 @@ fn a_fix_killed_between_leave_and_join_is_completed_by_the_next_fix() {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_killed_force_new_cluster_is_completed_by_the_next_fix() {
     needs_a_lab!();
     // Each moment takes two minutes, so there is one more for each 50 kills.
@@ -209,6 +212,7 @@ fn killed_at(node: &Node, fix: &str, operation: &str, seconds: f64) -> String {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_killed_node_removal_is_completed_by_the_next_fix() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();

@@ -17,6 +17,7 @@ fn fix(node: &Node, text: &str) -> (String, String) {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn the_installed_dockerd_decides_whether_a_key_is_wrong() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).engines(&["forky"]).up().unwrap();

@@ -19,6 +19,7 @@ fn assert_unreachable(report: &Report, words: &str) {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_stopped_and_a_killed_engine_are_distinguished_and_other_checks_run() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();

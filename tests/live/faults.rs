@@ -5,6 +5,7 @@ use bench::{Bench, Fault, Outcome, Verdict, faults, table};
 use std::path::Path;
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn each_fault_is_the_first_finding_and_undone_there_is_none() {
     needs_a_lab!();
     let outcomes = passed(|fault| fault.ci.then_some(fault), false);
@@ -13,6 +14,7 @@ fn each_fault_is_the_first_finding_and_undone_there_is_none() {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn the_printed_remedy_connects_a_cluster_of_real_nifi() {
     needs_a_lab!();
     let outcomes =

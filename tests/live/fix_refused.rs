@@ -13,6 +13,7 @@ fn fix(node: &Node, flags: &[&str]) -> (i32, String) {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_file_that_cannot_be_replaced_is_reported_and_stays_unchanged() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).up().unwrap();
@@ -98,6 +99,7 @@ fn a_file_that_cannot_be_replaced_is_reported_and_stays_unchanged() {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn without_a_terminal_and_yes_nothing_is_applied() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).up().unwrap();

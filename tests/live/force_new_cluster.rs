@@ -22,6 +22,7 @@ fn flat(output: &str) -> String {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn an_older_raft_log_is_refused_and_the_printed_commands_restore_the_previous_swarm() {
     needs_a_lab!();
     let lab = Lab::builder().managers(3).up().unwrap();
@@ -89,6 +90,7 @@ const HOLD_GOSSIP_PORT: &str = r#"
 "#;
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn an_engine_whose_gossip_is_dead_in_the_new_cluster_is_restarted() {
     needs_a_lab!();
     let lab = Lab::builder().managers(2).up().unwrap();

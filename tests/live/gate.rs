@@ -28,6 +28,7 @@ fn ends(node: &Node, words: &[&str], exit: i32, says: &str) {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn every_exit_code_occurs() {
     needs_a_lab!();
     let lab = Lab::builder().managers(2).up().unwrap();
@@ -133,6 +134,7 @@ fn every_exit_code_occurs() {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_single_check_collects_only_what_it_needs() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).up().unwrap();

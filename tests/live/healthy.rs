@@ -17,6 +17,7 @@ fn assert_healthy(report: &Report, node: &lab::Node, peers: usize) {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn one_manager_and_two_workers_with_services() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).workers(2).up().unwrap();
@@ -50,6 +51,7 @@ fn one_manager_and_two_workers_with_services() {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_single_node() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).up().unwrap();
@@ -61,6 +63,7 @@ fn a_single_node() {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn managers_of_newer_engines() {
     needs_a_lab!();
     let fetched = ["26.1.5", "28.5.2"].iter().all(|version| lab::Engine::find(version).is_ok());

@@ -66,6 +66,7 @@ fn run_printed(lab: &Lab, said: &str, wanted: &dyn Fn(&str) -> bool) {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_forced_new_cluster_keeps_its_services_and_the_managers_rejoin_with_the_printed_commands() {
     needs_a_lab!();
     let lab = Lab::builder().managers(3).workers(1).up().unwrap();
@@ -121,6 +122,7 @@ fn a_forced_new_cluster_keeps_its_services_and_the_managers_rejoin_with_the_prin
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_new_cluster_is_refused_while_other_managers_may_return() {
     needs_a_lab!();
     let lab = Lab::builder().managers(3).up().unwrap();
@@ -151,6 +153,7 @@ fn a_new_cluster_is_refused_while_other_managers_may_return() {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_manager_that_moved_is_demoted_by_another_and_joins_again() {
     needs_a_lab!();
     let lab = Lab::builder().managers(3).workers(1).up().unwrap();

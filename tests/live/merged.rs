@@ -107,6 +107,7 @@ fn changes(difference: &Value) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn three_bundles_give_the_root_cause_of_the_live_run() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).workers(2).up().unwrap();

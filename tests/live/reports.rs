@@ -7,6 +7,7 @@ use lab::{Lab, Node};
 use std::time::{Duration, Instant};
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn one_run_in_a_broken_swarm_gives_valid_reports_in_all_formats() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();

@@ -115,6 +115,7 @@ fn written(node: &Node) -> BTreeMap<String, Vec<u8>> {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn no_secret_is_written_anywhere() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).up().unwrap();

@@ -65,6 +65,7 @@ impl<'a> Session<'a> {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn each_answer_of_the_dialogue_has_its_effect() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).up().unwrap();
@@ -109,6 +110,7 @@ fn each_answer_of_the_dialogue_has_its_effect() {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn changes_between_the_plan_and_the_answer_lose_nothing() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).up().unwrap();

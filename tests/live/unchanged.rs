@@ -24,6 +24,7 @@ const SNAPSHOT: &str = r#"
 "#;
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_run_leaves_files_namespaces_rules_and_containers_as_they_were() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();
@@ -70,6 +71,7 @@ fn a_run_leaves_files_namespaces_rules_and_containers_as_they_were() {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_script_from_bundles_fixes_only_the_nodes_on_which_it_runs() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();

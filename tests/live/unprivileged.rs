@@ -5,6 +5,7 @@ use crate::live::needs_a_lab;
 use lab::Lab;
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn without_privileges_checks_are_unknown_with_a_reason() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).up().unwrap();

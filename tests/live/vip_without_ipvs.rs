@@ -7,6 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn an_unreachable_vip_is_a_consequence_of_missing_ipvs_and_its_tasks_answer() {
     needs_a_lab!();
     if Path::new("/proc/net/ip_vs").exists() || Path::new("/sys/module/ip_vs").exists() {

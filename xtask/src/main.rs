@@ -12,6 +12,7 @@ mod fuzz;
 mod generate;
 mod generated;
 mod lab;
+mod live;
 mod new_check;
 mod package;
 mod record_release;
@@ -38,6 +39,11 @@ enum Xtask {
         /// Only what needs neither root nor an engine: format, lints, pages, tests except live ones
         #[arg(long)]
         quick: bool,
+    },
+    /// Run tests on real engines, which `cargo test` leaves out; needs root
+    Live {
+        /// Part of the name of a test, such as secrets [default: all]
+        name: Option<String>,
     },
     /// Install the packages that labs and tests need, with apt
     Install,
@@ -108,6 +114,7 @@ enum Xtask {
 fn main() -> ExitCode {
     let done = match Xtask::parse() {
         Xtask::Test { all, quick } => test::test(all, quick).map(|()| ExitCode::SUCCESS),
+        Xtask::Live { name } => live::live(&name.unwrap_or_default()).map(|()| ExitCode::SUCCESS),
         Xtask::Install => test::install(false).map(|()| ExitCode::SUCCESS),
         Xtask::Dist => dist::dist().map(|()| ExitCode::SUCCESS),
         Xtask::Package { binary } => package::package(binary).map(|()| ExitCode::SUCCESS),

@@ -4,6 +4,10 @@ use anyhow::Context;
 use std::io::{BufRead, BufReader, Write};
 use std::process::Stdio;
 
+/// The arguments of cargo for the test programs that have live tests: those of the doctor, and those of the lab.
+pub(crate) const PROGRAMS_WITH_LABS: &[&str] =
+    &["test", "--workspace", "--no-fail-fast", "--test", "it", "--test", "lifecycle", "--"];
+
 /// With more failures than this, a busy host is not the cause and nothing runs again.
 const FEW: usize = 3;
 
@@ -18,10 +22,9 @@ pub(crate) fn cargo(arguments: &[&str], unsteady: &mut Vec<String>) -> anyhow::R
     unsteady.extend(failed.iter().map(|test| (*test).to_owned()));
     println!("== UNSTEADY, once more alone: {}", failed.join(", "));
     let alone =
-        [&["test", "--workspace", "--test", "it", "--", "--test-threads", "1", "--exact"], &failed[..]]
-            .concat();
+        [PROGRAMS_WITH_LABS, &["--include-ignored", "--test-threads", "1", "--exact"], &failed].concat();
     let (passed, lines) = run(&alone)?;
-    // This runs live tests only, so a different failed test is missing in the output.
+    // A failed test of another program is missing in the output.
     let passed = passed && ended(&lines, "ok").count() == failed.len();
     println!("== UNSTEADY, alone: {}", if passed { "passed" } else { "failed again, or no live test" });
     Ok(passed)

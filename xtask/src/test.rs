@@ -7,7 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 const LINTS: &[&str] = &["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"];
-const WITH_LIVE_TESTS: &str = "unit, contract, fixture and live tests";
+const LIVE_TESTS: &str = "live tests";
 
 /// Runs the steps until the first failure; with `all` also the slow ones, with `quick` only those that need neither root nor
 /// an engine.
@@ -19,16 +19,9 @@ pub(crate) fn test(all: bool, quick: bool) -> anyhow::Result<()> {
     }
     let mut steps: Vec<(&str, &[&str])> =
         vec![("format", &["fmt", "--all", "--check"]), ("pages", &["xtask", "generate", "--check"])];
-    if quick {
-        steps.push(("lints", LINTS));
-        steps.push((
-            "tests except live tests",
-            &["test", "--workspace", "--no-fail-fast", "--", "--skip", "live::"],
-        ));
-    } else {
-        steps.push(("build of the tests", &["test", "--workspace", "--no-run"]));
-        steps.push((WITH_LIVE_TESTS, &["test", "--workspace", "--no-fail-fast"]));
-    }
+    steps.push(("unit, contract and fixture tests", &["test", "--workspace", "--no-fail-fast"]));
+    let live = [steady::PROGRAMS_WITH_LABS, &["--ignored", "live::"]].concat();
+    steps.push(if quick { ("lints", LINTS) } else { (LIVE_TESTS, &live) });
     if all {
         steps.push(("optimised static binary", &["xtask", "dist"]));
         steps.push((
@@ -45,7 +38,7 @@ pub(crate) fn test(all: bool, quick: bool) -> anyhow::Result<()> {
     for (name, arguments) in steps {
         println!("== {name}: cargo {}", arguments.join(" "));
         let began = Instant::now();
-        let builds = (name == WITH_LIVE_TESTS).then(|| thread::spawn(move || spare_builds(all)));
+        let builds = (name == LIVE_TESTS).then(|| thread::spawn(move || spare_builds(all)));
         let passed = steady::cargo(arguments, &mut unsteady);
         if let Some(builds) = builds {
             builds.join().map_err(|_| anyhow!("the thread of the builds panicked"))??;

@@ -289,15 +289,20 @@ async fn a_failed_connection_has_its_reason() {
     assert_eq!(missed(&session(&host, 200), Need::Info).await, Why::TimedOut { after_ms: 200 });
     assert!(began.elapsed() < Duration::from_secs(2));
     drop(listener);
+}
 
-    if !nix::unistd::geteuid().is_root() {
+#[test]
+fn a_forbidden_socket_is_denied() {
+    lab::unprivileged(|| {
+        let directory = tempfile::tempdir().unwrap();
         let _listener = UnixListener::bind(directory.path().join("closed")).unwrap();
         let closed = directory.path().join("closed");
         std::fs::set_permissions(&closed, PermissionsExt::from_mode(0o000)).unwrap();
         let host = format!("unix://{}", closed.display());
         let what = format!("connect {host}");
-        assert_eq!(missed(&session(&host, 300), Need::Info).await, Why::Denied { what });
-    }
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        assert_eq!(runtime.block_on(missed(&session(&host, 5000), Need::Info)), Why::Denied { what });
+    });
 }
 
 #[tokio::test]

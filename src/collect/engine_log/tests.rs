@@ -132,18 +132,17 @@ fn gives_one_reason_where_there_is_no_log() {
 
 #[test]
 fn puts_what_is_forbidden_before_what_is_not_there() {
-    if nix::unistd::geteuid().is_root() {
-        return;
-    }
-    let machine = Machine::new();
-    machine.file("var/log/syslog", 1, NEW.as_bytes());
-    let closed = std::os::unix::fs::PermissionsExt::from_mode(0o000);
-    std::fs::set_permissions(machine.path("var/log/syslog"), closed).unwrap();
-    let artifacts = machine.collected();
-    assert_eq!(
-        shown(&artifacts)[0],
-        ("unseen/log/syslog", "permission denied: read /var/log/syslog".to_owned())
-    );
+    lab::unprivileged(|| {
+        let machine = Machine::new();
+        machine.file("var/log/syslog", 1, NEW.as_bytes());
+        let closed = std::os::unix::fs::PermissionsExt::from_mode(0o000);
+        std::fs::set_permissions(machine.path("var/log/syslog"), closed).unwrap();
+        let artifacts = machine.collected();
+        assert_eq!(
+            shown(&artifacts)[0],
+            ("unseen/log/syslog", "permission denied: read /var/log/syslog".to_owned())
+        );
+    });
 }
 
 #[test]

@@ -35,7 +35,7 @@ fn is_installed(program: &str) -> bool {
 /// missing. `here` can run jobs on the other host.
 fn two_hosts(here: impl FnOnce(&Other) + Send + 'static) -> Option<()> {
     if let Some(program) = ["ip", "nft", "iptables"].into_iter().find(|program| !is_installed(program)) {
-        std::io::stderr().write_fmt(format_args!("skipped: {program} is not installed\n")).unwrap();
+        lab::skip(&format!("{program} is not installed"));
         return None;
     }
     let (tell, jobs) = mpsc::channel::<Box<dyn FnOnce() + Send>>();
@@ -47,12 +47,7 @@ fn two_hosts(here: impl FnOnce(&Other) + Send + 'static) -> Option<()> {
     let first = std::thread::spawn(move || {
         let id = match (id.recv().unwrap(), unshare(CloneFlags::CLONE_NEWNET)) {
             (Ok(id), Ok(())) => id,
-            (one, two) => {
-                let why = format_args!("skipped: no network namespace available: {one:?} {two:?}\n");
-                // A skipped test prints the reason.
-                std::io::stderr().write_fmt(why).unwrap();
-                return None;
-            }
+            (one, two) => return Err(format!("cannot create a network namespace: {one:?} {two:?}")),
         };
         sh("ip link set lo up; ip link add eth0 type veth peer name eth1");
         sh(&format!("ip link set eth1 netns {id}; ip addr add {HERE}/24 dev eth0; ip link set eth0 up"));
@@ -60,11 +55,11 @@ fn two_hosts(here: impl FnOnce(&Other) + Send + 'static) -> Option<()> {
         other
             .does(|| sh(&format!("ip addr add {THERE}/24 dev eth1; ip link set eth1 up; ip link set lo up")));
         here(&other);
-        Some(())
+        Ok(())
     });
     let seen = first.join().unwrap();
     other.join().unwrap();
-    seen
+    seen.inspect_err(|why| lab::skip(why)).ok()
 }
 
 struct Other(mpsc::Sender<Box<dyn FnOnce() + Send>>);

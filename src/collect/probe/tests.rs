@@ -28,8 +28,7 @@ pub(in crate::collect) fn in_new_namespace<T: Send + 'static>(
     match std::thread::spawn(within).join().unwrap() {
         Ok(seen) => Some(seen),
         Err(why) => {
-            // A test that cannot run prints the reason.
-            std::io::Write::write_fmt(&mut std::io::stderr(), format_args!("skipped: {why}\n")).unwrap();
+            lab::skip(&why);
             None
         }
     }

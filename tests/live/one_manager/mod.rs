@@ -9,6 +9,7 @@ use crate::live::needs_a_lab;
 use lab::Lab;
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn releases_are_kept_and_rights_are_not_exceeded() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).up().unwrap();

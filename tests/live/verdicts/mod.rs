@@ -93,6 +93,7 @@ enum Said {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn the_kernel_does_what_the_doctor_says() {
     if !nix::unistd::geteuid().is_root() {
         lab::skip("not root");
@@ -154,6 +155,7 @@ fn the_kernel_does_what_the_doctor_says() {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn the_kernel_forwards_what_the_doctor_says() {
     if !nix::unistd::geteuid().is_root() {
         lab::skip("not root");

@@ -88,6 +88,7 @@ impl Traces {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_swarm_lives_through_its_faults_and_leaves_nothing() {
     if !able() {
         return;
@@ -132,12 +133,19 @@ fn a_swarm_lives_through_its_faults_and_leaves_nothing() {
     lab.wait("thawed engine", Duration::from_secs(10), || Ok(worker.engine_answers())).unwrap();
 
     // Killed, it leaves its socket and pid file behind, and starts again all the same.
+    let old_container = worker.docker(&["ps", "--quiet"]).unwrap();
     worker.kill_engine().unwrap();
     assert!(
         worker.exec(&["sh", "-c", "test -S /run/docker.sock && test -s /run/docker.pid"]).unwrap().success()
     );
     assert!(worker.docker(&["ps"]).unwrap_err().to_string().contains("Cannot connect"));
     worker.start_engine(&["--debug"]).unwrap();
+    // The API answers while the agent still replaces its task, and a stop at that moment can hang.
+    let has_new_task = || {
+        let containers = worker.docker(&["ps", "--quiet"])?;
+        Ok(!containers.is_empty() && containers != old_container && running()?)
+    };
+    lab.wait("the new task of the worker", Duration::from_secs(120), has_new_task).unwrap();
 
     // An engine that cannot start says why.
     worker.stop_engine().unwrap();
@@ -169,6 +177,7 @@ fn a_swarm_lives_through_its_faults_and_leaves_nothing() {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_program_runs_in_a_node_as_it_would_on_a_server() {
     if !able() {
         return;
@@ -219,6 +228,7 @@ fn a_program_runs_in_a_node_as_it_would_on_a_server() {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn two_labs_with_the_same_addresses_do_not_meet() {
     if !able() {
         return;
@@ -241,6 +251,7 @@ fn two_labs_with_the_same_addresses_do_not_meet() {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn engines_of_four_debian_releases_form_one_swarm() {
     let absent: Vec<&str> =
         SUITES.iter().map(|(suite, _)| *suite).filter(|suite| !available(suite)).collect();
@@ -268,6 +279,7 @@ fn available(suite: &str) -> bool {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_lab_whose_owner_was_killed_is_swept_up() {
     if !able() {
         return;
@@ -290,13 +302,4 @@ fn a_lab_whose_owner_was_killed_is_swept_up() {
     owner.wait().unwrap();
     lab::sweep().unwrap();
     traces.assert_gone();
-}
-
-#[test]
-#[ignore = "the test above starts it"]
-#[expect(clippy::print_stdout, reason = "the test above reads this line")]
-fn owns_a_lab_until_it_is_killed() {
-    let lab = Lab::builder().nodes(1).up().unwrap();
-    println!("up: {}", lab.name());
-    thread::sleep(Duration::from_secs(600));
 }
