@@ -242,7 +242,7 @@ pub struct Finding {
     /// The id of the row of the catalogue that names its cause.
     pub known_error: Option<&'static str>,
     /// Never empty: [`Findings::report`] demands the first.
-    evidence: Vec<Evidence>,
+    pub(crate) evidence: Vec<Evidence>,
     /// Where else it is felt.
     felt: Vec<Subject>,
     /// What to do.
@@ -262,7 +262,7 @@ pub struct Finding {
     /// The service that its subject needs: an error of that service is its cause.
     pub(crate) needs: Option<Subject>,
     /// A guess at the cause, which holds only while no other finding is the cause.
-    suspicion: Option<String>,
+    pub(crate) suspicion: Option<String>,
 }
 
 impl Finding {

@@ -62,6 +62,13 @@ pub enum ServiceChange {
     HealthCommand(String),
     /// Let updates stop the old task before they start the new one (`--update-order stop-first`).
     StopFirst,
+    /// A change whose value may have a secret.
+    Unprinted {
+        /// The change, with the whole value.
+        change: Box<Self>,
+        /// An option with the same result, which reads the value from the service.
+        option: String,
+    },
 }
 
 impl ServiceChange {
@@ -76,6 +83,7 @@ impl ServiceChange {
             // No task restarts, but a proxy routes by the labels.
             Self::Label(..) | Self::LabelGone(_) => Effect::ChangesTraffic,
             Self::Network(_) | Self::Port { .. } => Effect::GrantsAccess,
+            Self::Unprinted { change, .. } => change.effect(),
             _ => Effect::RestartsTasks,
         }
     }
@@ -89,6 +97,7 @@ impl ServiceChange {
             | Self::ConstraintGone(text)
             | Self::Label(_, text)
             | Self::HealthCommand(text) => Some(text),
+            Self::Unprinted { change, .. } => change.text(),
             _ => None,
         }
     }
@@ -113,6 +122,7 @@ impl ServiceChange {
             Self::Environment { name, value } => option("--env-add", &format!("{name}={value}")),
             Self::HostEntry(name, addr) => option("--host-add", &format!("{name}:{addr}")),
             Self::HostEntryGone { name, addr } => option("--host-rm", &format!("{name}:{addr}")),
+            Self::Unprinted { option, .. } => option.clone(),
             Self::Force => "--force".to_owned(),
             Self::Constraint(text) => option("--constraint-add", text),
             Self::ConstraintGone(text) => option("--constraint-rm", text),

@@ -2,6 +2,7 @@
 
 use crate::remedy::{shell_line, shell_quote};
 use crate::service_change::update_command;
+use crate::service_value::QUOTED_WORD;
 use crate::steps::quote::field;
 use facts::service::{ConfigFile, Service};
 
@@ -13,6 +14,7 @@ pub(crate) fn edit_command(service: &Service, edits: &[(String, String)]) -> Opt
         true => ("--entrypoint", "Command", &service.command),
         false => ("--args", "Args", &service.args),
     };
+    let is_public = service.hidden.withheld.places(&shell_line(words)).is_empty();
     let mut words = words.clone();
     for (old, new) in edits {
         let is_single = words.iter().map(|word| word.matches(old.as_str()).count()).sum::<usize>() == 1;
@@ -20,15 +22,13 @@ pub(crate) fn edit_command(service: &Service, edits: &[(String, String)]) -> Opt
         *word = word.replace(old.as_str(), new);
     }
     let line = shell_line(&words);
-    if !line.contains("***") {
+    if is_public && !line.contains("***") {
         return Some(format!("{option} {}", shell_quote(&line)));
     }
     let is_plain = |text: &str| !text.contains(['*', '|', '&', '\\', '\'', '[', '\n']);
     let script = edits.iter().map(|(old, new)| format!("s|{}|{new}|", old.replace('.', "[.]")));
     let script = shell_quote(&script.collect::<Vec<_>>().join(";"));
-    // Each word in single quotes, which are \x27 in a template.
-    let quoted = r#"{{printf "\x27%s\x27 " (join (split . "\x27") "\x27\"\x27\"\x27")}}"#;
-    let read = format!("{{{{range .Spec.TaskTemplate.ContainerSpec.{field}}}}}{quoted}{{{{end}}}}");
+    let read = format!("{{{{range .Spec.TaskTemplate.ContainerSpec.{field}}}}}{QUOTED_WORD}{{{{end}}}}");
     let value =
         format!("$(docker service inspect -f '{read}' {} | sed {script})", shell_quote(&service.name));
     edits.iter().all(|(old, new)| is_plain(old) && is_plain(new)).then(|| format!("{option} \"{value}\""))

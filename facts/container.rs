@@ -1,7 +1,7 @@
 //! The containers of tasks on this node, and the state inside each of them.
 
-use crate::firewall::Ruleset;
-use crate::host::{Interface, Listener, Route};
+use crate::firewall::{Direction, Link, Packet, Ruleset};
+use crate::host::{Interface, Listener, Protocol, Route};
 use crate::link::Outcome;
 use crate::service::PublishedPort;
 use crate::{ContainerId, Fact, NetworkId, ServiceId, TaskId};
@@ -143,6 +143,13 @@ impl Netns {
         let tasks = self.addresses_of(&format!("tasks.{service}"));
         self.addresses_of(name).iter().copied().filter(|addr| !tasks.contains(addr)).collect()
     }
+}
+
+/// A question to the embedded DNS server, as the firewall of a container sees it.
+pub fn dns_query() -> Packet {
+    let [own, server] = [1, 11].map(|last| IpAddr::from([127, 0, 0, last]));
+    let link = Some(Link { name: "lo".into(), index: 1 });
+    Packet { link, ..Packet::first(Direction::Out, Protocol::Udp, own, server, Some(53)) }
 }
 
 /// One question to the embedded DNS server, 127.0.0.11, and its answer.

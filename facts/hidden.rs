@@ -1,7 +1,11 @@
 //! What is noted about the values of a service before its secrets are taken out: flaws of their form, and which are equal.
 
+use crate::{Fact, Snapshot};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+pub use redaction::Withheld;
 
 /// The key of a stored service under which its [`Hidden`] is.
 pub const KEY: &str = "Hidden";
@@ -16,6 +20,37 @@ pub struct Hidden {
     pub logins: Vec<(String, usize)>,
     /// Whether the last update changed one of them.
     pub login_changed: bool,
+    /// The parts of its values that a live run sees and must not print.
+    #[serde(skip)]
+    pub withheld: Arc<Withheld>,
+}
+
+impl Snapshot {
+    /// Notes what a bundle of this node would withhold, so that reports withhold it too.
+    pub fn withhold(&mut self, withheld: Withheld) {
+        let withheld = Arc::new(withheld);
+        for host in &mut self.hosts {
+            host.withheld = Arc::clone(&withheld);
+        }
+        if let Fact::Seen(services) = &mut self.services {
+            for service in &mut services.value {
+                service.hidden.withheld = Arc::clone(&withheld);
+            }
+        }
+    }
+}
+
+/// What a report on these nodes withholds.
+pub fn withheld_on(snapshots: &[&Snapshot]) -> Withheld {
+    let (mut withheld, mut names) = (Withheld::default(), Vec::new());
+    for snapshot in snapshots {
+        snapshot.hosts.iter().for_each(|host| withheld.extend(&host.withheld));
+        names.extend(snapshot.services.items().iter().map(|service| service.name.as_str()));
+        names.extend(snapshot.nodes.items().iter().map(|node| node.name.as_str()));
+    }
+    // A worker does not know all names, and may have taken one for a secret.
+    withheld.forget_words_in(&names.join("\n"));
+    withheld
 }
 
 /// Whether the name of a variable says that it holds a password.

@@ -168,6 +168,9 @@ declare! {
         name: NodeName,
         /// When its facts were collected.
         taken: Timestamp,
+        /// The parts of its values that a live run sees and must not print.
+        #[schemars(skip)]
+        withheld: std::sync::Arc<crate::hidden::Withheld>,
     }
     facts {
         /// The operating system.
@@ -276,7 +279,7 @@ impl Snapshot {
     /// The facts of a bundle.
     pub fn of(bundle: &Bundle) -> Self {
         let taken = bundle.manifest.taken;
-        let host = Host::read(bundle, bundle.manifest.host.clone(), taken);
+        let host = Host::read(bundle, bundle.manifest.host.clone(), taken, Default::default());
         Self::read(bundle, taken, vec![host])
     }
 

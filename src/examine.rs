@@ -80,7 +80,7 @@ pub(crate) async fn live(
     if let Some(path) = save {
         crate::bundle::write(&bundle, path)?;
     }
-    Ok(Member::of(bundle))
+    Ok(Member::collected(bundle))
 }
 
 /// Examines bundles: one node as if swarm-doctor ran there, several as one swarm.
@@ -207,6 +207,8 @@ fn matrices(mut members: Vec<Member>) -> Vec<Matrix> {
 }
 
 /// Judges a bundle. The same bundle always gives the same diagnosis.
+///
+/// It may quote any value in the bundle. For one from [`collect`], use [`together`] with [`Member::collected`].
 pub fn diagnose(bundle: &Bundle) -> Diagnosis {
     diagnose_by(bundle, &Policy::default())
 }

@@ -87,7 +87,7 @@ async fn files_alone(preflight: &Preflight, policy: &Policy, asked: Asked) -> Re
     if let Some(path) = &preflight.save {
         crate::bundle::write(&bundle, path)?;
     }
-    Ok(Member::of(bundle))
+    Ok(Member::collected(bundle))
 }
 
 /// Whether the engine or its state files show that a host is a node. A container without an engine shows neither.

@@ -86,7 +86,7 @@ pub fn explain(
     let metas = checks::built_in().map(|check| &check.meta);
     let open: Vec<_> =
         metas.filter(|meta| diagnosis.open().any(|verdict| verdict.check == meta.id)).collect();
-    let Answer { hops, found: own, mut related, elsewhere } =
+    let Answer { mut hops, found: mut own, mut related, elsewhere } =
         checks::why::answer(&question, &View::of(snapshot), &found, &open).map_err(|unknown| {
             let hint = hint(&unknown.name, unknown.known.iter().map(String::as_str));
             ExpectedError::usage(format!(
@@ -94,6 +94,11 @@ pub fn explain(
                 unknown.name
             ))
         })?;
+    let withheld = facts::hidden::withheld_on(&[snapshot]);
+    own.iter_mut().for_each(|finding| finding.withhold(&withheld, snapshot));
+    for text in hops.iter_mut().flat_map(|hop| [&mut hop.what, &mut hop.detail]) {
+        *text = withheld.mask(text);
+    }
     let graph = Graph::of(&found, snapshot.taken);
     let mut causes: Vec<Cause> = Vec::new();
     for finding in own {

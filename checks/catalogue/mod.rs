@@ -3,6 +3,7 @@
 
 mod found;
 mod kind;
+mod near;
 mod pattern;
 mod place;
 pub(crate) mod programs;

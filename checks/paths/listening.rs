@@ -5,7 +5,8 @@ use super::edit::edit;
 use crate::catalogue::programs::PROGRAMS;
 use crate::model::apps::loopback_servers::loopback_server;
 use crate::model::tasks::task_slots::listed;
-use crate::remedy::{shell_line, shell_quote};
+use crate::remedy::shell_line;
+use crate::service_value::ServiceValue;
 use crate::{Effect, Remedy, Step, View};
 pub(crate) use facts::connection::sockets;
 use facts::host::{Listener, Owner};
@@ -149,13 +150,12 @@ fn unbound(service: &Service, port: u16) -> Option<String> {
         let is_only = !other_port && !after.contains("127.0.0.1") && !after.contains("localhost");
         (is_only && !text.contains("***")).then(|| format!("{before}0.0.0.0{after}"))
     };
-    let of_words = [("--args", &service.args), ("--entrypoint", &service.command)].into_iter().filter_map(
-        |(option, words)| Some(format!("{option} {}", shell_quote(&opened(&shell_line(words))?))),
-    );
+    let of_words = [(ServiceValue::Arguments, &service.args), (ServiceValue::Entrypoint, &service.command)]
+        .into_iter()
+        .filter_map(|(place, words)| place.option(service, &opened(&shell_line(words))?));
     let variables = service.env.iter().filter(|(name, _)| binds(name));
-    let of_env = variables.filter_map(|(name, value)| {
-        Some(format!("--env-add {}", shell_quote(&format!("{name}={}", opened(value)?))))
-    });
+    let of_env =
+        variables.filter_map(|(name, value)| ServiceValue::Variable(name).option(service, &opened(value)?));
     let mut options = of_words.chain(of_env);
     options.next().filter(|_| options.next().is_none())
 }

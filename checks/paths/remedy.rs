@@ -8,6 +8,7 @@ use crate::model::networks::free_subnet::free_subnet;
 use crate::model::networks::network_names::network_name;
 use crate::remedies::larger_subnet::with_subnet;
 use crate::remedy::{shell_line, shell_quote};
+use crate::service_value::ServiceValue;
 use crate::{Effect, Remedy, ServiceChange, Step, Target, View};
 use facts::connection::{FileLine, Origin, Proxy};
 use facts::host::Address;
@@ -229,7 +230,7 @@ pub(crate) fn readdress(trace: &Trace<'_, '_>, host: &str, port: Option<u16>, vi
         }
         Origin::Argument => {
             let option = service.and_then(|service| replaced(&shell_line(&service.args), trace, host, port));
-            let option = option.map(|line| format!("--args {}", shell_quote(&line)));
+            let option = option.and_then(|line| ServiceValue::Arguments.option(service?, &line));
             vec![Step::update_by_hand(
                 client,
                 format!("write {new} in its command, in the stack file too"),

@@ -3,6 +3,7 @@
 use crate::catalogue::{Found, Kind, has_placeholder};
 use crate::remedy::shell_quote;
 use crate::service_change::update_command;
+use crate::service_value::split_unprinted;
 use crate::steps::quote::{field, quote_word};
 use crate::steps::{Logged, Mounted, ValueOrigin};
 use crate::{Step, Target, port_option};
@@ -34,6 +35,10 @@ pub(super) fn start_step(error: &Found, service: &Service, node: Target) -> Step
                 .collect()
         } else if has_placeholder(command, "each_port") {
             service.ports.iter().map(|port| with("each_port", port_option::removed(port))).collect()
+        } else if let Some(option) =
+            split_unprinted(service).filter(|_| has_placeholder(command, "command_line"))
+        {
+            vec![update_command(option, &service.name).into()]
         } else if let Some(path) =
             error.value("path").filter(|_| error.row.id == "task-start/bind-source-missing")
         {

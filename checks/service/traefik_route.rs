@@ -6,7 +6,7 @@ use crate::model::apps::traefik::{
     Flaw, Proxy, WrongOption, flaw, flaw_without_swarm, network_flaw, proxy_flaw,
 };
 use crate::model::networks::network_names::{names_are_known, network_name};
-use crate::remedy::shell_quote;
+use crate::service_value::ServiceValue;
 use crate::steps::quote::quote_word;
 use crate::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, Subject, View};
 use facts::Seen;
@@ -127,7 +127,7 @@ fn report_option(
     };
     let line = proxy.args.iter().map(corrected).collect::<Vec<_>>().join(" ");
     let change = match proxy.args.iter().any(|word| is_option(word)) {
-        true => (!line.contains("***")).then(|| format!("--args {}", shell_quote(&line))),
+        true => ServiceValue::Arguments.option(proxy, &line),
         false => Some(format!(
             "--env-add TRAEFIK_{}=unix://{SOCKET}",
             option.replace('.', "_").to_ascii_uppercase()

@@ -194,7 +194,10 @@ fn flawed<'a>(service: &Service, variable: &'a str, flaw: ValueFlaw) -> Wrong<'a
     let value = service.env.get(variable);
     let option = if value.is_some() { "--env-add" } else { "--label-add" };
     // A secret is not printed: the command takes it from the service.
-    let edited = |script: &str, edit: fn(&str) -> &str| match value.filter(|it| !it.contains("***")) {
+    let is_public = |value: &&String| {
+        !value.contains("***") && service.hidden.withheld.places(&format!("{variable}={value}")).is_empty()
+    };
+    let edited = |script: &str, edit: fn(&str) -> &str| match value.filter(is_public) {
         Some(value) => format!("{option} {}", shell_quote(&format!("{variable}={}", edit(value)))),
         None => {
             let script = format!("/^{}=/{{{script};p}}", variable.replace(['/', '['], "."));

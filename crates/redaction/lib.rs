@@ -4,17 +4,25 @@
 //! own shape (`tokens`). `corpus/` has a sample of each shape that is taken out, and text that has to stay as it is.
 //!
 //! [`Harmless`] works the other way round, for values that leave the host: it keeps only what cannot be a secret.
+//!
+//! [`Secrets`] and [`Withheld`] take what those two removed out of other texts, because programs repeat their settings.
 
 mod harmless;
+mod literals;
 mod logins;
+mod marks;
 mod names;
 mod output;
 mod redact;
 mod search;
+mod secrets;
 mod suspects;
 mod tokens;
+mod withheld;
 
 pub use harmless::{Harmless, WITHHELD, is_domain, is_ordinary, is_plain};
 pub use names::is_secret;
-pub use output::redact_output;
+pub use output::{redact_output, redact_tokens};
 pub use redact::redact;
+pub use secrets::Secrets;
+pub use withheld::Withheld;

@@ -19,8 +19,20 @@ pub fn redact_output(text: &str) -> Cow<'_, str> {
     }
 }
 
+/// `***` for each long word that looks generated, also without capitals, unless it is as long as an id or a digest of Docker.
+pub fn redact_tokens(text: &str) -> Cow<'_, str> {
+    const SHORTEST_TOKEN: usize = 20;
+    const ID_LENGTHS: [usize; 2] = [25, 64];
+    /// `X509v3SubjectKeyIdentifier` has two numbers.
+    const FEWEST_NUMBERS: usize = 3;
+    replaced(text, "***", |run| {
+        let numbers = run.split(char::is_alphabetic).filter(|digits| !digits.is_empty());
+        run.len() >= SHORTEST_TOKEN && !ID_LENGTHS.contains(&run.len()) && numbers.count() >= FEWEST_NUMBERS
+    })
+}
+
 /// The text with a mark for some of its runs of letters and digits. Escapes such as `\n` stay whole.
-pub(crate) fn replaced<'t>(text: &'t str, mark: &str, is_secret: impl Fn(&str) -> bool) -> Cow<'t, str> {
+fn replaced<'t>(text: &'t str, mark: &str, is_secret: impl Fn(&str) -> bool) -> Cow<'t, str> {
     let bytes = text.as_bytes();
     let (mut clean, mut copied, mut at) = (String::new(), 0, 0);
     while at < bytes.len() {

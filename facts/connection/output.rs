@@ -53,12 +53,17 @@ impl<'a> Line<'a> {
 
     /// Whether it reports that a connection failed.
     pub fn is_failure(self) -> bool {
-        error_in(&self.text.to_ascii_lowercase()).is_some()
+        self.failure().is_some()
+    }
+
+    /// How the connection failed that it reports.
+    pub fn failure(self) -> Option<Error> {
+        error_in(&self.text.to_ascii_lowercase())
     }
 
     /// Whether it also says how. Otherwise the server may have answered, and refused a login.
     pub(super) fn is_network_error(self) -> bool {
-        error_in(&self.text.to_ascii_lowercase()).is_some_and(|error| error != Error::Unspecified)
+        self.failure().is_some_and(|error| error != Error::Unspecified)
     }
 
     /// The part of it that is kept.

@@ -16,8 +16,8 @@ pub use fit::{fit, shorten_logs};
 pub use merge::merge;
 pub use read::{each, each_from, embedded, read, read_from, skim};
 pub use upgrade::{is_format_1, upgrade};
-pub(crate) use withhold::leave_unknown;
 pub use withhold::withheld;
+pub(crate) use withhold::{leave_unknown, withheld_words};
 pub(crate) use write::send_to;
 pub use write::{Writer, write, write_to};
 

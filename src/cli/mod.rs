@@ -147,7 +147,7 @@ pub enum Command {
     Demo(Output),
     /// Save what a run would collect as a bundle
     ///
-    /// Secrets are removed.
+    /// Known secrets are removed. The output of applications can have others; --anonymize keeps only its known words.
     Collect(Collect),
     /// Compare two bundles: findings and facts
     Diff(Diff),

@@ -33,6 +33,7 @@ mod procfs;
 mod programs;
 mod raft;
 mod sandboxes;
+mod secrets;
 mod sockets;
 mod stack;
 mod swarm_config;
@@ -126,6 +127,7 @@ pub struct Session {
     kept: Vec<OnceCell<Vec<Artifact>>>,
     engine: OnceCell<Result<engine_api::Engine, Why>>,
     foreign: OnceLock<Foreign>,
+    secrets: secrets::KnownSecrets,
     /// The nodes to probe, and those that are not probed because the swarm is large.
     peers: OnceCell<(Vec<Peer>, Vec<Peer>)>,
 }
@@ -214,6 +216,7 @@ impl Session {
             kept,
             engine: OnceCell::new(),
             foreign: OnceLock::new(),
+            secrets: secrets::KnownSecrets::default(),
             peers: OnceCell::new(),
         }
     }
@@ -300,6 +303,7 @@ impl Session {
                 bundle.put(artifact.entry, artifact.content);
             }
         }
+        self.secrets.mask_all(&mut bundle);
         bundle.manifest.took_ms = millis(self.began.elapsed());
         // The hostname of a container is not that of the node.
         if self.foreign().files()

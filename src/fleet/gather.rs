@@ -130,7 +130,7 @@ pub async fn gather(
         if let Some(writer) = &mut writer {
             writer.machine(&bundle)?;
         }
-        let member = Member::of(bundle);
+        let member = Member::collected(bundle);
         if let Some(why) = another_node(&target, &member) {
             failed.push((target, origin, why));
         } else {

@@ -28,6 +28,13 @@ impl Member {
         let snapshot = facts::Snapshot::of(&bundle);
         Self { snapshot, manifest: bundle.manifest }
     }
+
+    /// The same for a bundle that was just collected. Checks see its values, and reports withhold what a written bundle would.
+    pub fn collected(bundle: Bundle) -> Self {
+        let (mut snapshot, manifest) = (facts::Snapshot::of(&bundle), bundle.manifest.clone());
+        snapshot.withhold(crate::bundle::withheld_words(bundle, &snapshot));
+        Self { snapshot, manifest }
+    }
 }
 
 impl From<Bundle> for Member {

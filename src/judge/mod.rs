@@ -232,8 +232,10 @@ fn concluded(
 ) -> Diagnosis {
     let mut found = Vec::new();
     let mut judged = Vec::new();
+    let withheld = facts::hidden::withheld_on(&[snapshot]);
     for (mut out, took) in looked.drain(..) {
         crate::bundle::leave_unknown(&mut out, manifest);
+        out.withhold_in_gaps(&withheld);
         out.unknown.sort();
         out.unknown.dedup();
         if let Some(severity) = policy.severities.get(out.meta.id.as_ref()) {
@@ -246,6 +248,7 @@ fn concluded(
     }
     checks::engine::name_in_effects(&mut found, snapshot);
     checks::fit_remedies(&mut found, snapshot);
+    found.iter_mut().for_each(|finding| finding.withhold(&withheld, snapshot));
     let decided = |id: &str| judged.iter().any(|(out, _, _)| out.meta.id == id && !leaves_open(out));
     let (excuses, mut notes) = policy.excuses(&found, manifest.taken, decided);
     let counting: Vec<bool> = excuses.iter().map(Option::is_none).collect();

@@ -58,7 +58,8 @@ async fn diagnose(serve: &Serve, policy: &Policy) -> Result<Diagnosis, ExpectedE
         let gathered = fleet::gather(&serve.source, &serve.fleet, asked, Wanted::default()).await?;
         return Ok(examine::all_nodes(gathered, policy)?.1);
     }
-    Ok(examine::diagnose_by(&fleet::collect(&serve.source, policy, asked).await?, policy))
+    let member = examine::live(&serve.source, None, policy, asked).await?;
+    Ok(examine::judged(&member.snapshot, &member.manifest, policy))
 }
 
 async fn listen<L, F>(listener: TcpListener, access: Access, cache: Cache<L>) -> Infallible

@@ -180,9 +180,16 @@ impl Timeline {
         tasks::add(&mut episodes, &records);
         episodes.retain(|it| it.period().overlaps(Period { start: window.since, end: Some(window.until) }));
         episodes.sort_by_key(|it| it.start);
+        let withheld = facts::hidden::withheld_on(snapshots);
         for episode in &mut episodes {
             episode.evidence.sort_by_key(|proof| proof.at);
             episode.evidence.truncate(PROOFS);
+            let Episode { what, cause, effects, evidence, .. } = episode;
+            for text in
+                evidence.iter_mut().map(|proof| &mut proof.text).chain([what]).chain(cause).chain(effects)
+            {
+                *text = withheld.mask(text);
+            }
         }
         let read = records.witnesses.iter().filter(|it| it.host.log.get().is_ok());
         let nodes = read.map(|it| it.name.clone()).collect();

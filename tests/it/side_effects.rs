@@ -176,6 +176,7 @@ fn update(change: &ServiceChange, service: &mut Service) {
         ServiceChange::AttemptsUnlimited => service.restart_attempts = 0,
         ServiceChange::HealthCommand(line) => service.health_test = vec!["CMD-SHELL".into(), line.clone()],
         ServiceChange::StopFirst => service.update_config.start_first = false,
+        ServiceChange::Unprinted { change, .. } => update(change, service),
         ServiceChange::Force => {}
     }
 }

@@ -7,8 +7,9 @@ use facts::Need;
 use facts::bundle::{ArtifactStatus, Bundle, Entry};
 use serde_json::{Value, json};
 use swarm_doctor::bundle::{Pseudonyms, read_from, withheld, write_to};
-use swarm_doctor::examine::diagnose;
-use swarm_doctor::judge::Status;
+use swarm_doctor::examine::{diagnose, together};
+use swarm_doctor::judge::{Diagnosis, Member, Status};
+use swarm_doctor::policy::Policy;
 
 fn written(bundle: &Bundle) -> Bundle {
     let mut packed = Vec::new();
@@ -142,4 +143,67 @@ fn pseudonyms_cover_values_files_logs_and_the_stack() {
     put_stack(&mut bundle, compose, json!({}));
     let stored = written(&Pseudonyms::of(&bundle).bundle(bundle));
     assert_eq!(lines_with(&stored, &["acme", "198-51-100-80"]), [""; 0]);
+}
+
+#[test]
+fn withholding_costs_no_live_remedy_its_commands() {
+    let steps = |diagnosis: &Diagnosis| -> Vec<checks::Step> {
+        diagnosis
+            .all_findings()
+            .flat_map(|finding| &finding.remedy)
+            .flat_map(|remedy| remedy.steps.clone())
+            .collect()
+    };
+    let (mut lost, mut rewritten) = (Vec::new(), 0);
+    for scenario in scenarios() {
+        let at = scenario.folder.display().to_string();
+        if at.contains("/near-miss")
+            || !["/apps/", "/dns/", "/service/"].iter().any(|category| at.contains(category))
+        {
+            continue;
+        }
+        let member = Member::collected(scenario.bundle.clone());
+        if member.snapshot.hosts[0].withheld.is_empty() {
+            continue;
+        }
+        let (_, live) = together(vec![member], &Policy::default()).unwrap();
+        for (whole, masked) in steps(&diagnose(&scenario.bundle)).iter().zip(steps(&live)) {
+            rewritten += usize::from(whole.commands() != masked.commands());
+            if (whole.kind(), whole.commands().len()) != (masked.kind(), masked.commands().len()) {
+                lost.push(format!("{at}: {:?} became {:?}", whole.commands(), masked.text()));
+            }
+        }
+    }
+    assert!(lost.is_empty(), "{}", lost.join("\n"));
+    assert!(rewritten > 0, "no remedy has a withheld value");
+}
+
+#[test]
+fn only_usable_lines_are_stored_and_pseudonyms_keep_only_matched_words() {
+    let mut bundle = manager();
+    let lines = [
+        "unused at the start",
+        "tulip: connect db:5432: connection refused",
+        "unused too",
+        "a",
+        "b",
+        "c",
+        "d",
+        "crocus",
+    ];
+    let exited = facts::app::Exited { lines: lines.map(str::to_owned).into(), ..Default::default() };
+    let apps = facts::app::Apps { exited: vec![exited], ..Default::default() };
+    let client = facts::connection::Client {
+        repeated: vec!["ERROR daisy".into()],
+        errors: vec!["ERROR unused once".into()],
+        ..Default::default()
+    };
+    put(&mut bundle, Need::Apps, "apps.json", "containers", &json!(apps).to_string());
+    put(&mut bundle, Need::Connections, "connections.json", "containers", &json!([client]).to_string());
+    let (stored, flowers) = (written(&bundle), ["tulip", "crocus", "daisy"]);
+    assert_eq!(lines_with(&stored, &["unused "]), [""; 0]);
+    assert_eq!(lines_with(&stored, &flowers).len(), 3);
+    let anonymous = written(&Pseudonyms::of(&bundle).bundle(bundle));
+    assert_eq!(lines_with(&anonymous, &flowers), [""; 0]);
+    assert_eq!(lines_with(&anonymous, &[":5432: connection refused"]).len(), 1);
 }

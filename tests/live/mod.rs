@@ -25,6 +25,7 @@ mod ingress_fix;
 mod members;
 mod merged;
 mod one_manager;
+mod quiet;
 mod reports;
 mod secrets;
 mod terminal;

@@ -1,5 +1,7 @@
 //! Secrets are planted wherever a swarm can store one; no output may contain them.
 
+mod repeated;
+
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
 use clap::ValueEnum as _;

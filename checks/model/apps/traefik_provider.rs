@@ -1,6 +1,7 @@
 //! The command line with which a Traefik reads the services of the swarm.
 
-use crate::remedy::shell_quote;
+use crate::service_value::ServiceValue;
+use crate::steps::quote::quote_word;
 use facts::app::version;
 use facts::service::Service;
 
@@ -24,11 +25,11 @@ pub(crate) fn with_swarm_provider(proxy: &Service) -> Option<String> {
         Some(rest) => Some(format!("{wanted}{rest}")),
         None => Some(arg.clone()),
     });
-    let line = moved.chain([switch.to_owned()]).map(|arg| shell_quote(&arg)).collect::<Vec<_>>().join(" ");
+    let line = moved.chain([switch.to_owned()]).map(|arg| quote_word(&arg)).collect::<Vec<_>>().join(" ");
     let is_placed = proxy.placement.constraints.iter().any(|it| it.contains("node.role"));
     let placed =
         if is_placed || !proxy.mounts_engine_socket() { "" } else { " --constraint-add node.role==manager" };
-    (!line.contains("***")).then(|| format!("--args {}{placed}", shell_quote(&line)))
+    Some(ServiceValue::Arguments.option(proxy, &line)? + placed)
 }
 
 #[cfg(test)]

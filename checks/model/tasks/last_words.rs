@@ -53,10 +53,10 @@ pub(crate) struct Explained<'a> {
 }
 
 /// How many of the last lines may name any cause.
-const LAST: usize = 5;
+pub(crate) const LAST: usize = 5;
 
 /// Whether a line is a part of an object that a program wrote with its error, as Node.js does.
-fn is_of_object(line: &str) -> bool {
+pub(crate) fn is_of_object(line: &str) -> bool {
     // An error without a stack is on the line that opens its object: `[Error: ...] {`.
     let is_error = line.ends_with('{') && line.contains("Error: ");
     (line.ends_with(['{', '[', ',']) && !is_error) || line.starts_with(['}', ']'])

@@ -4,7 +4,7 @@ use crate::paths::listening::deaf;
 use crate::paths::{Caller, Server, callers};
 use crate::{Evidence, Findings, Judged, Subject, View};
 use facts::Host;
-use facts::container::{Answer, Container, Netns};
+use facts::container::{Answer, Container, Netns, dns_query};
 use facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
 use facts::host::{Protocol, Route};
 use std::net::IpAddr;
@@ -109,10 +109,7 @@ fn expected(
         }
     }
     if !netns.answers.is_empty() && !netns.answers.iter().any(Answer::is_answered) {
-        let [own, server] = [1, 11].map(|last| IpAddr::from([127, 0, 0, last]));
-        let link = Some(Link { name: "lo".into(), index: 1 });
-        let query = Packet { link, ..Packet::first(Direction::Out, Protocol::Udp, own, server, Some(53)) };
-        flows.push(("queries to the embedded DNS server".to_owned(), query));
+        flows.push(("queries to the embedded DNS server".to_owned(), dns_query()));
     }
     flows
 }

@@ -10,6 +10,7 @@ mod word;
 pub(crate) use forms::is_random;
 pub use forms::{is_domain, is_ordinary, is_plain};
 
+use crate::Withheld;
 use forms::{is_among, is_identifier, runs};
 use kind::Kind;
 use std::collections::BTreeSet;
@@ -29,7 +30,7 @@ pub struct Harmless {
     /// Names that are no secrets, in lower case.
     names: BTreeSet<String>,
     is_setting: fn(&str) -> bool,
-    withheld: BTreeSet<String>,
+    withheld: Withheld,
     hosts: BTreeSet<String>,
 }
 
@@ -59,7 +60,7 @@ impl Harmless {
     /// values are plain words.
     pub fn new(names: impl IntoIterator<Item = String>, is_setting: fn(&str) -> bool) -> Self {
         let names = names.into_iter().filter(|name| !name.is_empty()).map(|name| name.to_ascii_lowercase());
-        Self { names: names.collect(), is_setting, withheld: BTreeSet::new(), hosts: BTreeSet::new() }
+        Self { names: names.collect(), is_setting, withheld: Withheld::default(), hosts: BTreeSet::new() }
     }
 
     /// The value of a variable, a label or an option.
@@ -67,7 +68,7 @@ impl Harmless {
         let kind = Kind::of(name, self.is_setting);
         // A whole file is more than its name says.
         let is_file = kind != Kind::Secret && value.trim().contains('\n');
-        self.text(if is_file { Kind::Other } else { kind }, value, Syntax::Value)
+        self.learnt(name, if is_file { Kind::Other } else { kind }, value, Syntax::Value)
     }
 
     /// The name of a variable, a label or an option.
@@ -92,7 +93,7 @@ impl Harmless {
 
     /// A command line, or the first item of a command.
     pub fn command(&mut self, line: &str) -> String {
-        self.text(Kind::Other, line, Syntax::Command)
+        self.learnt("", Kind::Other, line, Syntax::Command)
     }
 
     /// An argument, behind these other ones.
@@ -105,25 +106,37 @@ impl Harmless {
             [.., flag] if flag.starts_with('-') && !flag.contains(['=', ' ']) => {
                 let kind = Kind::of(flag.trim_start_matches('-'), self.is_setting);
                 let is_flag = argument.starts_with("--") || argument.starts_with('-') && argument.len() == 2;
-                self.text(if is_flag { Kind::Other } else { kind }, argument, Syntax::Value)
+                self.learnt(flag, if is_flag { Kind::Other } else { kind }, argument, Syntax::Value)
             }
-            _ => self.value("", argument),
+            _ => self.learnt(before.last().map_or("", String::as_str), Kind::Other, argument, Syntax::Value),
         }
     }
 
     /// A configuration file of any format. Its lines keep their numbers.
     pub fn file(&mut self, text: &str) -> String {
-        self.text(Kind::Other, text, Syntax::File)
+        self.learnt("", Kind::Other, text, Syntax::File)
     }
 
     /// Output of a program, without the words that were withheld from values so far: programs repeat their arguments.
     pub fn output(&self, text: &str) -> String {
-        crate::output::replaced(text, WITHHELD, |run| self.withheld.contains(run)).into_owned()
+        self.withheld.mask(text)
+    }
+
+    /// What was withheld from values so far.
+    pub fn withheld(&self) -> &Withheld {
+        &self.withheld
     }
 
     /// The words that were kept as names of hosts.
     pub fn hosts(&self) -> impl Iterator<Item = &str> {
         self.hosts.iter().map(String::as_str).filter(|host| !host.contains(ATOM))
+    }
+
+    /// What is kept of a value. The rest is remembered, with the name or the argument before it.
+    fn learnt(&mut self, before: &str, outer: Kind, value: &str, syntax: Syntax) -> String {
+        let kept = self.text(outer, value, syntax);
+        self.withheld.learn(before, value, &kept);
+        kept
     }
 
     fn text(&mut self, outer: Kind, text: &str, syntax: Syntax) -> String {

@@ -167,7 +167,9 @@ impl Harmless {
         let is_generated = |run: &&str| {
             run.len() >= 6 && run.contains(char::is_numeric) && run.contains(char::is_alphabetic)
         };
-        self.withheld.extend(runs(text).filter(is_generated).map(str::to_owned));
+        for run in runs(text).filter(is_generated) {
+            self.withheld.learn_word(run);
+        }
         let mut marked = String::new();
         for char in text.chars() {
             if char == ATOM || "\"'\\".contains(char) {

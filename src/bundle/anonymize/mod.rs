@@ -6,6 +6,7 @@ mod addresses;
 mod filter;
 mod hosts;
 mod names;
+mod output;
 
 use super::withhold::note_changes;
 use addresses::Addresses;
@@ -64,6 +65,7 @@ impl Pseudonyms {
 
     /// A bundle with pseudonyms.
     pub fn bundle(&self, mut bundle: Bundle) -> Bundle {
+        output::keep_matched_words(&mut bundle);
         // Checks of a stack file judge how names are written, which a pseudonym does not keep.
         let before =
             bundle.artifacts.contains_key(artifact::Stack::PATH).then(|| facts::Snapshot::of(&bundle));

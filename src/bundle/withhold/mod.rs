@@ -1,41 +1,32 @@
 //! A bundle that is written keeps the values of environments, labels, arguments and options only in forms that cannot be a secret.
 
-mod json;
+mod lines;
 mod results;
+mod shown;
 mod values;
 
+pub(super) use lines::drop_unused;
 pub(crate) use results::leave_unknown;
 pub(super) use results::note_changes;
 
+use crate::json_strings::edited;
 use crate::redact::{edit_text, is_stack_file};
+use facts::Snapshot;
 use facts::app::PROGRAMS;
 use facts::artifact::{self, Artifact as _};
 use facts::bundle::{Bundle, Entry};
 use facts::stack::MOUNTED_FILES;
-use facts::{Need, Snapshot};
-use redaction::Harmless;
-use values::{Messages, Values};
+use redaction::{Harmless, Withheld};
+use values::Values;
 
 /// The bundle as it is written: without the values that may be secrets, and with a note on each result that depends on one.
 pub fn withheld(bundle: &Bundle) -> Bundle {
     let before = Snapshot::of(bundle);
     let mut stored = bundle.clone();
-    let harmless = withhold_values(&mut stored, &before);
-    for entry in &bundle.manifest.entries {
-        let Some(content) = stored.artifacts.get_mut(&entry.artifact) else { continue };
-        match entry.need {
-            Need::EngineLog => edit_text(content, |text| harmless.output(text)),
-            Need::Services
-            | Need::Tasks
-            | Need::Containers
-            | Need::Connections
-            | Need::Apps
-            | Need::Programs => {
-                edit_text(content, |text| json::edited(text, &mut Messages(&harmless)));
-            }
-            _ => {}
-        }
-    }
+    let Values { harmless, shown, .. } = withhold_values(&mut stored, &before);
+    let words = shown.remaining(harmless.withheld().clone());
+    crate::messages::edit_all(&mut stored, &|_| !words.is_empty(), &|text| words.mask(text));
+    drop_unused(&mut stored);
     let differs =
         |entry: &&Entry| bundle.artifacts.get(&entry.artifact) != stored.artifacts.get(&entry.artifact);
     let changed = bundle.manifest.entries.iter().filter(differs).map(|entry| entry.need).collect();
@@ -43,12 +34,22 @@ pub fn withheld(bundle: &Bundle) -> Bundle {
     stored
 }
 
-/// The names of hosts that stay in the values of a bundle.
-pub(super) fn hosts_in_values(bundle: &Bundle, snapshot: &Snapshot) -> Vec<String> {
-    withhold_values(&mut bundle.clone(), snapshot).hosts().map(str::to_owned).collect()
+/// What [`withheld`] would take out of this bundle and its messages.
+pub(crate) fn withheld_words(mut bundle: Bundle, snapshot: &Snapshot) -> Withheld {
+    // The task list is by far the largest artifact, and only the error of a task can quote its older values.
+    if snapshot.tasks.items().iter().all(|task| task.error.is_empty()) {
+        bundle.artifacts.remove(artifact::Tasks::PATH);
+    }
+    let Values { harmless, shown, .. } = withhold_values(&mut bundle, snapshot);
+    shown.remaining(harmless.withheld().clone())
 }
 
-fn withhold_values(bundle: &mut Bundle, snapshot: &Snapshot) -> Harmless {
+/// The names of hosts that stay in the values of a bundle.
+pub(super) fn hosts_in_values(bundle: &Bundle, snapshot: &Snapshot) -> Vec<String> {
+    withhold_values(&mut bundle.clone(), snapshot).harmless.hosts().map(str::to_owned).collect()
+}
+
+fn withhold_values(bundle: &mut Bundle, snapshot: &Snapshot) -> Values {
     let mut values = Values::new(Harmless::new(names(snapshot), is_setting));
     let compose = snapshot.stack.get().ok().and_then(|stack| stack.parsed.as_ref().ok());
     let env_files = compose.iter().flat_map(|it| &it.services).flat_map(|service| &service.env_files);
@@ -60,6 +61,7 @@ fn withhold_values(bundle: &mut Bundle, snapshot: &Snapshot) -> Harmless {
         let of_programs = [artifact::Apps::PATH, artifact::EngineProcess::PATH].contains(&name);
         if is_stack_file(name) {
             edit_text(content, |text| facts::parse::withhold_compose(text, &mut values.harmless));
+            values.shown.note(&[], &String::from_utf8_lossy(content), None);
         } else if name.starts_with(MOUNTED_FILES) {
             let mut entries = bundle.manifest.entries.iter();
             let is_env = entries.any(|entry| entry.artifact == name && env_files.contains(&entry.origin));
@@ -74,10 +76,12 @@ fn withhold_values(bundle: &mut Bundle, snapshot: &Snapshot) -> Harmless {
             || name.starts_with("engine/")
             || name.starts_with("stack/")
         {
-            edit_text(content, |text| json::edited(text, &mut values));
+            edit_text(content, |text| edited(text, &mut values));
+        } else if [artifact::Clients::PATH, artifact::Interfaces::PATH].contains(&name) {
+            edit_text(content, |text| edited(text, &mut values.shown));
         }
     }
-    values.harmless
+    values
 }
 
 /// Whether checks read the setting of an application with this name.
@@ -86,7 +90,7 @@ pub(super) fn is_setting(name: &str) -> bool {
 }
 
 /// The names and ids that stand elsewhere in the bundle, and so are no secret in a value.
-fn names(snapshot: &Snapshot) -> Vec<String> {
+pub(super) fn names(snapshot: &Snapshot) -> Vec<String> {
     let mut names: Vec<String> = PROGRAMS.iter().map(|program| program.name.to_owned()).collect();
     // A constraint is compared with the labels of nodes.
     let wanted = |constraint: &str| constraint.rsplit('=').next().unwrap_or_default().trim().to_owned();

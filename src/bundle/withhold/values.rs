@@ -1,6 +1,7 @@
 //! Where values stand in the artifacts that are JSON.
 
-use super::json::Editor;
+use super::shown::Shown;
+use crate::json_strings::Editor;
 use facts::connection::{Error, has_failure};
 use redaction::Harmless;
 use std::collections::BTreeMap;
@@ -28,17 +29,16 @@ const COMMANDS: [&str; 5] = ["Command", "Entrypoint", "Path", "Test", "args"];
 const ARGUMENTS: [&str; 3] = ["Args", "Cmd", "runtimeArgs"];
 /// Single values that may hold a login.
 const SINGLE: [&str; 6] = ["HttpProxy", "HttpsProxy", "Mirrors", "NoProxy", "URL", "value"];
-/// Messages, which may repeat a value.
-const MESSAGES: [&str; 12] = [
-    "Err", "Error", "Message", "body", "health", "line", "lines", "log", "repeated", "errors", "stderr",
-    "stdout",
-];
 /// Labels and options that Docker and this program set.
 const OWN: [&str; 4] = ["com.docker.swarm.", "com.docker.stack.", "com.docker.network.", "swarm-doctor."];
 
 /// Withholds the values of one artifact after the other.
 pub(super) struct Values {
     pub(super) harmless: Harmless,
+    /// The strings that stay.
+    pub(super) shown: Shown,
+    /// What is kept of each variable. The tasks and containers of a service repeat them.
+    entries: BTreeMap<String, String>,
     /// Every string is a value, as in daemon.json.
     pub(super) everywhere: bool,
     /// The values of the open container specification that were changed.
@@ -49,7 +49,14 @@ pub(super) struct Values {
 
 impl Values {
     pub(super) fn new(harmless: Harmless) -> Self {
-        Self { harmless, everywhere: false, changed: Vec::new(), variants: BTreeMap::new() }
+        Self {
+            harmless,
+            shown: Shown::default(),
+            entries: BTreeMap::new(),
+            everywhere: false,
+            changed: Vec::new(),
+            variants: BTreeMap::new(),
+        }
     }
 
     fn kept(&mut self, path: &[String], before: &[String], text: &str) -> Option<String> {
@@ -59,7 +66,9 @@ impl Values {
         Some(match key {
             _ if is_named(above) && OWN.iter().any(|own| key.starts_with(own)) => return None,
             _ if is_named(above) => harmless.value(key, text),
-            _ if NAMED.contains(&key) => harmless.entry(text),
+            _ if NAMED.contains(&key) => {
+                self.entries.entry(text.to_owned()).or_insert_with(|| harmless.entry(text)).clone()
+            }
             _ if COMMANDS.contains(&key) && before.is_empty() => harmless.command(text),
             _ if COMMANDS.contains(&key) || ARGUMENTS.contains(&key) => harmless.argument(before, text),
             // The setting of an application follows its name.
@@ -96,7 +105,9 @@ impl Editor for Values {
     }
 
     fn string(&mut self, path: &[String], before: &[String], text: &str) -> Option<String> {
-        let kept = self.kept(path, before, text).filter(|kept| kept != text)?;
+        let kept = self.kept(path, before, text).filter(|kept| kept != text);
+        self.shown.note(path, text, kept.as_deref());
+        let kept = kept?;
         if path.iter().any(|key| key == "ContainerSpec") {
             self.changed.push(text.to_owned());
         }
@@ -115,26 +126,5 @@ impl Editor for Values {
         changed.sort();
         let next = self.variants.len();
         Some(format!(",\"Withheld\":{}", self.variants.entry(changed).or_insert(next)))
-    }
-}
-
-/// Takes the withheld values out of messages.
-pub(super) struct Messages<'a>(pub(super) &'a Harmless);
-
-impl Editor for Messages<'_> {
-    fn key(&mut self, _: &[String], _: &str) -> Option<String> {
-        None
-    }
-
-    fn string(&mut self, path: &[String], _: &[String], text: &str) -> Option<String> {
-        MESSAGES.contains(&path.last()?.as_str()).then(|| self.0.output(text))
-    }
-
-    fn stray(&mut self, _: &str) -> Option<String> {
-        None
-    }
-
-    fn end(&mut self, _: &[String]) -> Option<String> {
-        None
     }
 }

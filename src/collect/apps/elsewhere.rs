@@ -2,6 +2,7 @@
 
 use super::log;
 use crate::collect::Session;
+use crate::collect::engine_api::is_container_gone;
 use facts::TaskState;
 use facts::app::Exited;
 use facts::artifact;
@@ -38,7 +39,11 @@ pub(super) async fn exited(session: &Session, here: &[Exited]) -> Vec<Exited> {
     let often = crashed.into_values().filter(|tasks| tasks.len() >= TIMES);
     let newest = often.filter_map(|tasks| tasks.into_iter().max_by_key(|task| task.since));
     let read = newest.take(MOST).map(|task| async move {
+        if is_container_gone(session, task).await {
+            return None;
+        }
         let text = engine.task_log(task.id.as_str(), Some(log::LAST_READ), LIMIT).await.ok()?;
+        let text = session.mask_output_of(task, &text).await?;
         Some(Exited {
             name: format!("task {}", task.id),
             task: task.id.clone(),

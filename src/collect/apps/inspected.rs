@@ -155,7 +155,7 @@ pub(super) async fn exited(session: &Session) -> Result<Vec<Inspected>, Why> {
     let mut ended = Vec::new();
     for Listed { id, .. } in listed.into_iter().take(MOST_ENDED) {
         // A container that was removed meanwhile is left out.
-        let inspected: Option<Inspected> = engine.read(&format!("/containers/{id}/json")).await.ok();
+        let inspected: Option<Inspected> = session.inspect_as(&id).await.ok();
         ended.extend(
             inspected.filter(|it| it.seconds_since_exit(session.taken).is_some_and(|it| it < EXITED_SECONDS)),
         );

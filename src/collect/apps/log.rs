@@ -70,7 +70,8 @@ async fn text(session: &Session, inspected: &Inspected, tail: u32) -> String {
         return String::new();
     }
     let Ok(engine) = session.engine().await else { return String::new() };
-    engine.container_log(inspected.id.as_str(), Some(tail)).await.unwrap_or_default()
+    let output = engine.container_log(inspected.id.as_str(), Some(tail)).await.unwrap_or_default();
+    session.secrets.mask(inspected.id.as_str(), &output)
 }
 
 fn shortened(line: &str) -> String {

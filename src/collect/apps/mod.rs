@@ -190,13 +190,20 @@ fn resolved(container: &Container, config: &Config) -> Result<Vec<Resolved>, Why
     let own = [container.service_name.clone(), container.hostname.clone()];
     let mut names: Vec<String> = own
         .into_iter()
+        .filter(|name| *name != container.service_name || netns::knows_services(container))
         .chain(host_settings)
         .filter(|name| !name.is_empty() && name != "localhost" && name.parse::<IpAddr>().is_err())
         .collect();
     names.sort();
     names.dedup();
-    let questions: Vec<String> =
-        names.iter().flat_map(|name| [name.clone(), format!("tasks.{name}")]).collect();
+    let mut questions = Vec::new();
+    for name in &names {
+        // The hosts file answers for the id, and no service is behind it.
+        if !netns::is_own_id(name, container) {
+            questions.push(name.clone());
+            questions.extend(netns::knows_services(container).then(|| format!("tasks.{name}")));
+        }
+    }
     let doing = |error: std::io::Error| super::why(&error, "ask the engine's DNS server");
     let answers: BTreeMap<_, _> = netns::ask(&questions)
         .map_err(doing)?

@@ -5,6 +5,7 @@ use super::files::{self, MAX_BYTES};
 use super::inspected::Mount;
 use super::loopback_ports;
 use super::output::{LAST_LINES, failures, is_readable};
+use crate::collect::engine_api::is_container_gone;
 use crate::collect::swarm_config::config;
 use crate::collect::{Session, apart};
 use facts::connection::{
@@ -81,11 +82,12 @@ async fn client(
     task: &Task,
     is_here: bool,
 ) -> Option<Client> {
-    if !service.log_driver.as_deref().is_none_or(is_readable) {
+    if !service.log_driver.as_deref().is_none_or(is_readable) || is_container_gone(session, task).await {
         return None;
     }
     let output =
         session.engine().await.ok()?.timed_task_log(task.id.as_str(), LAST_LINES, LIMIT).await.ok()?;
+    let output = session.mask_output_of(task, &output).await?;
     let env = service.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let mut client = Client {
         container: task.container.clone()?,

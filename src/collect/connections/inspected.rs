@@ -94,7 +94,7 @@ pub(super) async fn inspected(session: &Session, client: &Client) -> Result<Insp
     let known = session.artifacts(Need::Containers).await.iter().find(|it| it.entry.artifact == path);
     match known.and_then(|it| serde_json::from_slice(it.content.as_deref()?).ok()) {
         Some(inspected) => Ok(inspected),
-        None => session.engine().await?.read(&format!("/containers/{}/json", client.container)).await,
+        None => session.inspect_as(client.container.as_str()).await,
     }
 }
 

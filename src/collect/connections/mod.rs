@@ -141,6 +141,7 @@ async fn examine(session: &Session, mut client: Client, directory: Arc<Directory
     client.dependencies.extend(of_settings(env, inspected.args.iter().flatten()));
     client.dependencies.extend(directory.routes_of(&inspected.config.image, &client));
     let (start, output) = output(session, &client, &inspected).await.unwrap_or_default();
+    let [start, output] = [start, output].map(|text| session.secrets.mask(client.container.as_str(), &text));
     let taken = session.taken;
     apart(move || {
         if !client.service.is_empty() {

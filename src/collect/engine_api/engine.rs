@@ -79,7 +79,7 @@ impl Engine {
     }
 
     /// The JSON answer to a GET, unchanged.
-    pub(super) async fn json(&self, path: &str) -> Result<Vec<u8>, Why> {
+    pub(in crate::collect) async fn json(&self, path: &str) -> Result<Vec<u8>, Why> {
         let body = self.body(path).await?;
         serde_json::from_slice::<IgnoredAny>(&body).map_err(|error| malformed(&error))?;
         Ok(body)

@@ -10,7 +10,7 @@ mod tests;
 use super::{Artifact, Place, Session};
 use facts::bundle::ArtifactStatus;
 use facts::engine::Ping;
-use facts::service::Service;
+use facts::service::{Service, Task};
 use facts::{Fact, Need, Why, artifact};
 use futures_util::{StreamExt, stream};
 use serde::Deserialize;
@@ -181,13 +181,24 @@ pub(super) async fn containers(session: &Session) -> Vec<Artifact> {
     let mut listed: Vec<Listed> = read(&list).unwrap_or_default();
     listed.sort_by(|a, b| a.id.cmp(&b.id));
     let inspect = async |id: String| {
-        let path = format!("/containers/{id}/json");
-        answer(session, Place::member::<artifact::Containers>(&id, format!("GET {path}")), &path).await
+        let place = Place::member::<artifact::Containers>(&id, format!("GET /containers/{id}/json"));
+        match session.inspect(&id).await {
+            Ok(body) => place.kept(body),
+            Err(why) => place.missed(why),
+        }
     };
     let rest = Place::member::<artifact::Containers>("rest", "GET /containers/ID/json");
     let mut artifacts = vec![list];
     artifacts.extend(each(listed.into_iter().map(|it| it.id), MAX_CONTAINERS, rest, inspect).await);
     artifacts
+}
+
+/// Whether a task ran on this node and its container was removed. A request for its output would leave an error in the engine's log.
+pub(super) async fn is_container_gone(session: &Session, task: &Task) -> bool {
+    let info = session.fact::<artifact::Info>().await;
+    let is_here = info.get().is_ok_and(|info| task.node.as_ref() == Some(&info.swarm.node_id));
+    let Some(container) = task.container.as_ref().filter(|_| is_here) else { return false };
+    matches!(session.inspect(container.as_str()).await, Err(Why::Refused { status: 404, .. }))
 }
 
 /// The ids of the networks to which local running containers are attached.
@@ -286,6 +297,11 @@ async fn answer(session: &Session, place: Place, path: &str) -> Artifact {
         Err(why) => Err(why),
     };
     match answer {
+        Ok(body) if place.need == Need::Services => {
+            let kept = place.kept(body.clone());
+            session.secrets.learn_services(&body, kept.content.as_deref().unwrap_or_default());
+            kept
+        }
         Ok(body) => place.kept(body),
         Err(why) => place.missed(why),
     }

@@ -3,7 +3,8 @@
 use super::{dns, vip_probe};
 use crate::collect::{firewall, netlink, sockets, why};
 use facts::Why;
-use facts::container::{Container, Netns};
+use facts::container::{Container, Netns, dns_query};
+use facts::firewall::{Outcome, Ruleset, evaluate};
 use nix::fcntl::{OFlag, OpenHow, ResolveFlag, open, openat, openat2};
 use nix::sched::{CloneFlags, setns};
 use nix::sys::stat::Mode;
@@ -46,6 +47,7 @@ pub(super) fn examine(
     if let (true, Ok(Some(text))) = (has_embedded_dns, &hosts) {
         names.extend(names_in_hosts(&String::from_utf8_lossy(text), &names));
     }
+    names.retain(|name| !is_own_id(name, container));
     let is_separate = container.attachments.iter().all(|it| it.name != "host");
     // Since 28.0 the engine asks the servers of the node from the node, and says so in a comment of this file.
     let marks = resolv_conf.iter().flatten().map(|text| String::from_utf8_lossy(text)).collect::<String>();
@@ -57,6 +59,13 @@ pub(super) fn examine(
         let collect = || -> io::Result<Netns> {
             let interfaces = netlink::links()?;
             let listeners = sockets::listeners_of(container.pid)?;
+            let firewall = is_separate.then(|| rules.filters()).flatten();
+            // Questions that can only be forwarded are asked where they show whether the container's own firewall drops them.
+            let names = if knows_services(container) || firewall.as_ref().is_some_and(drops_dns) {
+                names
+            } else {
+                Vec::new()
+            };
             let mut answers = if names.is_empty() { Vec::new() } else { dns::ask(&names)? };
             // One timeout is common on a busy node; two in a row are not.
             if !names.is_empty() && answers.iter().all(|answer| answer.result.is_err()) {
@@ -77,7 +86,7 @@ pub(super) fn examine(
                 upstream,
                 default_route: Some(routes.iter().any(|route| route.prefix == 0)),
                 routes: Some(routes),
-                firewall: is_separate.then(|| rules.filters()).flatten(),
+                firewall,
                 stopped: process.is_stopped(),
             };
             if probe_vips {
@@ -93,6 +102,21 @@ pub(super) fn examine(
         Ok(netns)
     });
     Inside { netns, hosts, resolv_conf }
+}
+
+/// Whether the engine has names for the container. It forwards other questions, and logs an error for each that gets no answer.
+pub(in crate::collect) fn knows_services(container: &Container) -> bool {
+    container.attachments.iter().any(|attachment| attachment.name != "ingress")
+}
+
+fn drops_dns(firewall: &Ruleset) -> bool {
+    matches!(evaluate(firewall, &dns_query()), Outcome::Blocked { .. })
+}
+
+/// Whether a name is the default hostname of the container, with or without `tasks.` before it.
+pub(in crate::collect) fn is_own_id(name: &str, container: &Container) -> bool {
+    const SHORT_ID: usize = 12;
+    container.id.as_str().get(..SHORT_ID) == Some(name.trim_start_matches("tasks."))
 }
 
 /// The names of the service and of the task, without duplicates.
@@ -232,6 +256,23 @@ impl Process {
         let table = String::from_utf8_lossy(&table).into_owned();
         let points = table.lines().filter_map(|line| line.split(' ').nth(4));
         points.filter(|path| facts::app::is_settings(path)).map(str::to_owned).collect()
+    }
+
+    /// The paths of its secrets and configs. The engine mounts each from a tmpfs, where its name is its id.
+    pub(in crate::collect) fn swarm_files(&self) -> Vec<String> {
+        const ID_LENGTH: usize = 25;
+        let table = self.read("mountinfo", OFlag::O_RDONLY).unwrap_or_default();
+        let mut paths = Vec::new();
+        for line in String::from_utf8_lossy(&table).lines() {
+            let mut fields = line.split(' ');
+            let Some((source, point)) = fields.nth(3).zip(fields.next()) else { continue };
+            let is_of_swarm = line.contains(" - tmpfs ") && source.trim_start_matches('/').len() == ID_LENGTH;
+            // Compose mounts its secrets from any file system.
+            if is_of_swarm || point.starts_with("/run/secrets/") {
+                paths.push(point.replace(r"\040", " "));
+            }
+        }
+        paths
     }
 
     /// The files and folders that are mounted into the container from local disks, without secrets and the engine's own files;

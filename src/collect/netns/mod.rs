@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 pub(super) use dns::ask;
-pub(super) use inside::Process;
+pub(super) use inside::{Process, is_own_id, knows_services};
 
 /// The maximum number of containers that are examined.
 const MAX_CONTAINERS: usize = 64;

@@ -244,6 +244,7 @@ fn make(change: &ServiceChange, spec: &mut Value) -> Result<()> {
         ServiceChange::HealthCommand(line) => {
             task["ContainerSpec"]["Healthcheck"]["Test"] = json!(["CMD-SHELL", line]);
         }
+        ServiceChange::Unprinted { change, .. } => make(change, spec)?,
         ServiceChange::StopFirst => spec["UpdateConfig"]["Order"] = "stop-first".into(),
         ServiceChange::Label(name, value) => spec["Labels"][name] = value.as_str().into(),
         ServiceChange::LabelGone(name) => {

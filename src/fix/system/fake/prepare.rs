@@ -126,6 +126,7 @@ impl State {
                 | ServiceChange::RestartAny
                 | ServiceChange::AttemptsUnlimited
                 | ServiceChange::HealthCommand(_)
+                | ServiceChange::Unprinted { .. }
                 | ServiceChange::StopFirst => {}
             }
         }

@@ -4,15 +4,21 @@
 const REMEMBERED: usize = 2;
 
 /// Decides what becomes of each part of a text.
-pub(super) trait Editor {
+pub(crate) trait Editor {
     /// A key of the object below `path`.
-    fn key(&mut self, path: &[String], key: &str) -> Option<String>;
+    fn key(&mut self, _path: &[String], _key: &str) -> Option<String> {
+        None
+    }
     /// A string below `path`; `before` are the last strings of the same list or object.
     fn string(&mut self, path: &[String], before: &[String], text: &str) -> Option<String>;
     /// Text outside of strings that is no JSON.
-    fn stray(&mut self, text: &str) -> Option<String>;
+    fn stray(&mut self, _text: &str) -> Option<String> {
+        None
+    }
     /// What is added at the end of the object below `path`.
-    fn end(&mut self, path: &[String]) -> Option<String>;
+    fn end(&mut self, _path: &[String]) -> Option<String> {
+        None
+    }
 }
 
 /// An open list or object.
@@ -23,7 +29,7 @@ struct Open {
 }
 
 /// The text as the editor wants it.
-pub(super) fn edited(text: &str, editor: &mut impl Editor) -> String {
+pub(crate) fn edited(text: &str, editor: &mut impl Editor) -> String {
     let mut out = String::with_capacity(text.len());
     let (mut path, mut open) = (Vec::new(), vec![Open { depth: 0, strings: Vec::new() }]);
     let mut rest = text;

@@ -1,0 +1,104 @@
+//! Secrets that are known by their value, such as the passwords of one service.
+
+use crate::literals::{Literals, is_distinctive};
+use crate::marks::{marked, removed};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+
+/// A shorter value would be found in any text.
+const SHORTEST: usize = 4;
+/// What is encoded in a URL (RFC 3986, section 2.3).
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+/// Values that are taken out of texts wherever they stand, also in a quoted string or in a URL.
+#[derive(Clone, Default)]
+pub struct Secrets(Literals);
+
+impl Secrets {
+    /// Whether none is known.
+    pub fn is_empty(&self) -> bool {
+        self.0.texts().is_empty()
+    }
+
+    /// Adds one value, with the parts of it that a program may print alone.
+    pub fn add(&mut self, value: &str) {
+        for line in value.lines().map(str::trim) {
+            self.add_forms(line);
+            self.add_forms(line.trim_matches(['"', '\'']));
+            // The password of `user:password`, and the token of `Bearer token`.
+            let last = line.strip_prefix("Bearer ").or(line.split_once(':').map(|(_, password)| password));
+            self.add_forms(last.filter(|last| !last.contains(' ')).unwrap_or_default());
+        }
+    }
+
+    /// Adds what [`crate::redact`] took out of a text.
+    pub fn add_removed(&mut self, whole: &str, redacted: &str) {
+        for place in removed(whole, redacted) {
+            self.add(&whole[place]);
+        }
+    }
+
+    /// Adds the others.
+    pub fn extend(&mut self, others: &Self) {
+        self.0.texts_mut().extend(others.0.texts().iter().cloned());
+    }
+
+    /// Forgets the values that this text shows anyway.
+    pub fn forget_those_in(&mut self, public: &str) {
+        self.0.forget_those_in(public);
+    }
+
+    /// Forgets the values that a text may have by chance, where `is_forgotten` says so.
+    pub fn forget_plain_words(&mut self, is_forgotten: impl Fn(&str) -> bool) {
+        self.0.texts_mut().retain(|value| is_distinctive(value) || !is_forgotten(value));
+    }
+
+    /// Whether a text has one of them.
+    pub fn are_in(&self, text: &str) -> bool {
+        !self.0.places(text).is_empty()
+    }
+
+    /// The text with `***` in their place.
+    pub fn mask(&self, text: &str) -> String {
+        marked(text, self.0.places(text), "***")
+    }
+
+    fn add_forms(&mut self, value: &str) {
+        // With the password `password`, "password authentication failed" would lose its meaning and give the password away.
+        let is_common = value.chars().all(char::is_alphabetic)
+            && (crate::is_ordinary(value) || value.eq_ignore_ascii_case("password"));
+        if value.len() < SHORTEST || is_common || value.parse::<u16>().is_ok() {
+            return;
+        }
+        let escape = |text: &str| text.replace('\\', r"\\").replace('"', "\\\"");
+        let forms = [
+            value.to_owned(),
+            escape(value),
+            // As Go writes JSON.
+            escape(value).replace('&', r"\u0026").replace('<', r"\u003c").replace('>', r"\u003e"),
+            utf8_percent_encode(value, RESERVED).to_string(),
+            percent_decode_str(value).decode_utf8_lossy().into_owned(),
+        ];
+        self.0.texts_mut().extend(forms.into_iter().filter(|form| form.len() >= SHORTEST));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Secrets;
+
+    #[test]
+    fn a_value_is_found_in_each_form_and_a_common_word_stays() {
+        for (setting, line, masked) in [
+            ("A_PASSWORD=Made-up-2020!", "refused Made-up-2020!.", "refused ***."),
+            ("A_PASSWORD=tulip", "tulips, tulip and\\ntulip", "tulips, *** and\\n***"),
+            ("A_PASSWORD=tulip@noon", "GET /?p=tulip%40noon", "GET /?p=***"),
+            ("URL=pg://ann:tulip%40noon@db/x", "ann at db: tulip@noon", "ann at db: ***"),
+            ("A_PASSWORD=password", "password authentication failed", "password authentication failed"),
+            ("A_TOKEN=5432", "db:5432", "db:5432"),
+        ] {
+            let mut secrets = Secrets::default();
+            secrets.add_removed(setting, &crate::redact(setting));
+            assert_eq!(secrets.mask(line), masked);
+        }
+    }
+}
