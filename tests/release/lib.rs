@@ -10,7 +10,7 @@ mod offline;
 mod record;
 
 pub use live::{FAULTS, Fault, interface as live_interface, is_live};
-pub use offline::interface as offline_interface;
+pub use offline::{SAMPLES, interface as offline_interface};
 pub use record::record;
 
 /// Lines of `interface.txt`.

@@ -29,11 +29,17 @@ const DOCUMENTS: &[(&str, &str)] = &[
     ("report", "run --bundle node1.tar.zst --config config.toml -o json"),
     ("jsonl", "run --bundle node1.tar.zst engine/live-restore -o jsonl"),
     ("sarif", "run --bundle node1.tar.zst engine/live-restore -o sarif"),
-    ("matrix", "matrix --bundle node1.tar.zst -o json"),
-    ("matrices", "matrix --bundle node1.tar.zst --bundle node2.tar.zst -o json"),
-    ("diff", "diff node1.tar.zst fixed.tar.zst -o json"),
     ("diff", "diff node1.tar.zst node1.tar.zst -o json"),
     ("list", "list --json"),
+];
+
+/// More such calls, by the file in which a set stores what they print.
+pub const SAMPLES: [(&str, &str); 5] = [
+    ("matrix.json", "matrix --bundle node1.tar.zst -o json"),
+    ("matrices.json", "matrix --bundle node1.tar.zst --bundle node2.tar.zst -o json"),
+    ("diff.json", "diff node1.tar.zst fixed.tar.zst -o json"),
+    ("why.json", "why ended --bundle service.tar.zst -o json"),
+    ("timeline.json", "timeline --bundle service.tar.zst -o json"),
 ];
 
 const SCHEMAS: [&str; 4] = ["report", "matrix", "facts", "answer"];
@@ -54,7 +60,8 @@ pub fn interface(doctor: Doctor<'_>) -> Result<Interface> {
             lines.insert(format!("exit {code} {call}"));
         }
     }
-    for (name, call) in DOCUMENTS {
+    for (name, call) in DOCUMENTS.iter().chain(&SAMPLES) {
+        let name = name.trim_end_matches(".json");
         for document in documents(call)? {
             keys::of_document(&format!("key {name}"), &document, &mut lines);
             let checks = document.as_array().into_iter().flatten().filter_map(|check| check["id"].as_str());

@@ -9,6 +9,17 @@ use std::path::Path;
 /// Where the set is put together on the node.
 const SET: &str = "/root/set";
 
+/// Commands that store a file, with their arguments. The keys in the backup are those of a lab that is then removed.
+const STORED: [(&str, &str); 2] = [
+    ("merge", "-f merged.tar.zst node1.tar.zst node2.tar.zst || test -s merged.tar.zst"),
+    ("backup", "-f backup.tar.zst"),
+];
+
+/// A service whose task has failed, so that `why` and `timeline` have something to tell.
+const FAILED_SERVICE: &str = "
+docker service create -q -d --no-resolve-image --name ended --constraint node.role==manager --restart-delay 1s --restart-max-attempts 2 lab/busybox:1 false
+until [ $(docker service ps ended | grep -c Failed) = 3 ]; do sleep 0.2; done";
+
 /// A configuration with every key. It ignores the finding of the bundle.
 const CONFIGURATION: &str = r#"checks = ["engine/live-restore", "host/disk-full"]
 fail-on = "warning"
@@ -51,6 +62,18 @@ pub fn record(binary: &Path, rules: &Path, folder: &Path) -> Result<()> {
         }
         node.shell("swarm-doctor rules lint $1/rules/*", &[SET])?;
     }
+    for (command, script) in STORED {
+        if interface.contains(&format!("command {command}")) {
+            node.shell(&format!("cd {SET}; swarm-doctor {command} {script}"), &[])?;
+        }
+    }
+    for (file, call) in offline::SAMPLES {
+        let printed = doctor(&call.split(' ').collect::<Vec<_>>())?.stdout;
+        // An older release may not know the command.
+        if !printed.is_empty() {
+            node.write_file(&format!("{SET}/{file}"), printed)?;
+        }
+    }
     interface.extend(offline::interface(&doctor)?);
     interface.extend(live::interface(node)?);
     let lines: String = interface.into_iter().map(|line| line + "\n").collect();
@@ -86,6 +109,8 @@ fn write_files(node: &Node, worker: &Node) -> Result<()> {
         ensure!(is_fixed, "{} was not fixed: {}{}", fault.check, fix.stdout, fix.stderr);
     }
     collect(node, "fixed.tar.zst")?;
+    node.shell(FAILED_SERVICE, &[])?;
+    collect(node, "service.tar.zst")?;
     in_set(
         node,
         "mkdir host; cp -r --parents /etc/docker/daemon.json /etc/machine-id /var/lib/swarm-doctor/receipts host",

@@ -3,6 +3,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken set has to stop the test")]
 
+mod formats;
 mod library;
 
 use crate::support::fixtures;
@@ -98,9 +99,12 @@ fn commands_options_ids_exit_codes_keys_and_metrics_of_each_release_work() {
 #[test]
 fn the_bundles_of_each_release_open_whole() {
     for set in sets() {
-        for name in ["node1.tar.zst", "node2.tar.zst", "fixed.tar.zst"] {
+        let later: &[&str] =
+            if formats::has_all(&set) { &["service.tar.zst", "merged.tar.zst"] } else { &[] };
+        for name in ["node1.tar.zst", "node2.tar.zst", "fixed.tar.zst"].iter().chain(later) {
             let path = set.join(name);
-            let diagnosis = swarm_doctor::examine::diagnose(&swarm_doctor::bundle::read(&path).unwrap());
+            let (_, diagnosis) =
+                swarm_doctor::examine::offline(std::slice::from_ref(&path), &Default::default()).unwrap();
             let gaps = diagnosis.verdicts.iter().flat_map(|verdict| &verdict.unknown);
             let unread: Vec<_> =
                 gaps.filter(|(_, gap)| matches!(gap.why, facts::Why::Malformed { .. })).collect();

@@ -9,6 +9,8 @@ use std::path::Path;
 const RECEIPTS: &str = "var/lib/swarm-doctor/receipts";
 
 pub(super) fn routes_and_the_input_of_programs_are_kept(node: &Node) {
+    // Some keys are there only where a container has a log.
+    node.docker(&["run", "--network", "none", lab::IMAGE, "true"]).unwrap();
     let kept = release::live_interface(node).unwrap();
     for set in sets() {
         let promised = promised(&set);
