@@ -12,6 +12,7 @@ const HALFWAY: &str = r#"
     kill -STOP $!"#;
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn the_ingress_fix_returns_each_port_after_a_kill_and_after_an_update() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).up().unwrap();

@@ -1,6 +1,6 @@
 //! Of what applications wrote, an anonymized bundle keeps only the words that a check matched.
 
-use crate::bundle::withhold::{drop_unused, names, note_changes};
+use crate::bundle::withhold::{drop_unused, hosts_in_values, names, note_changes};
 use crate::messages::{OF_PROGRAMS, edit_under};
 use checks::program_output::matched_words;
 use facts::bundle::Bundle;
@@ -13,7 +13,7 @@ use std::net::IpAddr;
 pub(super) fn keep_matched_words(bundle: &mut Bundle) {
     let whole = bundle.clone();
     let before = LazyCell::new(|| Snapshot::of(&whole));
-    let names = LazyCell::new(|| public_names(&before));
+    let names = LazyCell::new(|| public_names(&whole, &before));
     let is_public = |word: &str| names.contains(word) || word.parse::<IpAddr>().is_ok();
     // The answers of NiFi's API are documents, which are parsed.
     let keys: Vec<&str> = OF_PROGRAMS.into_iter().filter(|key| *key != "body").collect();
@@ -34,8 +34,9 @@ pub(super) fn keep_matched_words(bundle: &mut Bundle) {
 }
 
 /// The names that checks look for in a line. The bundle has each of them elsewhere.
-fn public_names(snapshot: &Snapshot) -> BTreeSet<String> {
+fn public_names(bundle: &Bundle, snapshot: &Snapshot) -> BTreeSet<String> {
     let mut public = BTreeSet::from_iter(names(snapshot));
+    public.extend(hosts_in_values(bundle, snapshot));
     for service in snapshot.services.items() {
         public.extend(service.env.keys().cloned());
     }
