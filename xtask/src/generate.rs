@@ -64,17 +64,38 @@ fn pages() -> anyhow::Result<BTreeMap<PathBuf, String>> {
     Ok(pages)
 }
 
-/// The README, with the end of the report of `demo` between its markers.
+/// The README, with the end of the report of `demo` and the summary of the measurements between their markers.
 fn readme() -> anyhow::Result<String> {
-    const BEGIN: &str = "<!-- demo -->\n";
-    const END: &str = "<!-- /demo -->";
     let text = std::fs::read_to_string(crate::root().join("README.md"))?;
-    let (before, rest) = text.split_once(BEGIN).context("README.md has no mark for the sample")?;
-    let (_, after) = rest.split_once(END).context("README.md has no end of the sample")?;
+    let measurements = std::fs::read_to_string(crate::root().join("docs/measurements.md"))?;
     let diagnosis = swarm_doctor::demo::diagnosis().map_err(anyhow::Error::msg)?;
     let mut report = Vec::new();
     Human { page: Page::PLAIN }.render(&diagnosis, &mut report)?;
     let report = String::from_utf8(report)?;
     let end = report.rsplit("\n\n").next().unwrap_or_default();
-    Ok(format!("{before}{BEGIN}```\n{end}```\n{END}{after}"))
+    let text = with_part(&text, "demo", &format!("```\n{end}```\n"))?;
+    with_part(&text, "figures", &figures(&measurements)?)
+}
+
+/// A table with the sentence that begins with "Result:" in each section of the measurements that has one.
+fn figures(measurements: &str) -> anyhow::Result<String> {
+    let mut table = String::from("| measured | result |\n| --- | --- |\n");
+    for section in measurements.split("\n## ").skip(1) {
+        let (title, body) = section.split_once('\n').context("a section of the measurements is empty")?;
+        let Some(result) = body.split("\n\n").find_map(|paragraph| paragraph.trim().strip_prefix("Result: "))
+        else {
+            continue;
+        };
+        let anchor = title.to_lowercase().replace(' ', "-");
+        table += &format!("| [{title}](docs/measurements.md#{anchor}) | {} |\n", result.replace('\n', " "));
+    }
+    Ok(table)
+}
+
+/// The text with new content between `<!-- name -->` and `<!-- /name -->`.
+fn with_part(text: &str, name: &str, content: &str) -> anyhow::Result<String> {
+    let (begin, end) = (format!("<!-- {name} -->\n"), format!("<!-- /{name} -->"));
+    let (before, rest) = text.split_once(&begin).with_context(|| format!("README.md lacks {begin}"))?;
+    let (_, after) = rest.split_once(&end).with_context(|| format!("README.md lacks {end}"))?;
+    Ok(format!("{before}{begin}{content}{end}{after}"))
 }
