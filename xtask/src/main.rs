@@ -6,6 +6,7 @@ mod check_page;
 mod consumers;
 mod deny;
 mod dist;
+mod drills;
 mod errors_page;
 mod faults;
 mod fuzz;
@@ -106,6 +107,8 @@ enum Xtask {
     },
     /// Inject faults into real swarms; the doctor must report each first
     Faults(faults::Faults),
+    /// Back up random swarms, lose all their managers, and restore them
+    Drills(drills::Drills),
     /// Manage swarms of real engines on this host
     #[command(subcommand)]
     Lab(lab::Command),
@@ -130,6 +133,7 @@ fn main() -> ExitCode {
         Xtask::Upstream { checkout } => upstream::upstream(&checkout),
         Xtask::Fuzz { target, seconds } => fuzz::fuzz(target.as_deref(), seconds).map(|()| ExitCode::SUCCESS),
         Xtask::Faults(faults) => faults.run(),
+        Xtask::Drills(drills) => drills.run(),
         Xtask::Lab(command) => command.run(),
     };
     done.unwrap_or_else(|error| {

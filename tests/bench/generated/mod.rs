@@ -4,6 +4,7 @@ mod drains;
 mod grade;
 mod oracle;
 mod parts;
+pub mod restores;
 mod workloads;
 
 pub use drains::drains;
