@@ -11,6 +11,7 @@ pub(crate) struct Limit(u64);
 pub(crate) const BASELINE: Limit = Limit(64 << 20);
 pub(crate) const CONFIGURATION: Limit = Limit(1 << 20);
 pub(crate) const HOSTS: Limit = Limit(1 << 20);
+pub(crate) const NODE_KEY: Limit = Limit(1 << 20);
 pub(crate) const PASTE: Limit = Limit(16 << 20);
 pub(crate) const RULE: Limit = Limit(64 << 10);
 pub(crate) const STACK: Limit = Limit(1 << 20);

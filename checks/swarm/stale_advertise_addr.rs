@@ -31,7 +31,10 @@ check! {
     /// A worker with a new address leaves and joins again. One of
     /// several managers is demoted, leaves, and joins with its present address. The only manager gets its old address back
     /// as a second one, which is the fastest and safest way; `--force-new-cluster --advertise-addr` does not change the
-    /// address that raft has saved. If another machine has the address now, such as a floating address of keepalived, it has
+    /// address that raft has saved. Without that address a new worker has no overlay network and stays Down after a restart, and a
+    /// new manager breaks the quorum. To move the only manager permanently, run `swarm-doctor backup`, stop dockerd, and run
+    /// `swarm-doctor restore --advertise-addr`.
+    /// If another machine has the address now, such as a floating address of keepalived, it has
     /// to lose it first. Managers that swapped their addresses get them back, because without a quorum none can join again.
     ///
     /// ## When it is wrong
@@ -270,13 +273,16 @@ fn saved_by_raft(host: &Host, advertised: IpAddr, view: &View<'_>, out: &mut Fin
         return Ok(());
     }
     let summary = format!(
-        "raft knows this manager as {}, which no interface has, although it advertises {advertised}: a manager that joins \
-         now leaves the swarm without a leader",
+        "nodes that join have no overlay network because raft sends them to this manager's old address {}",
         raft.ip()
     );
-    out.report(host, summary, Evidence::value(nodes, format!("ManagerStatus.Addr: {raft}")))
-        .with(Evidence::value(interfaces, held_addresses(interfaces)))
-        .remedy(remedy(host, raft.ip(), interfaces, true, true, view));
+    out.report(
+        host,
+        summary,
+        Evidence::value(nodes, format!("ManagerStatus.Addr: {raft}; advertised: {advertised}")),
+    )
+    .with(Evidence::value(interfaces, held_addresses(interfaces)))
+    .remedy(remedy(host, raft.ip(), interfaces, true, true, view));
     Ok(())
 }
 

@@ -13,7 +13,7 @@ pub struct Backup {
     /// Overwrite an existing file
     #[arg(long)]
     pub force: bool,
-    /// Stop dockerd for the copy, where the state never rests
+    /// Stop dockerd for the copy
     ///
     /// It is refused if the other managers would lose their quorum. dockerd is started again in any case.
     #[arg(long)]
@@ -21,6 +21,11 @@ pub struct Backup {
     /// Stop dockerd without asking
     #[arg(long, requires = "stop")]
     pub yes: bool,
+    /// Data root of dockerd, for when it is down
+    ///
+    /// The default is the one in daemon.json. A running dockerd is asked instead.
+    #[arg(long, value_name = "PATH")]
+    pub data_root: Option<PathBuf>,
     /// Where the engine is.
     #[command(flatten)]
     pub source: Source,
@@ -42,7 +47,7 @@ pub struct Restore {
     pub advertise_addr: Option<String>,
     /// Address of a manager that is permanently lost
     ///
-    /// Needed where its host still answers. Repeatable.
+    /// Needed if its host still answers, or if there is no route to it. Repeatable.
     #[arg(long, value_name = "ADDRESS")]
     pub lost: Vec<String>,
     /// Read the unlock key from standard input
@@ -57,6 +62,11 @@ pub struct Restore {
     /// Allow it with --yes: restore=HOSTNAME
     #[arg(long, value_name = "restore=NODE")]
     pub confirm: Vec<String>,
+    /// Data root of dockerd, for when it is down
+    ///
+    /// The default is the one in daemon.json. A running dockerd is asked instead.
+    #[arg(long, value_name = "PATH")]
+    pub data_root: Option<PathBuf>,
     /// Where the engine is.
     #[command(flatten)]
     pub source: Source,

@@ -111,7 +111,7 @@ pub(super) fn utc_offset(root: &Path, at: Timestamp) -> i32 {
 }
 
 /// The data root of the engine, from its process and files. The engine is not queried, because it may hang.
-pub(super) async fn data_root(session: &Session) -> PathBuf {
+pub(crate) async fn data_root(session: &Session) -> PathBuf {
     let root = setting(session, &["--data-root", "--graph", "-g"], &["data-root", "graph"]).await;
     let root = root.unwrap_or_else(|| "/var/lib/docker".into());
     if setting(session, &["--userns-remap"], &["userns-remap"]).await.is_none() {

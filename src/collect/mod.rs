@@ -57,6 +57,7 @@ use tokio::sync::OnceCell;
 pub use endpoint::{Endpoint, EndpointError};
 pub(crate) use engine_api::{Engine, filters};
 pub(crate) use engine_process::has_socket_unit;
+pub(crate) use files::data_root;
 pub use join::{Secret, Target};
 pub(crate) use join::{greet, with_port};
 pub(crate) use namespaces::listener_pid;

@@ -13,6 +13,7 @@ mod level;
 mod lock;
 mod ops;
 mod plan;
+mod raft;
 mod run;
 mod script;
 mod session;

@@ -4,6 +4,7 @@
 mod copy;
 pub mod fake;
 mod file;
+mod interfaces;
 mod program;
 pub mod real;
 
@@ -118,6 +119,12 @@ pub trait System {
     /// Whether this host has an address.
     fn holds(&self, addr: IpAddr) -> bool;
 
+    /// The addresses of an interface of this host.
+    fn interface_addresses(&self, name: &str) -> Vec<IpAddr>;
+
+    /// Whether a packet to this address would leave this host.
+    fn has_route(&self, to: SocketAddr) -> bool;
+
     /// The kernel's neighbour entry of an address.
     ///
     /// # Errors
@@ -168,6 +175,12 @@ pub trait System {
     /// # Errors
     /// Where it cannot be read.
     fn raft_log(&self, state: &Path) -> Result<Option<RaftLog>>;
+
+    /// How often the root CA was rotated on demand, according to the raft log below a swarm state.
+    ///
+    /// # Errors
+    /// Where the log cannot be read or decrypted.
+    fn forced_rotations(&self, state: &Path) -> Result<u64>;
 
     /// The log of the engine, as far as it can be read.
     fn engine_log(&self) -> Answer<'_, Option<Log>>;

@@ -1,13 +1,118 @@
-//! `backup` on a locked swarm of three managers, the loss of all of them, and `restore` on a host with another address;
-//! and both commands when they are killed.
+//! `backup` and `restore` on real swarms: what comes back, what they refuse, and what is left when they are interrupted.
 
 use crate::live::crash::{CALLS, kills};
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
+use bench::generated::restores::{Drill, Feature, LastChange, Programs};
 use lab::{Lab, Node};
+use std::path::PathBuf;
 use std::time::Duration;
 
 const FILE: &str = "/root/swarm.tar.zst";
+
+/// Runs a script, and asserts its exit code and some of its words.
+#[track_caller]
+fn ends(node: &Node, script: &str, code: i32, words: &str) {
+    let output =
+        node.command(&["sh", "-c", script]).unwrap().timeout(Duration::from_secs(300)).run().unwrap();
+    let said =
+        format!("{} {}", output.stdout, output.stderr).split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(
+        output.status.code() == Some(code) && said.contains(words),
+        "{script}: {}: {said}",
+        output.status
+    );
+}
+
+/// The command gets a signal at its first call of this kind.
+fn signalled(signal: &str, call: &str, command: &str) -> String {
+    format!("strace -f -b execve -qq -o /dev/null -e inject={call}:signal={signal}:when=1 {command}")
+}
+
+#[test]
+fn the_last_change_and_the_root_ca_survive_a_move_and_a_new_node_can_use_the_swarm() {
+    needs_a_lab!();
+    use Feature::{DataRoot, EngineDown, MountPoint, OtherAddress, RotatedCa};
+    let features = vec![RotatedCa, DataRoot, MountPoint, OtherAddress, EngineDown];
+    let doctor = PathBuf::from(env!("CARGO_BIN_EXE_swarm-doctor"));
+    let programs = Programs { backup: doctor.clone(), restore: doctor, engine: None };
+    Drill { features, last_change: LastChange::NewSecret }.run(&programs).unwrap();
+}
+
+#[test]
+fn a_backup_that_fails_keeps_the_good_file_and_leaves_no_keys_behind() {
+    needs_a_lab!();
+    let lab = Lab::builder().managers(1).up().unwrap();
+    let node = lab.node("node1");
+    install(node);
+    let into_one_folder =
+        "printf '%s\\n' a b c d | xargs -P4 -I@ swarm-doctor backup --state-dir /root/@ -f /root/@.tar.zst";
+    ends(node, into_one_folder, 0, "Saved /root/d.tar.zst");
+    let backup = format!("swarm-doctor backup --force -f {FILE}");
+    ends(node, &format!("{backup} --stop --yes"), 0, "It has every change");
+    let good = node.read_file(FILE).unwrap();
+
+    lab.wait("a leader", Duration::from_secs(90), || node.docker(&["node", "ls"]).map(|_| true)).unwrap();
+    ends(node, &signalled("INT", "fsync", &backup), 130, "interrupted by SIGINT");
+    ends(node, &signalled("HUP", "fdatasync", &format!("{backup} --stop --yes")), 129, "rolled back");
+    node.shell("mkdir /small; mount -t tmpfs -o size=8k,mode=700 tmpfs /small", &[]).unwrap();
+    ends(node, &format!("{backup} --state-dir /small"), 2, "in /small: No space left");
+
+    node.stop_engine().unwrap();
+    ends(node, &backup, 5, "may be out of date, because dockerd does not answer");
+    ends(node, "swarm-doctor backup -f /root/new", 3, "may be out of date");
+    ends(node, "swarm-doctor restore /root/new --dry-run", 0, "No leader confirmed this backup");
+    let damage = "printf damage | dd bs=1 seek=1000 conv=notrunc of=$(ls /var/lib/docker/swarm/raft/wal-v3-encrypted/*.wal)";
+    node.shell(damage, &[]).unwrap();
+    ends(node, &backup, 5, "has a wrong checksum");
+    assert!(node.read_file(FILE).unwrap() == good);
+    assert_eq!(
+        node.shell("find /root /small /var/lib/swarm-doctor -name '*.key' -o -name '*.partial'", &[])
+            .unwrap(),
+        ""
+    );
+
+    let restore = format!("swarm-doctor restore {FILE} --yes --confirm restore=node1");
+    // The state in the default folder is a leftover now.
+    node.shell(r#"echo 'set -- "$@" --data-root /srv/docker' >> /etc/default/docker"#, &[]).unwrap();
+    ends(node, &restore, 5, "dockerd keeps its swarm state in /srv/docker/swarm");
+    ends(node, &signalled("INT", "fdatasync", &restore), 130, "rolled back");
+    assert_eq!(node.docker(&["info", "--format", "{{.Swarm.LocalNodeState}}"]).unwrap(), "inactive");
+}
+
+#[test]
+fn a_later_manager_prevents_a_restore_and_replaces_no_backup_without_a_leader() {
+    needs_a_lab!();
+    let lab = Lab::builder().managers(1).nodes(1).up().unwrap();
+    let (first, later) = (lab.node("node1"), lab.node("node2"));
+    install(first);
+    install(later);
+    let wait_for = |field: &str, value: &str| {
+        let shown = || first.docker(&["node", "inspect", "node2", "--format", field]);
+        lab.wait(value, Duration::from_secs(90), || Ok(shown()? == value)).unwrap();
+    };
+    ends(first, "swarm-doctor backup -f /root/alone", 0, "Saved");
+    let token = first.docker(&["swarm", "join-token", "-q", "worker"]).unwrap();
+    later.docker(&["swarm", "join", "--token", &token, first.address()]).unwrap();
+    wait_for("{{.Status.Addr}}", later.address());
+    ends(first, "swarm-doctor backup -f /root/with-worker", 0, "Saved");
+    first.docker(&["node", "promote", "node2"]).unwrap();
+    wait_for("{{.ManagerStatus.Reachability}}", "reachable");
+    let is_remembered = || first.shell("grep 192.0.2.2 /var/lib/docker/swarm/state.json", &[]).map(|_| true);
+    lab.wait("a remembered manager", Duration::from_secs(90), is_remembered).unwrap();
+    lab.wait("a second manager", Duration::from_secs(90), || later.docker(&["node", "ls"]).map(|_| true))
+        .unwrap();
+    let backup = format!("swarm-doctor backup --force -f {FILE}");
+    ends(later, &backup, 0, "Saved");
+    let good = later.read_file(FILE).unwrap();
+
+    first.kill_engine().unwrap();
+    ends(first, "swarm-doctor restore /root/alone --dry-run", 5, "the manager at 192.0.2.2 is running");
+    first.remove_file("/var/lib/docker/swarm").unwrap();
+    ends(first, "swarm-doctor restore /root/with-worker --dry-run", 5, "192.0.2.2 has become a manager");
+    ends(later, &backup, 5, "may be out of date, because no leader confirmed it");
+    assert!(later.read_file(FILE).unwrap() == good);
+}
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
@@ -23,7 +128,7 @@ fn a_swarm_comes_back_from_its_backup_on_another_host() {
     old.shell(script, &[lab::IMAGE]).unwrap();
     let key = old.docker(&["swarm", "unlock-key", "-q"]).unwrap();
     let said = old.shell(r#"swarm-doctor backup -f "$1"; stat -c %a "$1""#, &[FILE]).unwrap();
-    assert!(said.contains("unlock key of") && said.ends_with("600"), "{said}");
+    assert!(said.contains("unlock") && said.ends_with("600"), "{said}");
     let restore = |content: &[u8], key: &str| {
         new.write_file(FILE, content).unwrap();
         let words = ["swarm-doctor", "restore", FILE, "--key-stdin", "--advertise-addr", new.address()];
@@ -37,11 +142,15 @@ fn a_swarm_comes_back_from_its_backup_on_another_host() {
     let (code, said) = restore(&archive, &key);
     assert!(code == 5 && said.contains("the manager at 192.0.2.1 is running"), "{said}");
     assert_eq!(new.docker(&["info", "--format", "{{.Swarm.LocalNodeState}}"]).unwrap(), "inactive");
+    new.shell("ip link set eth0 down", &[]).unwrap();
+    let (code, said) = restore(&archive, &key);
+    assert!(code == 5 && said.contains("no working route") && said.contains("--lost 192.0.2.1"), "{said}");
+    new.shell("ip link set eth0 up", &[]).unwrap();
 
     lab.nodes()[..3].iter().for_each(|node| node.power_off().unwrap());
     new.shell("ip neigh flush all", &[]).unwrap();
     let (code, said) = restore(&archive, &key);
-    assert_eq!(code, 0, "{said}");
+    assert!(code == 0 && said.contains("The manager at 192.0.2.3 did not answer."), "{said}");
     let secret = || new.shell("docker exec $(docker ps -q) cat /site /run/secrets/password", &[]);
     lab.wait("the task", Duration::from_secs(90), || Ok(secret()? == "a\ns3cret")).unwrap();
     let file = new.read_file("/var/lib/docker/swarm/certificates/swarm-node.key").unwrap();

@@ -91,12 +91,16 @@ const HOLD_GOSSIP_PORT: &str = r#"
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
-fn an_engine_whose_gossip_is_dead_in_the_new_cluster_is_restarted() {
+fn an_engine_whose_gossip_is_dead_in_the_new_cluster_is_restarted_and_the_root_ca_stays() {
     needs_a_lab!();
     let lab = Lab::builder().managers(2).up().unwrap();
     let node = lab.node("node1");
     install(node);
     let minute = Duration::from_secs(60);
+    node.docker(&["swarm", "ca", "--rotate", "--quiet"]).unwrap();
+    let format = "{{with .Swarm.Cluster}}{{.RootRotationInProgress}} {{.TLSInfo.TrustRoot}}{{end}}";
+    let root_ca = || node.docker(&["info", "--format", format]).unwrap();
+    let rotated = root_ca();
     lab.node("node2").power_off().unwrap();
     node.stop_engine().unwrap();
     node.shell(r#"setsid --fork sh -c "$1" < /dev/null > /dev/null 2>&1"#, &[HOLD_GOSSIP_PORT]).unwrap();
@@ -110,6 +114,7 @@ fn an_engine_whose_gossip_is_dead_in_the_new_cluster_is_restarted() {
 
     let said = fix(node, &[]);
     assert!(flat(&said).contains("The new cluster has one manager"), "{said}");
+    assert_eq!(root_ca(), rotated);
     // One start follows the copy of the state, and one the dead gossip.
     assert_eq!(starts() - before, 2, "{said}");
     assert!(listener().unwrap().contains("dockerd"), "{said}");

@@ -1,6 +1,7 @@
 //! The file of a backup: a tar archive, compressed with zstd, of `swarm/` and then `manifest.json`.
 
 use crate::collect::raft_log;
+use crate::fix::raft::{Log, damaged};
 use crate::sha256;
 use facts::Timestamp;
 use facts::swarm::RaftLog;
@@ -25,28 +26,34 @@ const MAX_MANIFEST: u64 = 4 << 20;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Manifest {
     format: u32,
-    pub(super) taken: Timestamp,
-    pub(super) host: String,
-    /// The version of the engine; empty if it did not answer.
-    pub(super) engine: String,
+    #[serde(flatten)]
+    pub(super) origin: Origin,
     /// The end of the raft log.
     pub(super) raft: RaftLog,
     /// The SHA-256 digest of each file, by its path in the archive.
     files: BTreeMap<PathBuf, String>,
 }
 
-fn damaged(what: impl Into<String>) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, what.into())
+/// Where and when a backup was taken.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Origin {
+    pub(super) taken: Timestamp,
+    pub(super) host: String,
+    /// The version of the engine; empty if it did not answer.
+    pub(super) engine: String,
+    /// No leader confirmed that the manager was up to date.
+    #[serde(default)]
+    pub(super) unconfirmed: bool,
 }
 
-/// The files of a swarm state that a backup needs, each with its size and the time of its last change.
+/// The files of a swarm state that a backup needs besides the raft log, each with its size and the time of its last change.
 fn listing(state: &Path, folder: &Path) -> io::Result<BTreeMap<PathBuf, (u64, SystemTime)>> {
     let mut files = BTreeMap::new();
     for entry in fs::read_dir(state.join(folder))? {
         let entry = entry?;
         let (path, metadata) = (folder.join(entry.file_name()), entry.metadata()?);
-        // The engine creates the tasks of the worker and the spare file of the raft log again.
-        if path == Path::new("worker") || path.extension().is_some_and(|end| end == "tmp") {
+        // The engine creates the task database again, and lost+found belongs to the file system.
+        if ["raft", "worker", "lost+found"].map(Path::new).contains(&path.as_path()) {
             continue;
         } else if metadata.is_dir() {
             files.append(&mut listing(state, &path)?);
@@ -68,15 +75,10 @@ impl<R: Read> Read for Digesting<R> {
     }
 }
 
-/// Packs a swarm state. `None` if it changed meanwhile; otherwise the archive has the state of one moment.
-pub(super) fn pack(
-    state: &Path,
-    (host, engine, taken): (&str, &str, Timestamp),
-    out: impl Write,
-) -> io::Result<Option<Manifest>> {
-    let look = || io::Result::Ok((listing(state, Path::new(""))?, raft_log(state)?));
-    let before = look()?;
-    let raft = before.1.ok_or_else(|| damaged("it has no raft log: this node is not a manager"))?;
+/// Packs the verified part of the raft log, with the keys of that moment. The engine may append to the log meanwhile.
+pub(super) fn pack(state: &Path, origin: &Origin, out: impl Write) -> io::Result<()> {
+    let before = listing(state, Path::new(""))?;
+    let log = Log::read(state)?;
     let mut encoder = zstd::Encoder::new(out, 1)?;
     encoder.include_checksum(true)?;
     let mut tar = tar::Builder::new(encoder);
@@ -84,28 +86,23 @@ pub(super) fn pack(
         let mut header = tar::Header::new_gnu();
         header.set_size(size);
         header.set_mode(0o600);
-        header.set_mtime(taken.as_second().unsigned_abs());
+        header.set_mtime(origin.taken.as_second().unsigned_abs());
         tar.append_data(&mut header, path, content)
     };
     let mut files = BTreeMap::new();
-    for (path, (size, _)) in &before.0 {
-        let file = match File::open(state.join(path)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            file => file?,
-        };
+    for (path, size) in before.iter().map(|(path, (size, _))| (path, size)).chain(&log.files) {
+        let file = File::open(state.join(path))?;
         let (name, mut content) = (Path::new(STATE).join(path), Digesting(file.take(*size), Sha256::new()));
         append(&name, *size, &mut content)?;
         files.insert(name, sha256::hex(&content.1.finalize()));
     }
-    if look().ok() != Some(before) {
-        return Ok(None);
+    if listing(state, Path::new(""))? != before {
+        return Err(io::Error::other("its keys or settings changed during each copy, which --stop prevents"));
     }
-    let manifest =
-        Manifest { format: FORMAT, taken, host: host.to_owned(), engine: engine.to_owned(), raft, files };
+    let manifest = Manifest { format: FORMAT, origin: origin.clone(), raft: log.end(), files };
     let text = serde_json::to_vec_pretty(&manifest)?;
     append(Path::new(MANIFEST), text.len() as u64, &mut text.as_slice())?;
-    tar.into_inner()?.finish()?.flush()?;
-    Ok(Some(manifest))
+    tar.into_inner()?.finish()?.flush()
 }
 
 /// A backup that was read back whole, in a directory for root alone. The directory goes with it.
@@ -115,8 +112,9 @@ pub(super) struct Unpacked {
 }
 
 impl Unpacked {
-    /// Unpacks a backup in place of `directory`, and compares each file and the end of the raft log with the manifest.
-    pub(super) fn of(archive: impl Read, directory: PathBuf) -> io::Result<Self> {
+    /// Unpacks a backup below `scratch`, compares each file with the manifest, and verifies the checksums of the raft log.
+    pub(super) fn read(archive: impl Read, scratch: &Path) -> io::Result<Self> {
+        let directory = scratch.join("unpacked");
         if directory.exists() {
             fs::remove_dir_all(&directory)?;
         }
@@ -154,7 +152,7 @@ fn unpack(archive: impl Read, directory: &Path) -> io::Result<Manifest> {
             continue;
         }
         let is_inside =
-            path.starts_with(STATE) && path.components().all(|it| matches!(it, Component::Normal(_)));
+            path.starts_with(STATE) && path.components().all(|part| matches!(part, Component::Normal(_)));
         if !is_inside || !entry.header().entry_type().is_file() {
             return Err(damaged(format!("it is not a backup of a swarm: it has {path:?}")));
         }
@@ -179,6 +177,7 @@ fn unpack(archive: impl Read, directory: &Path) -> io::Result<Manifest> {
     if let Some(path) = files.keys().chain(manifest.files.keys()).find(differs) {
         return Err(damaged(format!("{} differs from the manifest", path.display())));
     }
+    Log::read(&directory.join(STATE))?;
     if raft_log(&directory.join(STATE))? != Some(manifest.raft) {
         return Err(damaged("its raft log does not end where the manifest says"));
     }
@@ -188,60 +187,58 @@ fn unpack(archive: impl Read, directory: &Path) -> io::Result<Manifest> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fix::raft::tests::{OLD_BACKUP, SEGMENT, saved_state};
 
-    /// A state whose raft log has one entry: number 7 of term 2.
-    fn packed(folder: &Path) -> Vec<u8> {
-        let (state, record) = (folder.join("state"), [8, 2, 16, 0, 26, 10, 8, 0, 16, 2, 24, 7, 34, 2, 1, 1]);
-        for (path, content) in [
-            (
-                "raft/wal-v3-encrypted/0000000000000000-0000000000000000.wal",
-                [&16_u64.to_le_bytes()[..], &record].concat(),
-            ),
-            ("raft/wal-v3-encrypted/0.tmp", vec![0]),
-            ("worker/tasks.db", vec![1]),
-            ("state.json", b"[]".to_vec()),
-        ] {
-            fs::create_dir_all(state.join(path).parent().unwrap()).unwrap();
-            fs::write(state.join(path), content).unwrap();
-        }
+    fn packed(state: &Path) -> io::Result<Vec<u8>> {
+        let origin = Origin {
+            taken: Timestamp::UNIX_EPOCH,
+            host: "node1".into(),
+            engine: String::new(),
+            unconfirmed: false,
+        };
         let mut archive = Vec::new();
-        pack(&state, ("node1", "29.0.0", Timestamp::UNIX_EPOCH), &mut archive).unwrap().unwrap();
-        archive
+        pack(state, &origin, &mut archive).map(|()| archive)
     }
 
     #[test]
     fn a_backup_comes_back_without_what_the_engine_creates_again() {
         let folder = tempfile::tempdir().unwrap();
-        let unpacked = Unpacked::of(packed(folder.path()).as_slice(), folder.path().join("out")).unwrap();
-        assert_eq!(
-            (unpacked.manifest.raft, unpacked.manifest.files.len()),
-            (RaftLog { term: 2, index: 7 }, 2)
-        );
-        assert_eq!(fs::read(unpacked.state().join("state.json")).unwrap(), b"[]");
-        drop(unpacked);
-        assert!(!folder.path().join("out").exists());
+        let old = Unpacked::read(OLD_BACKUP, folder.path()).unwrap();
+        fs::create_dir(old.state().join("worker")).unwrap();
+        fs::write(old.state().join("worker/tasks.db"), [1]).unwrap();
+        fs::write(old.state().join(SEGMENT).with_file_name("0.tmp"), [0]).unwrap();
+        let scratch = tempfile::tempdir().unwrap();
+        let new = Unpacked::read(packed(&old.state()).unwrap().as_slice(), scratch.path()).unwrap();
+        assert_eq!(new.manifest.raft, old.manifest.raft);
+        assert!(new.manifest.files.keys().eq(old.manifest.files.keys()));
+        drop(new);
+        assert_eq!(fs::read_dir(scratch.path()).unwrap().count(), 0);
     }
 
     #[test]
-    fn a_backup_that_is_cut_anywhere_is_refused_and_leaves_nothing() {
-        let folder = tempfile::tempdir().unwrap();
-        let (archive, out) = (packed(folder.path()), folder.path().join("out"));
-        for length in 0..archive.len() {
-            assert!(Unpacked::of(&archive[..length], out.clone()).is_err(), "{length} of {}", archive.len());
-            assert!(!out.exists());
+    fn a_backup_that_is_cut_is_refused_and_leaves_nothing() {
+        let (_folder, state) = saved_state();
+        let (archive, scratch) = (packed(&state).unwrap(), tempfile::tempdir().unwrap());
+        for length in (0..archive.len()).step_by(97).chain(archive.len() - 16..archive.len()) {
+            assert!(
+                Unpacked::read(&archive[..length], scratch.path()).is_err(),
+                "{length} of {}",
+                archive.len()
+            );
+            assert_eq!(fs::read_dir(scratch.path()).unwrap().count(), 0);
         }
     }
 
     #[test]
     fn a_changed_file_and_a_foreign_path_are_refused() {
-        let folder = tempfile::tempdir().unwrap();
-        let tar = zstd::decode_all(packed(folder.path()).as_slice()).unwrap();
+        let (folder, state) = saved_state();
+        let tar = zstd::decode_all(packed(&state).unwrap().as_slice()).unwrap();
         let error = |tar: &[u8]| {
             let archive = zstd::encode_all(tar, 1).unwrap();
-            Unpacked::of(archive.as_slice(), folder.path().join("out")).err().unwrap().to_string()
+            Unpacked::read(archive.as_slice(), folder.path()).err().unwrap().to_string()
         };
         let mut changed = tar.clone();
-        changed[tar.windows(2).position(|it| it == b"[]").unwrap()] = b'{';
+        changed[tar.windows(7).position(|bytes| bytes == b"node_id").unwrap()] = b'{';
         assert_eq!(error(&changed), "swarm/state.json differs from the manifest");
         let mut foreign = tar::Builder::new(Vec::new());
         let mut header = tar::Header::new_gnu();

@@ -1,7 +1,7 @@
 //! `backup` and `restore`: the swarm state of a manager as one file, and a new cluster from it.
 
 mod archive;
-mod node_key;
+mod freshness;
 mod restore;
 mod save;
 
@@ -17,11 +17,13 @@ use super::session::{Reporter, confirmed};
 use super::system::real::RealSystem;
 use super::{FixContext, Interrupts, ensure_answerable, run};
 use crate::cli::Source;
+use crate::collect::{self, Session};
 use crate::error::ExpectedError;
 use crate::exit::ExitCode;
 use crate::request::{Asked, options};
 use crate::terminal::{Console, MessageKind};
 use serde_json::{Value, json};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 type Expected<T> = std::result::Result<T, ExpectedError>;
@@ -40,13 +42,22 @@ async fn on_this_host(
     interrupts.during(work).await.map_err(|error| ExpectedError::usage(error.to_string()))?
 }
 
-/// What the engine says of itself; of one that does not answer, the data root from daemon.json.
-async fn info(context: &FixContext<'_>) -> Value {
-    context.get("/info").await.unwrap_or_else(|_| {
-        let file =
-            context.system.read(Path::new("/etc/docker/daemon.json")).ok().flatten().unwrap_or_default();
-        json!({"DockerRootDir": serde_json::from_slice::<Value>(&file).unwrap_or_default()["data-root"]})
-    })
+/// What the engine says of itself. If it does not answer, only its data root: the named one, or the one in its settings.
+async fn info(source: &Source, data_root: Option<&Path>, context: &FixContext<'_>) -> Expected<Value> {
+    if let Ok(info) = context.interrupts.unless_caught(context.get("/info")).await? {
+        return Ok(info);
+    }
+    let root = match data_root {
+        Some(named) => named.canonicalize().map_err(|error| ExpectedError::file("open", named, &error))?,
+        None => collect::data_root(&Session::new(options(source, Asked::default())?)).await,
+    };
+    // The engine reports its data root with links resolved.
+    Ok(json!({"DockerRootDir": root.canonicalize().unwrap_or(root).to_string_lossy()}))
+}
+
+/// Whether an error of a copy is about the disk that is written, and not about what is read.
+fn is_unwritable(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded | ErrorKind::ReadOnlyFilesystem)
 }
 
 fn show(title: &str, planned: &Planned, console: &Console) {
@@ -93,15 +104,22 @@ async fn apply(
     state: &State,
     context: &FixContext<'_>,
     console: &Console,
-) -> Result<PathBuf> {
+) -> Expected<PathBuf> {
     let (count, identity) = (planned.operations.len(), context.system.identity().await);
     let begun = Begun::new(command, context.here.as_str(), title, count, false, identity, context);
     let mut receipt = Receipt::begin(&state.receipts, begun, context.system)?;
     let reporter = Reporter(console);
-    if let Err(error) = run::apply_all(&mut planned.operations, &mut receipt, context, &reporter).await {
+    let applied = run::apply_all(&mut planned.operations, &mut receipt, context, &reporter).await;
+    if let Err(error) = applied.and(context.ensure_not_interrupted().await) {
         console.say(MessageKind::Bad, &format!("Failed: {error}. Rolling back."));
         let outcome = run::roll_back(&mut receipt, context, &reporter).await?;
-        return Err(super::FixError::Failed(format!("{} is {}", receipt.id, outcome.as_str())));
+        let ending = format!("{} is {}", receipt.id, outcome.as_str());
+        return Err(match context.interrupts.caught() {
+            Some(signal) => {
+                ExpectedError::interrupted(&format!("interrupted by {signal}; {ending}"), signal.exit_code())
+            }
+            None => ExpectedError::refused(ending),
+        });
     }
     receipt.close(Outcome::Fixed).await?;
     Ok(receipt.directory.clone())

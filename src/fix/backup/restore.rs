@@ -1,21 +1,26 @@
 //! `restore`.
 
 use super::archive::Unpacked;
-use super::{Expected, agree, apply, info, node_key, on_this_host, recover, show};
+use super::{Expected, agree, apply, info, is_unwritable, on_this_host, recover, show};
 use crate::cli::Restore;
+use crate::collect::Secret;
 use crate::error::ExpectedError;
 use crate::exit::ExitCode;
-use crate::fix::Level;
 use crate::fix::consent::Permission;
 use crate::fix::lock::State;
-use crate::fix::ops::{Planned, rejoining};
+use crate::fix::ops::{Revival, rejoining, start_engine, swarm_state};
+use crate::fix::raft::{SavedManager, node_key};
+use crate::fix::{FixContext, Level};
 use crate::terminal::{Console, MessageKind};
-use std::fs::{self, File};
-use std::io::{BufReader, IsTerminal as _};
-use std::path::Path;
+use std::fs::File;
+use std::io::{self, IsTerminal as _};
 
 /// The command, as receipts and `--confirm` name it.
 const COMMAND: &str = "restore";
+const ASKS_ENGINE: &str =
+    "dockerd is down. It is started first, and the backup goes into the data root that it reports.";
+const UNCONFIRMED: &str =
+    "No leader confirmed this backup when it was taken, so it may lack earlier changes.";
 
 /// Re-creates a swarm on this host from a backup.
 ///
@@ -23,21 +28,52 @@ const COMMAND: &str = "restore";
 /// If the file is damaged, a manager of the old swarm may run, or it is not confirmed.
 pub async fn restore(restore: &Restore, console: &Console) -> Expected<ExitCode> {
     on_this_host(&restore.source, async |mut context| {
-        let state = State::lock(&restore.receipts.state_dir)?;
-        let scratch = restore.receipts.state_dir.join("unpacked");
-        let backup = File::open(&restore.file)
-            .and_then(|file| Unpacked::of(BufReader::new(file), scratch))
-            .map_err(|error| ExpectedError::file("read the backup", &restore.file, &error))?;
+        (context.lost, context.advertise) = (restore.lost.clone(), restore.advertise_addr.clone());
+        let scratch = &restore.receipts.state_dir;
+        let state = State::lock(scratch)?;
+        let unreadable = |error: io::Error| match is_unwritable(&error) {
+            true => ExpectedError::file("unpack the backup in", scratch, &error),
+            false => ExpectedError::file("read the backup", &restore.file, &error),
+        };
+        let backup =
+            File::open(&restore.file).and_then(|file| Unpacked::read(file, scratch)).map_err(unreadable)?;
         if !restore.dry_run {
             recover(&state, &context, console).await?;
         }
-        let (from, about) = (backup.state(), &backup.manifest);
-        let taken = about.taken.strftime("%Y-%m-%d %H:%M UTC");
-        let title = format!("Restore the swarm as {} saved it at {taken}", about.host);
-        console.say(MessageKind::Good, &format!("{} is complete.", restore.file.display()));
-        (context.lost, context.advertise) = (restore.lost.clone(), restore.advertise_addr.clone());
-        let autolock = unlock(&from, restore, console).await?;
-        let planned = Planned::restore(&from, autolock, &info(&context).await, &context).await?;
+        let (from, origin) = (backup.state(), &backup.manifest.origin);
+        let key_file =
+            unlock(node_key::read(&from).map_err(unreadable)?, restore, &mut context, console).await?;
+        let saved = SavedManager::read(&from, &key_file).map_err(unreadable)?;
+        let (contents, verified) = match &saved.store {
+            Some(store) => (
+                format!(" It holds {}.", store.summary()),
+                "The cluster ID, the root CA and all objects match the backup.",
+            ),
+            None => (
+                String::new(),
+                "The cluster ID matches the backup. In FIPS mode the objects cannot be compared.",
+            ),
+        };
+        console.say(MessageKind::Good, &format!("{} is complete.{contents}", restore.file.display()));
+
+        let revival = Revival::new(from, saved, &context)?;
+        let plan = async || {
+            let info = info(&restore.source, restore.data_root.as_deref(), &context).await?;
+            let planned = context.interrupts.unless_caught(revival.plan(&info, &context)).await??;
+            Expected::Ok((planned, swarm_state(&info)))
+        };
+        let (mut planned, place) = plan().await?;
+        // Only a running dockerd shows its flags. One that would return to a swarm is not started just to ask.
+        let asks_engine = context.system.engine_pid().is_none()
+            && restore.data_root.is_none()
+            && !place.join(node_key::PATH).exists();
+        planned.notes.extend(asks_engine.then(|| ASKS_ENGINE.to_owned()));
+        planned.notes.extend(origin.unconfirmed.then(|| UNCONFIRMED.to_owned()));
+        let title = format!(
+            "Restore the swarm as {} saved it at {}",
+            origin.host,
+            origin.taken.strftime("%Y-%m-%d %H:%M UTC")
+        );
         show(&title, &planned, console);
         if restore.dry_run {
             console.say(MessageKind::Plain, "Nothing was changed.");
@@ -48,35 +84,50 @@ pub async fn restore(restore: &Restore, console: &Console) -> Expected<ExitCode>
         let consent = permission.consent(level, COMMAND, &context.here, None, "");
         let hint = format!("--yes --confirm {COMMAND}={} confirms it", context.here);
         agree(consent, &hint, &context, console).await?;
+        if asks_engine {
+            start_engine(&context).await?;
+            (planned, _) = plan().await?;
+        }
+
+        let former_managers = revival.prepare(&key_file)?;
         let receipt = apply((COMMAND, &title), planned, &state, &context, console).await?;
+        console.say(MessageKind::Good, &format!("Restored. {verified}"));
         console.say(
-            MessageKind::Good,
-            &format!("Restored. The state that it replaced is in {}.", receipt.display()),
+            MessageKind::Plain,
+            &format!("The previous state of this host is in {}.", receipt.display()),
         );
-        console.lines(&rejoining(&from, &context).await?);
+        console.lines(&rejoining(&former_managers, &context).await?);
         Ok(ExitCode::Healthy)
     })
     .await
 }
 
-/// Decrypts the key of the manager in the unpacked state, where autolock was on; whether it was.
-async fn unlock(state: &Path, restore: &Restore, console: &Console) -> Expected<bool> {
-    let path = state.join(node_key::PATH);
-    let file = fs::read(&path).map_err(|error| ExpectedError::file("read", &path, &error))?;
-    if !node_key::is_locked(&file) {
-        return Ok(false);
+/// The key file as it is without autolock. If that takes the unlock key, the context keeps it.
+async fn unlock(
+    key_file: Vec<u8>,
+    restore: &Restore,
+    context: &mut FixContext<'_>,
+    console: &Console,
+) -> Expected<Vec<u8>> {
+    if !node_key::is_locked(&key_file) {
+        return Ok(key_file);
+    }
+    let refused = |why: &str| ExpectedError::refused(format!("nothing was changed: {why}"));
+    if node_key::is_fips(&key_file) {
+        return Err(refused("a backup with autolock from a swarm in FIPS mode cannot be restored"));
     }
     let key = match restore.key_stdin {
-        true => std::io::stdin().lines().next().and_then(Result::ok),
-        false if std::io::stdin().is_terminal() => console.secret("Unlock key:").await,
+        true => io::stdin().lines().next().and_then(Result::ok),
+        false if io::stdin().is_terminal() => {
+            context.interrupts.unless_caught(console.secret("Unlock key:")).await?
+        }
         false => None,
     };
-    let refused = |why: &str| ExpectedError::refused(format!("nothing was changed: {why}"));
     let key = key.ok_or_else(|| {
         refused("the backup needs its unlock key; --key-stdin reads it from standard input")
     })?;
-    let open = node_key::unlocked(&file, &key).ok_or_else(|| {
-        refused("this is not the unlock key from the time of the backup, or the swarm ran in FIPS mode")
-    })?;
-    fs::write(&path, open).map(|()| true).map_err(|error| ExpectedError::file("write", &path, &error))
+    let open = node_key::unlocked(&key_file, &key)
+        .ok_or_else(|| refused("this is not the unlock key from the time of the backup"))?;
+    context.key = Some(Secret(key));
+    Ok(open.into())
 }

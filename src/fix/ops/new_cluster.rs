@@ -1,26 +1,20 @@
 //! Re-creating a cluster from the raft log of one manager (`--force-new-cluster`): when it is allowed, and how.
 
-use super::membership::Init;
-use super::membership::{COPY, forget, json_file, known_managers, plan_backup, recorded};
+use super::lost_managers::ensure_all_lost;
+use super::membership::{COPY, Init, Unlock, forget, known_managers, plan_backup, recorded};
+use super::revival::{Managers, remembered_managers};
 use super::{Change, Operation, Planned, Reversal, engine, gossip, items, raft_compare, swarm_state, text};
 use crate::fix::error::{FixError, Result};
+use crate::fix::raft::node_key;
 use crate::fix::{FixContext, Level};
 use checks::shell_quote;
-use futures_util::future::join_all;
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::fmt;
-use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
-/// How long another manager may take to accept a connection.
-const CONNECT: Duration = Duration::from_secs(5);
-/// How long the kernel may take to probe a neighbour again that it believes reachable: up to 45 s of reachable state, 5 s
-/// of delay and three probes (Linux `net/core/neighbour.c`).
-const PROBED_AGAIN: Duration = Duration::from_secs(60);
 /// The pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(300);
 /// How long the new cluster may take to have a leader.
@@ -33,42 +27,6 @@ const LOCKED: &str = "autolock is on in this swarm, and a new cluster takes no u
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(in crate::fix) struct NewCluster {}
 
-/// What shows that the host of another manager may be running.
-#[derive(Debug)]
-enum SignOfLife {
-    /// Its manager port accepts connections.
-    ManagerPortOpen,
-    /// Its host refuses connections to the manager port.
-    HostAnswers,
-    /// Its host answers ARP or neighbour discovery, behind a firewall.
-    NeighbourReachable,
-    /// The kernel has not found out yet that its host is down.
-    NeighbourNotYetFailed,
-    /// The kernel's neighbour table cannot be read.
-    Undetermined(io::Error),
-}
-
-impl SignOfLife {
-    /// Whether `--lost` may declare the manager lost all the same.
-    fn can_be_overridden(&self) -> bool {
-        !matches!(self, Self::ManagerPortOpen)
-    }
-}
-
-impl fmt::Display for SignOfLife {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::ManagerPortOpen => f.write_str("its manager port accepts connections"),
-            Self::HostAnswers => f.write_str("its host refuses connections, so it is running"),
-            Self::NeighbourReachable => {
-                f.write_str("its host answers on the local network, behind a firewall")
-            }
-            Self::NeighbourNotYetFailed => f.write_str("the kernel still lists its host as reachable"),
-            Self::Undetermined(error) => write!(f, "the kernel's neighbour table cannot be read: {error}"),
-        }
-    }
-}
-
 pub(super) async fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Result<()> {
     let info = context.get("/info").await?;
     if info["Swarm"]["ControlAvailable"] != true {
@@ -77,11 +35,12 @@ pub(super) async fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Res
     if context.get("/nodes").await.is_ok() {
         return Err(FixError::Refused("the swarm has a leader: --force-new-cluster is refused".into()));
     }
-    ensure_no_live_manager(&info, context).await?;
+    planned.notes.extend(ensure_no_live_manager(&info, context).await?);
     if is_autolocked(&info, context) {
         return Err(FixError::Refused(LOCKED.into()));
     }
     planned.notes.push(raft_compare::ensure_newest(&info, context).await?);
+    planned.notes.extend(root_ca_warning(&info, context));
     plan_backup(planned, &info, None, context)?;
     planned.notes.push(
         "If gossip or the overlay networks do not work in the new cluster, dockerd is restarted.".into(),
@@ -107,79 +66,31 @@ pub(super) async fn plan_renewal(planned: &mut Planned, context: &FixContext<'_>
         return Err(FixError::Refused(LOCKED.into()));
     }
     let request = init_request(&info, context)?;
+    planned.notes.extend(root_ca_warning(&info, context));
     plan_backup(planned, &info, Some(forget(&info)), context)?;
     planned.push(Operation::Init(Init { request }));
     Ok(())
 }
 
 /// Refuses while another manager may return with the old cluster: two clusters would run the same services.
-async fn ensure_no_live_manager(info: &Value, context: &FixContext<'_>) -> Result<()> {
+async fn ensure_no_live_manager(info: &Value, context: &FixContext<'_>) -> Result<Vec<String>> {
     let known = known_managers(info, context);
-    ensure_all_lost(known.iter().filter_map(|addr| addr.parse().ok()).collect(), context).await?;
-    raft_compare::ensure_newest(info, context).await.map(drop)
-}
-
-/// Refuses while the host of one of these managers shows a sign of life.
-pub(super) async fn ensure_all_lost(mut addrs: Vec<SocketAddr>, context: &FixContext<'_>) -> Result<()> {
-    // The engine lists them in a different order each time.
-    addrs.sort_unstable();
-    let signs = join_all(addrs.iter().map(|addr| sign_of_life(*addr, context))).await;
-    for (addr, sign) in addrs.iter().zip(signs) {
-        let Some(sign) = sign else { continue };
-        let name = addr.ip().to_string();
-        if !sign.can_be_overridden() {
-            return Err(FixError::Refused(format!(
-                "the manager at {name} is running: {sign}; a new cluster would be a second swarm beside it"
-            )));
-        }
-        if !context.lost.contains(&name) {
-            return Err(FixError::Refused(format!(
-                "the manager at {name} may return: {sign}; restore it, or declare it permanently lost with --lost \
-                 {name} once it is switched off or wiped"
-            )));
-        }
-    }
-    Ok(())
-}
-
-async fn sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option<SignOfLife> {
-    let began = context.system.uptime();
-    let elapsed = || context.system.uptime().saturating_sub(began);
-    let mut failed_before = false;
-    loop {
-        match context.system.connect(addr, CONNECT).await {
-            Ok(()) => return Some(SignOfLife::ManagerPortOpen),
-            Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
-                return Some(SignOfLife::HostAnswers);
-            }
-            Err(_) => {}
-        }
-        // A host whose firewall drops everything still answers ARP. The entry of a host that is down looks the same until
-        // the kernel has probed it again.
-        let neighbour = match context.system.neighbour(addr.ip()) {
-            Ok(neighbour) => neighbour?,
-            Err(error) => return Some(SignOfLife::Undetermined(error)),
-        };
-        if neighbour.failed {
-            // Three probes within three seconds can all be lost on a busy host.
-            if failed_before {
-                return None;
-            }
-        } else if neighbour.confirmed < elapsed() {
-            return Some(SignOfLife::NeighbourReachable);
-        } else if elapsed() >= PROBED_AGAIN {
-            return Some(SignOfLife::NeighbourNotYetFailed);
-        }
-        failed_before = neighbour.failed;
-        // No time passes where this host itself rejects the connection.
-        context.system.sleep(PAUSE).await;
-    }
+    let notes =
+        ensure_all_lost(&known.iter().filter_map(|addr| addr.parse().ok()).collect(), context).await?;
+    raft_compare::ensure_newest(info, context).await?;
+    Ok(notes)
 }
 
 /// Whether the key of this node is encrypted, as it is with autolock.
 fn is_autolocked(info: &Value, context: &FixContext<'_>) -> bool {
-    let key = context.system.read(&swarm_state(info).join("certificates/swarm-node.key"));
-    key.ok().flatten().is_some_and(|key| String::from_utf8_lossy(&key).contains("ENCRYPTED"))
+    let key = context.system.read(&swarm_state(info).join(node_key::PATH));
+    key.ok().flatten().is_some_and(|key| node_key::is_locked(&key))
+}
+
+/// A note for the plan if the root CA cannot be kept for certain.
+fn root_ca_warning(info: &Value, context: &FixContext<'_>) -> Option<String> {
+    let error = context.system.forced_rotations(&swarm_state(info)).err()?;
+    Some(format!("The root CA and the join tokens will change if the CA was ever rotated ({error})."))
 }
 
 /// The request that re-creates the cluster with the addresses that the engine recorded: without them, it would use its
@@ -189,7 +100,9 @@ fn init_request(info: &Value, context: &FixContext<'_>) -> Result<Value> {
     if old.is_null() {
         return Err(FixError::Refused("docker-state.json of this engine cannot be read".into()));
     }
-    let mut body = json!({"ForceNewCluster": true, "Spec": {}});
+    // Any other count than the swarm's own starts a rotation of the root CA. The plan warns if the count is unknown.
+    let rotations = context.system.forced_rotations(&swarm_state(info)).unwrap_or(0);
+    let mut body = json!({"ForceNewCluster": true, "Spec": {"CAConfig": {"ForceRotate": rotations}}});
     for key in ["ListenAddr", "AdvertiseAddr", "DataPathAddr", "DataPathPort"] {
         if !old[key].is_null() {
             body[key] = old[key].clone();
@@ -258,6 +171,10 @@ pub(super) async fn settle(context: &FixContext<'_>) -> Result<()> {
     let failed =
         |error| FixError::Failed(format!("the new cluster exists, and dockerd had to be restarted: {error}"));
     engine::restart(context).await.map_err(failed)?;
+    // A restored manager with autolock starts locked.
+    if context.key.is_some() && !(Unlock {}).is_applied(context).await.map_err(failed)? {
+        Unlock {}.apply(Path::new(""), context).await.map_err(failed)?;
+    }
     wait_for_leader(context).await.map_err(failed)?;
     gossip::wait(context).await.map_err(failed)
 }
@@ -278,41 +195,44 @@ async fn wait_for_leader(context: &FixContext<'_>) -> Result<()> {
 /// What is left to do after the cluster was re-created, node by node; `saved` is the directory of the receipt.
 pub(in crate::fix) async fn aftermath(saved: &Path, context: &FixContext<'_>) -> Result<Vec<String>> {
     let (saved, info, here) = (saved.join(COPY), context.get("/info").await?, &context.here);
-    let mut lines = rejoining(&saved, context).await?;
+    let mut lines = rejoining(&remembered_managers(&saved, context), context).await?;
     lines.push("As long as no node has joined, this restores the previous state:".into());
     let commands = restore_commands(&swarm_state(&info), &saved, context)?;
     lines.extend(commands.into_iter().map(|command| format!("on {here}: {command}")));
     Ok(lines)
 }
 
-/// How the other nodes come back into a new cluster; `saved` is the swarm state from which it was created.
-pub(in crate::fix) async fn rejoining(saved: &Path, context: &FixContext<'_>) -> Result<Vec<String>> {
+/// How the other nodes come back into a new cluster, given the managers of the old one.
+pub(in crate::fix) async fn rejoining(managers: &Managers, context: &FixContext<'_>) -> Result<Vec<String>> {
     let (info, nodes) = (context.get("/info").await?, context.get("/nodes").await?);
     let services = items(&context.get("/services").await?).count();
     let own = text(&info["Swarm"]["NodeID"]);
     let advertised = text(&info["Swarm"]["NodeAddr"]);
-    let known = json_file(&saved.join("state.json"), context);
-    let was_manager = |id: &str| items(&known).any(|manager| manager["node_id"] == id);
     let here = &context.here;
     let raft = items(&nodes).find(|node| node["ID"] == own).map(|node| text(&node["ManagerStatus"]["Addr"]));
     let raft = raft.unwrap_or_default();
     let reachable = raft.parse::<SocketAddr>().is_ok_and(|addr| context.system.holds(addr.ip()));
     let mut lines =
         vec![format!("The new cluster has one manager, {here} at {advertised}, and {services} services.")];
-    // Raft keeps the old address permanently, and a joining manager dials it.
+    // Raft keeps the old address permanently, and tells each node to dial it.
     if !reachable {
         lines.push(format!(
-            "Raft still lists this manager at {raft}: add that address to this host before a manager joins or is \
-             promoted, or the swarm loses its leader again."
+            "Raft still lists this manager at {raft}. Unless that address leads to this host, workers have no overlay \
+             network and a second manager breaks the quorum: add the address before any node joins."
         ));
     }
-    lines.push(
-        "Switch the former managers on one at a time, and let each leave before the next: two of them together form the \
-         old cluster."
-            .into(),
-    );
-    let (former, workers): (Vec<&Value>, Vec<&Value>) =
-        items(&nodes).filter(|node| node["ID"] != own).partition(|node| was_manager(text(&node["ID"])));
+    let (former, workers): (Vec<&Value>, Vec<&Value>) = items(&nodes)
+        .filter(|node| node["ID"] != own)
+        .partition(|node| managers.contains_key(text(&node["ID"])));
+    if former.len() > 1 {
+        lines.push(
+            "Switch the former managers on one at a time, and let each leave before the next: two of them together form the \
+             old cluster."
+                .into(),
+        );
+    }
+    let join_addr = if reachable { raft.to_owned() } else { format!("{advertised}:2377") };
+    let workers_know_addr = managers.values().any(|addr| addr.to_string() == join_addr);
     let name = |node: &Value| shell_quote(text(&node["Description"]["Hostname"]));
     for node in former {
         let (name, id) = (name(node), text(&node["ID"]));
@@ -325,24 +245,31 @@ pub(in crate::fix) async fn rejoining(saved: &Path, context: &FixContext<'_>) ->
     }
     for node in workers {
         let name = name(node);
-        lines.push(format!(
-            "{name} is a worker and reconnects by itself. If it does not, it leaves and joins again:"
-        ));
+        lines.push(match workers_know_addr {
+            true => format!(
+                "{name} is a worker and reconnects by itself. If it does not, it leaves and joins again:"
+            ),
+            false => {
+                format!("The worker {name} does not know the new address, so it has to leave and join again:")
+            }
+        });
         lines.push(format!("on {name}: docker swarm leave"));
         lines.push(format!("on {here}: docker swarm join-token -q worker"));
-        lines.push(format!("on {name}: docker swarm join --token TOKEN {advertised}:2377"));
+        lines.push(format!("on {name}: docker swarm join --token TOKEN {join_addr}"));
     }
     Ok(lines)
 }
 
 /// The commands that replace the state by a copy of it.
-fn restore_commands(place: &Path, saved: &Path, context: &FixContext<'_>) -> Result<[String; 4]> {
+fn restore_commands(place: &Path, saved: &Path, context: &FixContext<'_>) -> Result<[String; 5]> {
     let (place, saved) = (shell_quote(&place.to_string_lossy()), shell_quote(&saved.to_string_lossy()));
     let line = |action| engine::argv(action, context).map(|argv| argv.join(" "));
     Ok([
         line(engine::Action::Stop)?,
-        format!("mv {place} {place}.new"),
-        format!("cp -a {saved} {place}"),
+        // The folder itself stays, because it may be a mount point.
+        format!("cp -a {place}/. {place}.new"),
+        format!("find {place}/ -mindepth 1 -delete"),
+        format!("cp -a {saved}/. {place}"),
         line(engine::Action::Start)?,
     ])
 }

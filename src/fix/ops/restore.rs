@@ -1,29 +1,30 @@
 //! Copying the swarm state of a manager for a backup, and putting a backup in its place.
 
-use super::membership::{
-    COPY, DOCKER_STATE, address_of, ensure_advertisable, json_file, plan_backup, state_copy,
-};
-use super::{Change, Operation, Planned, Reversal, engine, items, new_cluster, swarm_state, text};
+use super::membership::{COPY, plan_backup};
+use super::restored_swarm::RestoredSwarm;
+use super::{Change, Planned, Reversal, engine, items, new_cluster, text};
 use crate::fix::error::{FixError, Result};
 use crate::fix::{FixContext, Level};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
-use std::net::SocketAddr;
+use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The swarm state of a stopped engine is replaced by one in which it starts in no swarm.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(in crate::fix) struct StateInstall {
-    from: PathBuf,
-    place: PathBuf,
+    pub(super) from: PathBuf,
+    pub(super) place: PathBuf,
 }
 
 /// A cluster is created from the installed state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(in crate::fix) struct Revive {
-    request: Value,
+    pub(super) request: Value,
+    /// None in receipts of releases that did not verify a restore.
+    #[serde(default)]
+    pub(super) expected: Option<RestoredSwarm>,
 }
 
 impl Planned {
@@ -32,9 +33,9 @@ impl Planned {
         // Without a leader there is no quorum to lose.
         let nodes = context.get("/nodes").await.unwrap_or_default();
         let managers: Vec<&Value> =
-            items(&nodes).map(|node| &node["ManagerStatus"]).filter(|it| it.is_object()).collect();
+            items(&nodes).map(|node| &node["ManagerStatus"]).filter(|status| status.is_object()).collect();
         let (all, up) =
-            (managers.len(), managers.iter().filter(|it| it["Reachability"] == "reachable").count());
+            (managers.len(), managers.iter().filter(|status| status["Reachability"] == "reachable").count());
         if all > 1 && up <= all / 2 + 1 {
             let why = format!(
                 "only {up} of {all} managers are reachable: without this one the swarm would lose its quorum"
@@ -45,63 +46,15 @@ impl Planned {
         plan_backup(&mut planned, info, None, context)?;
         Ok(planned)
     }
-
-    /// Re-creates a cluster from the swarm state in `from`, unless a swarm lives here or on a manager of that state.
-    pub(in crate::fix) async fn restore(
-        from: &Path,
-        autolock: bool,
-        info: &Value,
-        context: &FixContext<'_>,
-    ) -> Result<Self> {
-        let is_worker =
-            info["Swarm"]["LocalNodeState"] == "active" && info["Swarm"]["ControlAvailable"] != true;
-        if is_worker || context.get("/nodes").await.is_ok() {
-            let why = "this host is a member of a swarm; restore on another host, or leave that swarm first";
-            return Err(FixError::Refused(why.into()));
-        }
-        let managers = json_file(&from.join("state.json"), context);
-        let addrs = items(&managers).filter_map(|manager| text(&manager["addr"]).parse::<SocketAddr>().ok());
-        new_cluster::ensure_all_lost(
-            addrs.filter(|addr| !context.system.holds(addr.ip())).collect(),
-            context,
-        )
-        .await?;
-        let mut request = request(&json_file(&from.join(DOCKER_STATE), context), context)?;
-        // The engine keeps the other settings of the swarm, and takes this one from the request.
-        request["Spec"] = json!({"EncryptionConfig": {"AutoLockManagers": autolock}});
-        let place = swarm_state(info);
-        let mut planned = Self::default();
-        engine::plan(&mut planned, engine::Action::Stop, context)?;
-        planned.operations.extend(context.system.is_directory(&place).then(|| state_copy(info)));
-        planned.push(Operation::StateInstall(StateInstall { from: from.to_owned(), place }));
-        engine::plan_start_after_stop(&mut planned, context)?;
-        planned.push(Operation::Revive(Revive { request }));
-        planned.notes.push(
-            "All containers on this host restart. Changes to the swarm since the backup are lost.".into(),
-        );
-        Ok(planned)
-    }
 }
 
-/// The request for a new cluster, with those of the recorded addresses that this host has.
-fn request(old: &Value, context: &FixContext<'_>) -> Result<Value> {
-    let is_usable = |addr: std::net::IpAddr| addr.is_unspecified() || context.system.holds(addr);
-    let held = |key: &str| old[key].as_str().filter(|text| address_of(text).is_some_and(is_usable));
-    let advertise =
-        context.advertise.as_deref().or_else(|| held("AdvertiseAddr")).or_else(|| held("LocalAddr"));
-    let advertise = advertise.ok_or_else(|| {
-        let why = "this host does not have the address of the saved manager: give it that address, so that the workers \
-                   find it, or name another one with --advertise-addr";
-        FixError::Refused(why.into())
-    })?;
-    ensure_advertisable(advertise, context)?;
-    Ok(json!({
-        "ForceNewCluster": true,
-        "AdvertiseAddr": advertise,
-        "ListenAddr": held("ListenAddr").unwrap_or("0.0.0.0:2377"),
-        "DataPathAddr": held("DataPathAddr").unwrap_or_default(),
-        "DataPathPort": old["DataPathPort"].as_u64().unwrap_or(0),
-    }))
+impl Revive {
+    async fn verify(&self, context: &FixContext<'_>) -> Result<()> {
+        match &self.expected {
+            Some(expected) => expected.verify(context).await,
+            None => context.get("/nodes").await.map(drop),
+        }
+    }
 }
 
 impl Change for StateInstall {
@@ -122,8 +75,6 @@ impl Change for StateInstall {
     }
 
     async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        // Without this file the engine dials no manager, whatever interrupts the restore.
-        context.system.remove_file(&self.from.join(DOCKER_STATE))?;
         context.system.install_tree(&self.from, &self.place)
     }
 
@@ -169,12 +120,21 @@ impl Change for Revive {
     }
 
     async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        context.change(Method::POST, "/swarm/init", &self.request).await?;
-        new_cluster::settle(context).await
+        if let Some(expected) = &self.expected {
+            expected.ensure_engine_uses_place(context).await?;
+        }
+        // The request can fail or time out after the manager has started. Then the comparison with the backup decides.
+        if let Err(error) = context.change(Method::POST, "/swarm/init", &self.request).await
+            && context.get("/info").await?["Swarm"]["ControlAvailable"] != true
+        {
+            return Err(error);
+        }
+        new_cluster::settle(context).await?;
+        self.verify(context).await
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
-        Ok(context.get("/nodes").await.is_ok())
+        Ok(self.verify(context).await.is_ok())
     }
 
     async fn revert(&self, _saved: &Path, _context: &FixContext<'_>) -> Result<()> {

@@ -7,6 +7,11 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+/// The file without which an engine starts in no swarm and leaves the other files alone.
+const MEMBERSHIP: &str = "docker-state.json";
+/// The folder of fsck at the top of a file system.
+const LOST_AND_FOUND: &str = "lost+found";
+
 /// Copies a directory with all its regular files `except` one, and compares what was written with what was read.
 pub(super) fn copy(from: &Path, to: &Path, except: Option<&str>) -> Result<()> {
     let failed = |error: io::Error| FixError::io("copy", from)(error);
@@ -19,16 +24,9 @@ pub(super) fn copy(from: &Path, to: &Path, except: Option<&str>) -> Result<()> {
     }
     let mut files = files(from).map_err(failed)?;
     files.retain(|path| except.is_none_or(|except| *path != from.join(except)));
-    let size: u64 = files.iter().filter_map(|path| Some(path.metadata().ok()?.len())).sum();
     let parent = to.parent().unwrap_or(Path::new("/"));
-    let room = statvfs(parent).map_err(|error| failed(error.into()))?;
-    let free = room.blocks_available().saturating_mul(room.fragment_size());
     // As much again is left for the new state of the engine, should both be on one disk.
-    if free < size.saturating_mul(2) {
-        let parent = parent.display();
-        let why = format!("the copy of {} needs {size} bytes and {parent} has {free} free", from.display());
-        return Err(FixError::Refused(why));
-    }
+    ensure_room(from, size(&files).saturating_mul(2), parent)?;
     directory(&partial).map_err(failed)?;
     for path in &files {
         let place = partial.join(path.strip_prefix(from).unwrap_or(path));
@@ -39,22 +37,68 @@ pub(super) fn copy(from: &Path, to: &Path, except: Option<&str>) -> Result<()> {
     File::open(parent).and_then(|parent| parent.sync_all()).map_err(FixError::io("write", parent))
 }
 
-/// Puts a copy of a directory in the place of another one. An interruption leaves the old or the new directory beside its
-/// place, and a second call finishes.
-pub(super) fn install(copy_of: &Path, place: &Path) -> Result<()> {
-    let (new, old) = (place.with_extension("swarm-doctor"), place.with_extension("left"));
-    if old.exists() {
-        fs::remove_dir_all(&old).map_err(FixError::io("remove", &old))?;
+/// Replaces the contents of a swarm state with those of a copy. The directory itself stays, because it may be a mount point.
+/// After an interruption the engine starts in no swarm, and a second call finishes.
+pub(super) fn install(copy: &Path, place: &Path) -> Result<()> {
+    let new = files(copy).map_err(FixError::io("read", copy))?;
+    let old = directory(place).and_then(|()| files(place)).map_err(FixError::io("read", place))?;
+    ensure_room(copy, size(&new).saturating_sub(size(&old)), place)?;
+    replace_contents(copy, &new, place).map_err(FixError::io("replace", place))
+}
+
+fn replace_contents(copy: &Path, files: &[PathBuf], place: &Path) -> io::Result<()> {
+    let membership = place.join(MEMBERSHIP);
+    let pending = membership.with_extension("partial");
+    if membership.exists() {
+        fs::remove_file(&membership)?;
+        File::open(place)?.sync_all()?;
     }
-    copy(copy_of, &new, None)?;
-    if place.exists() {
-        fs::rename(place, &old).map_err(FixError::io("rename", place))?;
+    clear(place)?;
+    for path in files {
+        let target = place.join(path.strip_prefix(copy).map_err(io::Error::other)?);
+        directory(target.parent().unwrap_or(place))?;
+        // A copy of an interrupted installation may have the pending file.
+        if target != pending {
+            one(path, if target == membership { &pending } else { &target })?;
+        }
     }
-    fs::rename(&new, place).map_err(FixError::io("replace", place))?;
-    let parent = place.parent().unwrap_or(Path::new("/"));
-    File::open(parent).and_then(|parent| parent.sync_all()).map_err(FixError::io("write", parent))?;
-    if old.exists() {
-        fs::remove_dir_all(&old).map_err(FixError::io("remove", &old))?;
+    sync(place)?;
+    if pending.exists() {
+        fs::rename(pending, membership)?;
+    }
+    File::open(place)?.sync_all()?;
+    File::open(place.join(".."))?.sync_all()
+}
+
+fn clear(directory: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if !entry.file_type()?.is_dir() {
+            fs::remove_file(entry.path())?;
+        } else if entry.file_name() != LOST_AND_FOUND {
+            clear(&entry.path())?;
+            match fs::remove_dir(entry.path()) {
+                // The raft log alone can have a disk of its own.
+                Err(error) if error.kind() == io::ErrorKind::ResourceBusy => {}
+                removed => removed?,
+            }
+        }
+    }
+    Ok(())
+}
+
+fn size(files: &[PathBuf]) -> u64 {
+    files.iter().filter_map(|path| Some(path.metadata().ok()?.len())).sum()
+}
+
+fn ensure_room(from: &Path, needed: u64, folder: &Path) -> Result<()> {
+    let room = statvfs(folder).map_err(|error| FixError::io("read", folder)(error.into()))?;
+    let free = room.blocks_available().saturating_mul(room.fragment_size());
+    if free < needed {
+        let (from, folder) = (from.display(), folder.display());
+        return Err(FixError::Refused(format!(
+            "the copy of {from} needs {needed} bytes and {folder} has {free} free"
+        )));
     }
     Ok(())
 }
@@ -92,6 +136,7 @@ fn files(directory: &Path) -> io::Result<Vec<PathBuf>> {
         let entry = entry?;
         let kind = entry.file_type()?;
         match (kind.is_dir(), kind.is_file()) {
+            (true, _) if entry.file_name() == LOST_AND_FOUND => {}
             (true, _) => found.append(&mut files(&entry.path())?),
             (_, true) => found.push(entry.path()),
             // The control socket of the swarm component is created at every start.
@@ -126,8 +171,14 @@ mod tests {
         assert_eq!(fs::metadata(to.join("raft")).unwrap().mode() & 0o777, 0o700);
         assert_eq!(fs::metadata(to.join("state.json")).unwrap().mode() & 0o077, 0);
         fs::write(from.join("state.json"), "[1]").unwrap();
+        let held = fs::File::open(&from).unwrap();
         install(&to, &from).unwrap();
         assert_eq!(fs::read(from.join("state.json")).unwrap(), b"[]");
-        assert!(!directory.path().join("swarm.left").exists());
+        assert!(!from.join("worker").exists());
+        assert_eq!(
+            held.metadata().unwrap().ino(),
+            from.metadata().unwrap().ino(),
+            "a mount point cannot be replaced"
+        );
     }
 }

@@ -1,8 +1,9 @@
 //! This host and its engine.
 
-use super::{Answer, Identity, NeighbourStatus, ServiceManager, System, copy, file, program};
+use super::{Answer, Identity, NeighbourStatus, ServiceManager, System, copy, file, interfaces, program};
 use crate::collect::{self, Engine, Options, Session};
 use crate::fix::error::{FixError, Result};
+use crate::fix::raft;
 use facts::join::Greeting;
 use facts::log::Log;
 use facts::swarm::RaftLog;
@@ -186,6 +187,14 @@ impl System for RealSystem {
         UdpSocket::bind((addr, 0)).is_ok()
     }
 
+    fn interface_addresses(&self, name: &str) -> Vec<IpAddr> {
+        interfaces::addresses(name)
+    }
+
+    fn has_route(&self, to: SocketAddr) -> bool {
+        interfaces::has_route(to)
+    }
+
     fn neighbour(&self, addr: IpAddr) -> io::Result<Option<NeighbourStatus>> {
         let entry = collect::neighbour(addr)?;
         Ok(entry.map(|entry| NeighbourStatus { failed: entry.failed, confirmed: entry.confirmed }))
@@ -300,6 +309,10 @@ impl System for RealSystem {
 
     fn raft_log(&self, state: &Path) -> Result<Option<RaftLog>> {
         collect::raft_log(state).map_err(FixError::io("read the raft log in", state))
+    }
+
+    fn forced_rotations(&self, state: &Path) -> Result<u64> {
+        raft::forced_rotations(state).map_err(FixError::io("read the raft log in", state))
     }
 
     fn engine_log(&self) -> Answer<'_, Option<Log>> {

@@ -408,6 +408,14 @@ impl System for FakeSystem {
         self.state.borrow().addresses.contains(&addr)
     }
 
+    fn interface_addresses(&self, _name: &str) -> Vec<IpAddr> {
+        self.state.borrow().addresses.iter().copied().collect()
+    }
+
+    fn has_route(&self, _to: SocketAddr) -> bool {
+        true
+    }
+
     fn neighbour(&self, _addr: IpAddr) -> io::Result<Option<NeighbourStatus>> {
         Ok(None)
     }
@@ -482,6 +490,10 @@ impl System for FakeSystem {
 
     fn raft_log(&self, _state: &Path) -> Result<Option<RaftLog>> {
         self.see(|_| Some(RaftLog { term: 1, index: 1 }))
+    }
+
+    fn forced_rotations(&self, _state: &Path) -> Result<u64> {
+        self.see(|_| 0)
     }
 
     fn engine_log(&self) -> Answer<'_, Option<Log>> {

@@ -1,0 +1,30 @@
+//! The raft state of a manager as it lies on disk: verifying it, reading what it holds, and preparing a copy for a restore.
+
+mod cipher;
+mod log;
+mod manager;
+mod messages;
+pub(super) mod node_key;
+mod segment;
+mod store;
+#[cfg(test)]
+pub(super) mod tests;
+
+pub(super) use cipher::RaftKeys;
+pub(super) use log::Log;
+pub(super) use manager::SavedManager;
+pub(super) use store::{ObjectKind, Store};
+
+use std::io;
+use std::path::Path;
+
+/// The error for data that is not what its format says.
+pub(super) fn damaged(what: impl Into<String>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, what.into())
+}
+
+/// How often `docker swarm ca --rotate` has run, according to the state of a manager without autolock.
+pub(super) fn forced_rotations(state: &Path) -> io::Result<u64> {
+    let keys = node_key::raft_keys(&node_key::read(state)?)?;
+    Ok(Store::replay(&Log::read(state)?, &keys)?.root_ca.last_forced_rotation)
+}

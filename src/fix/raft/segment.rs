@@ -1,0 +1,85 @@
+//! One file of the raft log: framed records, each with the CRC-32C of all data up to it (etcd `storage/wal`).
+
+use super::damaged;
+use super::messages::Record;
+use crc32c::crc32c_append;
+use prost::Message;
+use std::io::{self, Write};
+
+/// The kinds of records.
+pub(super) const MEMBER: u64 = 1;
+pub(super) const ENTRY: u64 = 2;
+pub(super) const HARD_STATE: u64 = 3;
+pub(super) const CHECKSUM: u64 = 4;
+pub(super) const SNAPSHOT_MARK: u64 = 5;
+
+/// The size of the field that gives the length of a record. Records are padded to a multiple of it.
+const FRAME: usize = 8;
+/// The most bytes that come before the data of a record.
+const RECORD_HEAD: usize = 16;
+/// What a disk writes completely or not at all.
+const SECTOR: usize = 512;
+
+/// The verified records of a file, and the number of bytes that they take. `crc` is carried from one file to the next.
+pub(super) fn read(bytes: &[u8], crc: &mut u32) -> io::Result<(Vec<Record>, usize)> {
+    let (mut records, mut offset) = (Vec::new(), 0);
+    // The engine allocates the file in advance, so it ends in zeros.
+    let written = without_trailing_zeros(bytes);
+    while offset < written {
+        let broken = |how: &str| damaged(format!("the record at byte {offset} {how}"));
+        let body = framed(&bytes[offset..]).ok_or_else(|| broken("has a wrong length"))?;
+        let end = offset + FRAME + body.len();
+        // A crash in the middle of a write leaves the last sectors empty. Such a record was never acknowledged.
+        let is_torn = written.next_multiple_of(SECTOR) < end;
+        let record = match Record::decode(body) {
+            Ok(record) => record,
+            Err(_) if is_torn && written <= offset + FRAME + RECORD_HEAD => break,
+            Err(_) => return Err(broken("cannot be decoded")),
+        };
+        // The first file continues the checksum of files that the engine has deleted.
+        let starts_chain = record.kind == CHECKSUM && *crc == 0;
+        if !starts_chain && record.crc != crc32c_append(*crc, &record.data) {
+            if is_torn {
+                break;
+            }
+            return Err(broken("has a wrong checksum"));
+        }
+        *crc = record.crc;
+        records.push(record);
+        offset = end.next_multiple_of(FRAME);
+    }
+    Ok((records, offset))
+}
+
+/// Appends a record to a file.
+pub(super) fn write(out: &mut impl Write, kind: u64, data: Vec<u8>, crc: &mut u32) -> io::Result<()> {
+    *crc = crc32c_append(*crc, &data);
+    let mut body = Record { kind, crc: *crc, data }.encode_to_vec();
+    out.write_all(&frame(body.len()).to_le_bytes())?;
+    body.resize(body.len().next_multiple_of(FRAME), 0);
+    out.write_all(&body)
+}
+
+/// The length of a record, with that of its padding in the highest byte.
+fn frame(length: usize) -> u64 {
+    match length.next_multiple_of(FRAME) - length {
+        0 => length as u64,
+        padding => length as u64 | (0x80 | padding as u64) << 56,
+    }
+}
+
+/// The record at the start of these bytes, without its frame and padding.
+fn framed(bytes: &[u8]) -> Option<&[u8]> {
+    let (head, rest) = bytes.split_first_chunk::<FRAME>()?;
+    let head = u64::from_le_bytes(*head);
+    let length = usize::try_from(head & ((1 << 56) - 1)).ok()?;
+    let fits = length > 0 && head == frame(length) && length.next_multiple_of(FRAME) <= rest.len();
+    fits.then(|| &rest[..length])
+}
+
+fn without_trailing_zeros(mut bytes: &[u8]) -> usize {
+    while let Some(shorter) = bytes.strip_suffix(&[0; 4096]) {
+        bytes = shorter;
+    }
+    bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)
+}
