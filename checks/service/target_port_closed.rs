@@ -1,5 +1,6 @@
 use crate::model::tasks::task_slots::seconds_since;
 use crate::paths::listening::{Deaf, deaf, listen_everywhere, owner, shown, sockets};
+use crate::port_option::{in_mesh, ports_of};
 use crate::{
     Confidence, Evidence, Findings, Instruction, Judged, Remedy, ServiceChange, Severity, Step, Subject,
     Target, View,
@@ -54,12 +55,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .iter()
             .flat_map(|it| &it.ports)
             .filter(|port| mesh_addr.is_some() && port.service == container.service_name);
-        let of_mesh = of_mesh.map(|it| PublishedPort {
-            protocol: Some(Protocol::Tcp),
-            published: it.published,
-            target: it.target,
-            ingress: true,
-        });
+        let of_mesh = of_mesh.map(in_mesh);
         for port in of_mesh.chain(container.ports.iter().cloned()) {
             // All tasks of a service behave alike, so one finding covers them.
             let key = (&container.service_name, port.published, port.target);
@@ -145,7 +141,7 @@ fn judge(
             let is_taken =
                 |own: &u16| specification().is_some_and(|it| it.ports.iter().any(|it| it.target == *own));
             let to = ports.iter().copied().min_by_key(is_taken).unwrap_or(*target);
-            let change = ServiceChange::retarget(port, to, &crate::port_option::ports_of(service, view));
+            let change = ServiceChange::retarget(port, to, &ports_of(service, view));
             let text = "publish the port on which the program listens, or let the program listen on the published one";
             let step = Step::update(
                 service,

@@ -28,7 +28,7 @@ fn another_port_with_the_same_target_is_published_again() {
         let mut snapshot = snapshot(&format!("{check}/fires"));
         if snapshot.services.get().is_ok() {
             for service in seen(&mut snapshot.services) {
-                let twin = service.ports.first().map(|port| PublishedPort { published: 18002, ..*port });
+                let twin = service.ports.last().map(|port| PublishedPort { published: 18002, ..*port });
                 service.ports.extend(twin);
             }
         }
