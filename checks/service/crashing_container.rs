@@ -1,7 +1,7 @@
 use crate::catalogue::{Kind, shows};
 use crate::model::tasks::last_words::{exited, explained, last_lines, last_words};
 use crate::steps::Writer;
-use crate::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
+use crate::{Condition, Confidence, Evidence, Finding, Findings, Judged, Subject, Target, View};
 use facts::Host;
 use facts::log::Line;
 use std::collections::BTreeMap;
@@ -80,6 +80,15 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         });
     }
     Ok(())
+}
+
+/// Drops what the log of a worker says about services that the managers no longer have. A worker alone cannot know.
+pub fn drop_removed_services(found: &mut Vec<Finding>, snapshot: &facts::Snapshot) {
+    let Ok(services) = snapshot.services.get() else { return };
+    let is_removed = |place: &Subject| matches!(place, Subject::Service(name) if services.iter().all(|service| service.name != *name));
+    found.retain(|finding| {
+        !(finding.role.shows.contains(&Condition::Containers) && finding.places().any(is_removed))
+    });
 }
 
 /// Whether the engine reports the end of a program, or that a health check ended it.

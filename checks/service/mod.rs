@@ -77,3 +77,5 @@ pub const CHECKS: &[&BuiltIn] = &[
     &unbalanced::CHECK,
     &update_conflict::CHECK,
 ];
+
+pub use crashing_container::drop_removed_services;

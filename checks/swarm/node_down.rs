@@ -2,7 +2,7 @@ use crate::model::members::node_entries::{is_promoted, replacement};
 use crate::phrase::joined;
 use crate::remedies::remove_node::remove_node;
 use crate::remedy::shell_quote;
-use crate::{Evidence, Findings, Judged, Severity, Subject, Target, View};
+use crate::{Evidence, Finding, Findings, Judged, Severity, Subject, Target, View};
 use facts::link::{Attempt, Outcome};
 use facts::swarm::{Node, NodeState};
 use facts::{Host, NodeName};
@@ -78,7 +78,8 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let role = if node.manager.is_some() { "manager" } else { "worker" };
     if let Some(host) = examined(node, view) {
-        report_without_session(role, host, first, out);
+        report_without_session(role, host, first, out)
+            .also_affects_all(cut_off_manager(nodes, view).map(Subject::Node));
         return Ok(());
     }
     let message = if node.message.is_empty() { "no heartbeat" } else { &node.message };
@@ -138,10 +139,15 @@ fn examined<'a>(node: &Node, view: &'a View<'_>) -> Option<&'a Host> {
 }
 
 /// The engine runs, and the agent in it has no session with the managers. The agent of the leader needs one as well.
-fn report_without_session(role: &str, host: &Host, first: Evidence, out: &mut Findings<'_>) {
+fn report_without_session<'f>(
+    role: &str,
+    host: &Host,
+    first: Evidence,
+    out: &'f mut Findings<'_>,
+) -> &'f mut Finding {
     let node = &host.name;
     let summary = format!("{role} {node} is listed as down while its engine runs: its agent has no session");
-    out.report(Subject::Node(node.clone()), summary, first).remedy(remedy!("swarm/restart-agent", host));
+    out.report(Subject::Node(node.clone()), summary, first).remedy(remedy!("swarm/restart-agent", host))
 }
 
 /// The labels of the stale entry that the present entry does not have, as `key=value`.
@@ -153,7 +159,9 @@ fn lost_labels(old: &Node, present: &Node) -> Vec<String> {
 /// The manager that was examined, where every other node is down, and accepts connections or was left behind with an address that
 /// the manager no longer has: the nodes have nothing in common but this manager and the path to it.
 fn cut_off_manager(nodes: &[Node], view: &View<'_>) -> Option<NodeName> {
-    let [host] = view.snapshot.hosts.as_slice() else { return None };
+    let is_manager =
+        |host: &&Host| view.node_of(host).ok().flatten().is_some_and(|node| node.manager.is_some());
+    let host = view.snapshot.hosts.iter().find(is_manager)?;
     let own = view.node_of(host).ok().flatten()?;
     let others = || nodes.iter().filter(|node| node.id != own.id);
     if !others().all(|node| node.state == NodeState::Down && node.manager.is_none()) {

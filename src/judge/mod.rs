@@ -246,6 +246,7 @@ fn concluded(
         let asked = asked && policy.selection.asks(out.meta);
         judged.push((out, asked, took));
     }
+    checks::service::drop_removed_services(&mut found, snapshot);
     checks::engine::name_in_effects(&mut found, snapshot);
     checks::fit_remedies(&mut found, snapshot);
     found.iter_mut().for_each(|finding| finding.withhold(&withheld, snapshot));

@@ -188,3 +188,44 @@ fn shared_ids_and_different_kernels_are_named() {
     ];
     assert_eq!(facts, expected);
 }
+
+/// The checks of the root causes, without the lack of IPVS in the kernel of the lab.
+fn causes(bundles: [Bundle; 2]) -> Vec<String> {
+    let members = bundles.into_iter().map(Member::of).collect();
+    let (_, diagnosis) = swarm_doctor::examine::together(members, &Policy::default()).unwrap();
+    diagnosis
+        .findings
+        .iter()
+        .map(|cause| cause.finding.check.to_string())
+        .filter(|check| check != "host/ipvs-missing")
+        .collect()
+}
+
+#[test]
+fn a_worker_that_a_moved_manager_left_behind_is_a_consequence() {
+    let [manager, worker] =
+        ["node1", "node2"].map(|node| folder_bundle(&fixtures().join("healthy/one-manager").join(node)));
+    let moved = edited(&manager, "host/interfaces.json", |all| {
+        *all = serde_json::from_str(&all.to_string().replace("\"192.0.2.1\"", "\"192.0.2.11\"")).unwrap();
+    });
+    let moved = edited(&moved, "engine/nodes.json", |nodes| {
+        for worker in nodes.as_array_mut().unwrap().iter_mut().filter(|node| node["Spec"]["Role"] == "worker")
+        {
+            worker["Status"]["State"] = "down".into();
+        }
+    });
+    let causes = causes([moved, worker]);
+    assert!(
+        causes[0] == "swarm/stale-advertise-addr" && !causes.contains(&"swarm/node-down".into()),
+        "{causes:?}"
+    );
+}
+
+#[test]
+fn the_exits_of_a_removed_service_are_no_error() {
+    let check = "service/crashing-container";
+    let worker = crate::support::scenario(check, &fixtures().join(check).join("fires")).bundle;
+    let manager = folder_bundle(&fixtures().join("healthy/one-manager/node1"));
+    let manager = edited(&manager, "engine/services.json", |services| *services = json!([]));
+    assert!(!causes([manager, worker]).contains(&check.to_owned()));
+}
