@@ -4,6 +4,7 @@ use crate::app::Apps;
 use crate::balancer::Sandbox;
 use crate::bundle::{Artifact, Bundle};
 use crate::connection::Client;
+use crate::connection::request::Request;
 use crate::container::{Container, HostsFile, ResolvConf};
 use crate::engine::{DaemonJson, EngineProcess, EngineService, Info, Ping, ServiceManager, Version};
 use crate::events::Events;
@@ -268,6 +269,8 @@ declare! {
         gossip_clients: BTreeSet<IpAddr> = GossipClients(Conntrack, "host/gossip-clients.json", Stored::json);
         /// The swarm that it would join, for `preflight --join`.
         join: Join = Join(Join, "join.json", Stored::json);
+        /// The request of `why URL`.
+        request: Request = Request(Connections, "request.json", Stored::json);
         /// Captured packets, with `--listen`.
         gossip_capture: GossipCapture = GossipCapture(GossipCapture, "gossip-capture.json", Stored::json);
         /// The answers of programs that are checks.

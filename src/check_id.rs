@@ -30,7 +30,8 @@ impl Resolved {
 
 /// The check of an id, or of an old id.
 pub fn exact(text: &str, catalogue: &Catalogue) -> Result<Resolved, String> {
-    let of_changes = || checks::what_if::metas().chain([&checks::interrupted_fix::META]);
+    let of_changes =
+        || checks::what_if::metas().chain([&checks::interrupted_fix::META, &checks::why::REQUEST_FAILED]);
     let by_id = |id: &str| catalogue.metas().chain(of_changes()).find(|meta| meta.id == id);
     if let Some(meta) = by_id(text) {
         return Ok(Resolved { meta, old: None });

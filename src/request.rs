@@ -96,6 +96,7 @@ pub(crate) fn options(source: &Source, asked: Asked) -> Result<Options, Expected
         join: asked.join,
         apps: source.apps.iter().map(|app| (app.service.clone(), app.program.clone())).collect(),
         connections: source.connections.clone(),
+        request: source.request.clone(),
         stack: asked.stack,
         programs: Vec::new(),
     })

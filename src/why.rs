@@ -9,7 +9,7 @@ use crate::request::Asked;
 use crate::spelling::hint;
 use crate::{examine, fleet};
 use checks::conditions::Graph;
-use checks::why::{Answer, Hop, Question, State};
+use checks::why::{Answer, Hop, Question, Sent, State};
 use checks::{Finding, View};
 use facts::connection::Connection;
 use facts::{NodeName, Snapshot};
@@ -25,6 +25,8 @@ pub struct Explanation {
     pub causes: Vec<Cause>,
     /// The nodes on which more can be seen.
     pub elsewhere: Vec<NodeName>,
+    /// What the hops do not show, as a sentence.
+    pub note: Option<String>,
 }
 
 impl Explanation {
@@ -47,8 +49,12 @@ impl Explanation {
 pub(crate) async fn why(why: &Why) -> Result<Explanation, ExpectedError> {
     let question = Question::of(&why.subject, why.target.as_deref()).map_err(ExpectedError::usage)?;
     let mut source = why.source.clone();
-    if let Question::Connection { client, host, port } = question {
-        source.connections.push(Connection { client, host, port });
+    match question {
+        Question::Connection { client, host, port } => {
+            source.connections.push(Connection { client, host, port })
+        }
+        Question::Url(url) => source.request = (!why.no_request).then_some(url),
+        Question::Name(_) | Question::Port(_) => {}
     }
     // A finding that a gate ignores is still the answer.
     let policy = Policy::default();
@@ -86,14 +92,16 @@ pub fn explain(
     let metas = checks::built_in().map(|check| &check.meta);
     let open: Vec<_> =
         metas.filter(|meta| diagnosis.open().any(|verdict| verdict.check == meta.id)).collect();
+    let (sent, note) = requests(&question, snapshot);
     let Answer { mut hops, found: mut own, mut related, elsewhere } =
-        checks::why::answer(&question, &View::of(snapshot), &found, &open).map_err(|unknown| {
+        checks::why::answer(&question, &View::of(snapshot), &found, &open, &sent).map_err(|unknown| {
             let hint = hint(&unknown.name, unknown.known.iter().map(String::as_str));
             ExpectedError::usage(format!(
                 "there is no service, stack, container or node {:?}{hint}",
                 unknown.name
             ))
         })?;
+    checks::fit_remedies(&mut own, snapshot);
     let withheld = facts::hidden::withheld_on(&[snapshot]);
     own.iter_mut().for_each(|finding| finding.withhold(&withheld, snapshot));
     for text in hops.iter_mut().flat_map(|hop| [&mut hop.what, &mut hop.detail]) {
@@ -116,5 +124,29 @@ pub fn explain(
     causes.extend(diagnosis.findings.iter().filter(is_related).cloned());
     causes.sort_by_key(|cause| std::cmp::Reverse(cause.finding.severity));
     let question = [subject].into_iter().chain(target).map(checks::shell_quote).collect::<Vec<_>>().join(" ");
-    Ok(Explanation { question, hops, causes, elsewhere: elsewhere.into_iter().collect() })
+    Ok(Explanation { question, hops, causes, elsewhere: elsewhere.into_iter().collect(), note })
+}
+
+/// The requests that were sent for the question, or else a note that none was.
+fn requests<'a>(question: &Question, snapshot: &'a Snapshot) -> (Vec<Sent<'a>>, Option<String>) {
+    let url = match question {
+        Question::Url(url) => url,
+        Question::Port(_) => {
+            return (Vec::new(), Some("No request was sent. For a web site, ask with its URL.".to_owned()));
+        }
+        Question::Name(_) | Question::Connection { .. } => return (Vec::new(), None),
+    };
+    let digest = crate::sha256::of(url.to_string());
+    let (mut sent, mut reason) = (Vec::new(), String::new());
+    for from in &snapshot.hosts {
+        match from.request.get() {
+            Ok(request) if request.digest == digest => sent.push(Sent { from, request }),
+            Err(gap) if !matches!(gap.why, facts::Why::NotAsked { .. }) => reason = format!(" ({})", gap.why),
+            _ => {}
+        }
+    }
+    let note = sent
+        .is_empty()
+        .then(|| format!("No request was sent{reason}, so an HTTP or TLS error would not show."));
+    (sent, note)
 }

@@ -7,6 +7,7 @@ use crate::paths::listening::deaf;
 use crate::paths::{Caller, Fault, Server, Trace, report};
 use crate::{Condition, Findings};
 use facts::connection::{Dependency, Origin};
+use facts::link::Outcome;
 use std::collections::BTreeSet;
 
 impl<'a, 'v> Asking<'a, 'v> {
@@ -124,7 +125,10 @@ impl<'a, 'v> Asking<'a, 'v> {
                 self.hop(State::Broken, listens, "connection refused");
                 self.answer.elsewhere.extend(task.node.clone());
             }
-            _ if accepts || trace.connects().next().is_some() => self.hop(State::Holds, listens, ""),
+            _ if accepts => self.hop(State::Holds, listens, "its socket was seen"),
+            _ if trace.connects().any(|connect| connect.outcome == Outcome::Open) => {
+                self.hop(State::Holds, listens, "a probe connects")
+            }
             _ => self.not_examined(listens, &server.instances),
         }
         if let Some((network, (_, node))) = server.network.zip(caller.container) {
@@ -150,7 +154,18 @@ impl<'a, 'v> Asking<'a, 'v> {
                     let summary = self.explain(&trace);
                     self.hop(State::Broken, what, summary);
                 }
-                None if trace.resolved().is_some() => self.hop(State::Holds, what, ""),
+                None if trace.connects().any(|connect| connect.outcome == Outcome::Open) => {
+                    self.hop(State::Holds, what, "a probe connects")
+                }
+                // Without a port there was nothing to connect to.
+                None if trace.dependency.port.is_none() && trace.resolved().is_some() => {
+                    let addrs = trace.resolved().map(listed).unwrap_or_default();
+                    self.hop(
+                        State::Holds,
+                        format!("{} resolves {}", caller.name, trace.dependency),
+                        format!("to {addrs}"),
+                    );
+                }
                 None if is_other => self.unprobed(what, caller),
                 _ => {}
             }
@@ -158,7 +173,7 @@ impl<'a, 'v> Asking<'a, 'v> {
     }
 
     /// Notes the finding for a broken trace; returns its summary.
-    fn explain(&mut self, trace: &Trace<'a, '_>) -> String {
+    pub(super) fn explain(&mut self, trace: &Trace<'a, '_>) -> String {
         let check = crate::built_in().find(|check| check.meta.role.shows.contains(&Condition::Reach));
         let Some((fault, check)) = trace.fault.as_ref().zip(check) else { return String::new() };
         let finding = report(trace, fault, self.view, &mut Findings::of(&check.meta)).clone();

@@ -2,15 +2,18 @@
 
 mod app;
 mod balancer;
+mod blame;
 mod connection;
 mod node;
 mod question;
+mod request;
 mod route;
 mod service;
 
+pub use blame::REQUEST_FAILED;
 pub use question::Question;
+pub use request::Sent;
 
-use crate::paths::listening::shown;
 use crate::paths::{Caller, callers};
 use crate::{Condition, Finding, Meta, Severity, Subject, View};
 use facts::NodeName;
@@ -70,23 +73,25 @@ struct Asking<'a, 'v> {
     answer: Answer,
 }
 
-/// Answers a question from a run: its facts, its findings, and the checks that it could not complete.
+/// Answers a question from a run: its facts, its findings, the checks that it could not complete, and the requests that it sent.
 ///
 /// # Errors
 /// If the question names no service, stack, container or node.
-pub fn answer(
+pub fn answer<'a>(
     question: &Question,
-    view: &View<'_>,
+    view: &View<'a>,
     found: &[Finding],
     open: &[&Meta],
+    sent: &[Sent<'a>],
 ) -> Result<Answer, Unknown> {
     let callers = callers(view, |_, _| ());
     let mut asking = Asking { view, callers: &callers, found, open, answer: Answer::default() };
     match question {
         Question::Name(name) => asking.name(name)?,
         Question::Connection { client, host, port } => asking.connection(client, host, *port)?,
-        Question::Port(port) => drop(asking.port(*port)),
-        Question::Url { host, port, path } => asking.url(host, *port, path),
+        Question::Port(port) => asking.behind_port(*port),
+        Question::Url(url) if sent.is_empty() => asking.url(&url.host, url.port, &url.path),
+        Question::Url(url) => asking.requested(url, sent),
     }
     Ok(asking.answer)
 }
@@ -103,21 +108,25 @@ impl Asking<'_, '_> {
         related.rev().max_by_key(|it| it.severity).map(|it| (it.severity, it.summary.clone()))
     }
 
-    /// A hop that holds unless a finding breaks one of its conditions, or a check of them is incomplete.
+    /// A hop for some conditions. A finding breaks it, and it holds only by an observation: with neither, there is no hop.
     fn of_conditions(
         &mut self,
         what: &str,
         is_it: impl Fn(Condition) -> bool,
         place: impl Fn(&Finding) -> bool,
+        observed: Option<(State, String)>,
     ) {
         let broken = self.relate(|finding| {
             finding.role.broken().any(|it| is_it(it) && finding.breaks(it)) && place(finding)
         });
         let open = self.open.iter().find(|check| check.role.broken().any(&is_it));
-        match (broken, open) {
-            (Some((_, summary)), _) => self.hop(State::Broken, what, summary),
-            (None, Some(check)) => self.hop(State::Unknown, what, format!("{} is incomplete", check.id)),
-            (None, None) => self.hop(State::Holds, what, ""),
+        match (broken, open, observed) {
+            (Some((_, summary)), ..) | (None, _, Some((State::Broken, summary))) => {
+                self.hop(State::Broken, what, summary)
+            }
+            (None, Some(check), _) => self.hop(State::Unknown, what, format!("{} is incomplete", check.id)),
+            (None, None, Some((state, detail))) => self.hop(state, what, detail),
+            (None, None, None) => {}
         }
     }
 
@@ -132,7 +141,7 @@ impl Asking<'_, '_> {
         } else if let Some(caller) = self.caller(name) {
             self.runs_here(caller);
             if let Some((client, _)) = caller.container {
-                self.hop(State::Holds, format!("{} has sockets", caller.name), shown(&client.listeners));
+                self.sockets(caller.name, &client.listeners);
             }
             self.app(caller.name);
             self.dependencies(caller);
@@ -161,6 +170,7 @@ impl Asking<'_, '_> {
                     "the managers answer",
                     |it| matches!(it, Condition::Engine | Condition::Quorum),
                     |_| true,
+                    None,
                 );
                 return Ok(());
             }

@@ -1,6 +1,7 @@
 //! The forms of a question.
 
 use facts::connection::host_and_port;
+use facts::connection::request::Url;
 
 /// What the user asks about.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,14 +20,7 @@ pub enum Question {
     /// A published port.
     Port(u16),
     /// A request through a proxy.
-    Url {
-        /// The host name in the request.
-        host: String,
-        /// The published port.
-        port: u16,
-        /// The path.
-        path: String,
-    },
+    Url(Url),
 }
 
 impl Question {
@@ -48,11 +42,7 @@ impl Question {
             return port.map(Self::Port).ok_or_else(|| format!("{first:?} is no port; write :1 to :65535"));
         }
         match first.split_once("://") {
-            Some(("http" | "https", rest)) => {
-                let (host, port) = address(first)?;
-                let path = rest.find('/').map_or("/", |at| &rest[at..]).to_owned();
-                Ok(Self::Url { host: host.to_ascii_lowercase(), port: port.unwrap_or(80), path })
-            }
+            Some(("http" | "https", _)) => first.parse().map(Self::Url),
             Some(_) => {
                 Err(format!("{first:?} is no http or https URL; name the client too: why CLIENT {first}"))
             }
@@ -69,7 +59,12 @@ mod tests {
     #[test]
     fn each_form_is_read_and_others_are_refused() {
         assert_eq!(Question::of(":443", None), Ok(Question::Port(443)));
-        let url = Question::Url { host: "shop.example".into(), port: 443, path: "/api".into() };
+        let url = Question::Url(super::Url {
+            tls: true,
+            host: "shop.example".into(),
+            port: 443,
+            path: "/api".into(),
+        });
         assert_eq!(Question::of("https://Shop.example/api", None), Ok(url));
         let connection = Question::Connection { client: "web".into(), host: "db".into(), port: Some(5432) };
         assert_eq!(Question::of("web", Some("postgres://db")), Ok(connection));

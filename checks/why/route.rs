@@ -3,7 +3,8 @@
 use super::{Asking, State, is_about};
 use crate::Condition;
 use crate::model::apps::traefik_rule::values;
-use crate::paths::Server;
+use crate::paths::{Server, listening};
+use facts::NodeName;
 use facts::connection::Origin;
 use facts::host::Protocol;
 use facts::service::{Service, base_name};
@@ -22,6 +23,14 @@ impl<'a> Asking<'a, '_> {
         let publishes =
             |service: &'a Service| Some((service, service.ports.iter().find(|it| it.published == number)?));
         let Some((service, port)) = services.value.iter().find_map(publishes) else {
+            if let Some((node, program)) = self.program_with_port(number) {
+                self.hop(
+                    State::Holds,
+                    format!("port {number} is open"),
+                    format!("{program} listens on {node}, outside the swarm"),
+                );
+                return None;
+            }
             let inside = services
                 .iter()
                 .find_map(|it| Some((it, it.ports.iter().find(|port| port.target == number)?)));
@@ -43,6 +52,24 @@ impl<'a> Asking<'a, '_> {
         Some(service)
     }
 
+    /// The program on an examined host that has the port.
+    fn program_with_port(&self, port: u16) -> Option<(&'a NodeName, &'a str)> {
+        self.view.snapshot.hosts.iter().find_map(|host| {
+            let listeners = host.listeners.items();
+            listening::sockets(listeners).find(|socket| socket.port == port && !socket.addr.is_loopback())?;
+            let program = listening::owner(listeners, port);
+            Some((&host.name, if program.is_empty() { "a program" } else { program }))
+        })
+    }
+
+    /// The port, and what the service behind it forwards to or needs.
+    pub(super) fn behind_port(&mut self, number: u16) {
+        if let Some(caller) = self.port(number).and_then(|service| self.caller(&service.name)) {
+            self.dependencies(caller);
+        }
+    }
+
+    /// The route of a URL by the settings alone.
     pub(super) fn url(&mut self, host: &str, port: u16, path: &str) {
         let Some(proxy) = self.port(port) else { return };
         let Some(caller) = self.caller(&proxy.name) else { return };
@@ -59,7 +86,8 @@ impl<'a> Asking<'a, '_> {
             };
             let is_of_route =
                 |finding: &crate::Finding| is_about(finding, &service.name) || is_about(finding, &proxy.name);
-            self.of_conditions(&what, |it| it == Condition::Proxy, is_of_route);
+            let observed = Some((State::Holds, format!("a label of {} has a rule for it", service.name)));
+            self.of_conditions(&what, |it| it == Condition::Proxy, is_of_route, observed);
             return self.follow(caller, &service.name, service.traefik_port().map(|(_, port)| port));
         }
         let upstreams = caller.dependencies.iter().filter_map(|it| match &it.origin {

@@ -7,7 +7,7 @@ use crate::paths::{Instance, Server};
 use crate::placement::has_to_run;
 use crate::{Condition, Severity};
 use facts::NodeName;
-use facts::host::Protocol;
+use facts::host::{Listener, Protocol};
 use facts::service::{PublishedPort, Service};
 use std::collections::BTreeSet;
 
@@ -24,11 +24,7 @@ impl<'a> Asking<'a, '_> {
         if let Some(netns) =
             server.instances.iter().find_map(|it| it.netns).filter(|_| service.ports.is_empty())
         {
-            self.hop(
-                State::Holds,
-                format!("{} has sockets", service.name),
-                listening::shown(&netns.listeners),
-            );
+            self.sockets(&service.name, &netns.listeners);
         }
         self.app(&service.name);
         let before = self.answer.hops.iter().filter(|hop| hop.state == State::Broken).count();
@@ -39,6 +35,16 @@ impl<'a> Asking<'a, '_> {
             self.relate(|it| is_about(it, &service.name)).filter(|_| !is_explained)
         {
             self.hop(State::Broken, format!("{} works", service.name), summary);
+        }
+    }
+
+    /// Where a program listens. One without a socket may be no server, and gets no hop.
+    pub(super) fn sockets(&mut self, name: &str, listeners: &[Listener]) {
+        let (what, shown) = (format!("{name} has sockets"), listening::shown(listeners));
+        if listening::sockets(listeners).any(|socket| !socket.addr.is_loopback()) {
+            self.hop(State::Holds, what, shown);
+        } else if listening::sockets(listeners).next().is_some() {
+            self.hop(State::Unknown, what, format!("only {shown}, which no other container reaches"));
         }
     }
 
@@ -62,8 +68,24 @@ impl<'a> Asking<'a, '_> {
             many => format!(", on {many} nodes"),
         };
         let is_job = server.service.is_some_and(|it| it.job);
-        let state = if running >= wanted && (running > 0 || is_job) { State::Holds } else { State::Broken };
-        self.hop(state, what, format!("{running} of {wanted} tasks{on}"));
+        // Between two exits, a task that keeps crashing is listed as running.
+        let crashes = self.found.iter().any(|finding| {
+            finding.severity == Severity::Error
+                && finding.role.shows.contains(&Condition::Running)
+                && is_about(finding, server.name)
+        });
+        let (state, but) = match running >= wanted && (running > 0 || is_job) {
+            false => (State::Broken, String::new()),
+            true if crashes => (State::Broken, ", but they keep exiting".to_owned()),
+            true => match self.view.snapshot.nodes.get() {
+                // A task on a node that is down stays listed as running, too.
+                Err(gap) if gap.why.leaves_open() => {
+                    (State::Unknown, format!(", but the list of nodes: {}", gap.why))
+                }
+                _ => (State::Holds, String::new()),
+            },
+        };
+        self.hop(state, what, format!("{running} of {wanted} tasks{on}{but}"));
         if state == State::Broken {
             self.relate(|it| is_about(it, server.name));
         }
@@ -87,7 +109,7 @@ impl<'a> Asking<'a, '_> {
                     | Backends
             )
         };
-        self.of_conditions("the routing mesh works", of_mesh, |_| true);
+        self.of_conditions("the routing mesh works", of_mesh, |_| true, None);
     }
 
     /// Whether the tasks listen where a published port leads.

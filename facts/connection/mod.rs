@@ -6,6 +6,7 @@ mod errors;
 mod files;
 mod output;
 mod proxy;
+pub mod request;
 mod settings;
 mod traefik;
 

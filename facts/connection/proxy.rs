@@ -1,10 +1,10 @@
 //! The upstream servers in the configuration of a proxy.
 
-use super::address::Address;
+use super::address::{Address, is_host};
 use super::{Dependency, FileLine, Origin};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A proxy whose configuration is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -68,6 +68,12 @@ pub fn includes(proxy: Proxy, text: &str) -> Vec<&str> {
     statements(proxy, text).filter_map(included).collect()
 }
 
+/// `$api` and 8000 for `http://$api:8000/v1`, which is how nginx is made to resolve a name again and again.
+fn variable_with_port(server: &str) -> Option<(&str, u16)> {
+    let (variable, rest) = server.rsplit("://").next()?.split_once(':')?;
+    Some((variable, rest.split(['/', '$']).next()?.parse().ok()?))
+}
+
 /// The upstream servers in the files of one proxy, each given with its path.
 pub fn upstreams(proxy: Proxy, files: &[(String, String)]) -> Vec<Dependency> {
     // The name of a group of servers is no host.
@@ -79,6 +85,8 @@ pub fn upstreams(proxy: Proxy, files: &[(String, String)]) -> Vec<Dependency> {
     for (path, text) in files {
         let mut sites: Vec<String> = Vec::new();
         let before = found.len();
+        // The variables of nginx that hold only a host, each with its line.
+        let mut hosts = BTreeMap::new();
         for (line, words) in statements(proxy, text) {
             let servers: &[&str] = match (proxy, words.as_slice()) {
                 (Proxy::Nginx, ["server" | "server{" | "upstream", .., "{"] | ["server{"]) => {
@@ -96,6 +104,10 @@ pub fn upstreams(proxy: Proxy, files: &[(String, String)]) -> Vec<Dependency> {
                     ["proxy_pass" | "fastcgi_pass" | "uwsgi_pass" | "grpc_pass" | "server", server, ..],
                 ) => std::slice::from_ref(server),
                 (Proxy::Nginx, ["set", _, value]) if value.contains(':') => std::slice::from_ref(value),
+                (Proxy::Nginx, ["set", variable, host]) => {
+                    hosts.insert(*variable, (*host, line));
+                    &[]
+                }
                 (Proxy::Caddy, ["reverse_proxy" | "php_fastcgi" | "to", servers @ ..]) => servers,
                 (Proxy::Caddy, [names @ .., "{"]) if names.iter().any(|name| name.contains('.')) => {
                     let hosts = names.iter().filter_map(|name| Address::of(name.trim_end_matches(',')));
@@ -116,6 +128,14 @@ pub fn upstreams(proxy: Proxy, files: &[(String, String)]) -> Vec<Dependency> {
                 }
                 _ => &[],
             };
+            for (variable, port) in servers.iter().filter_map(|server| variable_with_port(server)) {
+                if let Some((host, set_in)) = hosts.get(variable).filter(|(host, _)| is_host(host)) {
+                    let at = FileLine::new(path, *set_in, host);
+                    let origin =
+                        Origin::File { proxy: Some(proxy), at, port_line: Some(line), sites: sites.clone() };
+                    found.push(Dependency::new(host, Some(port), origin));
+                }
+            }
             // `http://api:80$request_uri`.
             let fixed =
                 servers.iter().filter(|it| !it.starts_with('@')).filter_map(|it| it.split('$').next());

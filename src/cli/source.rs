@@ -73,6 +73,9 @@ pub struct Source {
     /// For a bundle that `why` is to answer from. Repeatable.
     #[arg(long = "connect", value_name = "CLIENT=NAME:PORT", hide_short_help = true)]
     pub connections: Vec<facts::connection::Connection>,
+    /// The URL for which `why` has each node send a request
+    #[arg(long, value_name = "URL", hide = true)]
+    pub request: Option<facts::connection::request::Url>,
 }
 
 /// A service and the program that it runs.

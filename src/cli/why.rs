@@ -13,6 +13,9 @@ pub struct Why {
     /// What the service or container connects to
     #[arg(value_name = "NAME:PORT")]
     pub target: Option<String>,
+    /// For a URL, send no request and judge by the settings
+    #[arg(long)]
+    pub no_request: bool,
     /// Where facts are collected from.
     #[command(flatten)]
     pub source: Source,

@@ -42,6 +42,7 @@ mod tls;
 use crate::redact::redacted;
 use facts::artifact::{self, Id};
 use facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest};
+use facts::connection::request::{Request, Url};
 use facts::link::Peer;
 use facts::{Fact, Need, NodeName, Snapshot, Timestamp, Why};
 use futures_util::future::{join, join_all};
@@ -108,6 +109,8 @@ pub struct Options {
     pub apps: std::collections::BTreeMap<String, String>,
     /// The connections that the user asks about.
     pub connections: Vec<facts::connection::Connection>,
+    /// The URL to send a request for.
+    pub request: Option<Url>,
     /// The stack to deploy, for `preflight --stack`.
     pub stack: Option<StackFile>,
     /// The programs that are checks.
@@ -128,6 +131,7 @@ pub struct Session {
     kept: Vec<OnceCell<Vec<Artifact>>>,
     engine: OnceCell<Result<engine_api::Engine, Why>>,
     foreign: OnceLock<Foreign>,
+    request: OnceCell<Result<Request, Why>>,
     secrets: secrets::KnownSecrets,
     /// The nodes to probe, and those that are not probed because the swarm is large.
     peers: OnceCell<(Vec<Peer>, Vec<Peer>)>,
@@ -217,6 +221,7 @@ impl Session {
             kept,
             engine: OnceCell::new(),
             foreign: OnceLock::new(),
+            request: OnceCell::new(),
             secrets: secrets::KnownSecrets::default(),
             peers: OnceCell::new(),
         }
@@ -230,6 +235,9 @@ impl Session {
             let place = unseen(need);
             let deadline = match need {
                 Need::GossipCapture => self.options.deadline.saturating_add(self.options.listen),
+                Need::Connections if self.options.request.is_some() => {
+                    self.options.deadline.saturating_add(connections::request::LIMIT)
+                }
                 Need::Programs => {
                     self.options.deadline.saturating_add(programs::limit(&self.options.programs))
                 }
@@ -480,6 +488,7 @@ async fn collect(id: Id, session: &Session) -> Vec<Artifact> {
         Id::Neighbours => neighbour::neighbours(session).await,
         Id::TaskNetns => netns::task_namespaces(session).await,
         Id::Clients => connections::clients(session).await,
+        Id::Request => connections::request::request(session).await,
         Id::Join => join::join(session).await,
         Id::Apps => apps::apps(session).await,
         Id::Overlays => overlay::overlays(session).await,

@@ -1,40 +1,76 @@
-//! TLS without verification of the server certificate.
+//! TLS that accepts any server certificate, and judges it afterwards where that is the question.
 
-use std::sync::Arc;
+use facts::connection::request::Served;
+use std::sync::{Arc, OnceLock};
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use tokio_rustls::rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use tokio_rustls::rustls::server::ParsedCertificate;
 use tokio_rustls::rustls::{self, ClientConfig, DigitallySignedStruct, SignatureScheme};
 
 /// A configuration that takes any certificate and shows none.
 pub(super) fn accepting() -> Result<ClientConfig, rustls::Error> {
+    Ok(recording()?.0)
+}
+
+/// The same, with the verifier that keeps the chain of the first server.
+pub(super) fn recording() -> Result<(ClientConfig, Arc<Unverified>), rustls::Error> {
     let provider = Arc::new(ring::default_provider());
     let builder =
         ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions()?;
-    let builder = builder.dangerous().with_custom_certificate_verifier(Unverified::with(provider));
-    Ok(builder.with_no_client_auth())
+    let verifier = Unverified::with(provider);
+    let builder = builder.dangerous().with_custom_certificate_verifier(verifier.clone());
+    Ok((builder.with_no_client_auth(), verifier))
 }
 
 /// Accepts any certificate: for a context with `SkipTLSVerify`, and where the certificate itself is the result.
 #[derive(Debug)]
-pub(super) struct Unverified(Arc<CryptoProvider>);
+pub(super) struct Unverified {
+    provider: Arc<CryptoProvider>,
+    chain: OnceLock<Vec<CertificateDer<'static>>>,
+}
 
 impl Unverified {
     /// One that knows these algorithms.
     pub(super) fn with(provider: Arc<CryptoProvider>) -> Arc<Self> {
-        Arc::new(Self(provider))
+        Arc::new(Self { provider, chain: OnceLock::new() })
+    }
+
+    /// What a client would think of the certificate that the server showed for this host.
+    pub(super) fn judged(&self, host: &str) -> Option<Served> {
+        let (own, issuers) = self.chain.get()?.split_first()?;
+        let dates = facts::parse::certificate_of_der(own).ok()?;
+        let (not_before, not_after) = (dates.not_before, dates.not_after);
+        // A certificate of version 1 cannot be parsed, and lists no names that a browser would accept.
+        let Ok(parsed) = ParsedCertificate::try_from(own) else {
+            return Some(Served { not_before, not_after, has_name: false, is_trusted: false });
+        };
+        let has_name =
+            ServerName::try_from(host).is_ok_and(|name| verify_server_name(&parsed, &name).is_ok());
+        let trusted = rustls_native_certs::load_native_certs().certs;
+        let is_pinned = trusted.contains(own);
+        let mut roots = rustls::RootCertStore::empty();
+        roots.add_parsable_certificates(trusted);
+        let algorithms = self.provider.signature_verification_algorithms.all;
+        let is_signed =
+            verify_server_cert_signed_by_trust_anchor(&parsed, &roots, issuers, UnixTime::now(), algorithms)
+                .is_ok();
+        Some(Served { not_before, not_after, has_name, is_trusted: is_pinned || is_signed })
     }
 }
 
 impl ServerCertVerifier for Unverified {
     fn verify_server_cert(
         &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
+        own: &CertificateDer<'_>,
+        issuers: &[CertificateDer<'_>],
         _: &ServerName<'_>,
         _: &[u8],
         _: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
+        self.chain
+            .get_or_init(|| [own].into_iter().chain(issuers).map(|der| der.clone().into_owned()).collect());
         Ok(ServerCertVerified::assertion())
     }
 
@@ -44,7 +80,7 @@ impl ServerCertVerifier for Unverified {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(message, certificate, signed, &self.0.signature_verification_algorithms)
+        verify_tls12_signature(message, certificate, signed, &self.provider.signature_verification_algorithms)
     }
 
     fn verify_tls13_signature(
@@ -53,10 +89,10 @@ impl ServerCertVerifier for Unverified {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(message, certificate, signed, &self.0.signature_verification_algorithms)
+        verify_tls13_signature(message, certificate, signed, &self.provider.signature_verification_algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.signature_verification_algorithms.supported_schemes()
+        self.provider.signature_verification_algorithms.supported_schemes()
     }
 }

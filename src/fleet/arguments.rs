@@ -29,6 +29,9 @@ pub(super) fn arguments(source: &Source, asked: &Asked, log_lines: Option<usize>
     for connection in &source.connections {
         option("--connect", connection.to_string());
     }
+    if let Some(url) = &source.request {
+        option("--request", url.to_string());
+    }
     if asked.clocks {
         words.push("--clocks".to_owned());
     }

@@ -33,6 +33,9 @@ pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io
         }
         writer.flow(Indent(0, width + 4), &spans)?;
     }
+    if let Some(note) = &answer.note {
+        writer.flow(Indent(0, 2), &[Span::new(Style::Faint, note.as_str())])?;
+    }
     if let Some(finding) = first {
         writer.blank()?;
         writer.flow(Indent(0, 2), &[Span::new(Style::Bold, format!("Cause: {}", finding.summary))])?;
@@ -63,6 +66,8 @@ struct Document<'a> {
     hops: Vec<JsonHop<'a>>,
     findings: Vec<OneFinding<'a>>,
     elsewhere: &'a [NodeName],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    note: Option<&'a str>,
 }
 
 #[derive(Serialize)]
@@ -90,6 +95,7 @@ pub fn json(answer: &Explanation, out: &mut dyn Write) -> io::Result<()> {
             .collect(),
         findings: answer.causes.iter().map(json::finding::top).collect(),
         elsewhere: &answer.elsewhere,
+        note: answer.note.as_deref(),
     };
     json::write(&document, true, out)
 }

@@ -30,6 +30,7 @@ fn signalled(signal: &str, call: &str, command: &str) -> String {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn the_last_change_and_the_root_ca_survive_a_move_and_a_new_node_can_use_the_swarm() {
     needs_a_lab!();
     use Feature::{DataRoot, EngineDown, MountPoint, OtherAddress, RotatedCa};
@@ -40,6 +41,7 @@ fn the_last_change_and_the_root_ca_survive_a_move_and_a_new_node_can_use_the_swa
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_backup_that_fails_keeps_the_good_file_and_leaves_no_keys_behind() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).up().unwrap();
@@ -81,6 +83,7 @@ fn a_backup_that_fails_keeps_the_good_file_and_leaves_no_keys_behind() {
 }
 
 #[test]
+#[ignore = "live: cargo xtask live NAME"]
 fn a_later_manager_prevents_a_restore_and_replaces_no_backup_without_a_leader() {
     needs_a_lab!();
     let lab = Lab::builder().managers(1).nodes(1).up().unwrap();

@@ -27,6 +27,7 @@ mod merged;
 mod one_manager;
 mod quiet;
 mod reports;
+mod request;
 mod secrets;
 mod terminal;
 mod unchanged;

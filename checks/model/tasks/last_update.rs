@@ -20,6 +20,16 @@ pub(crate) struct SuspectUpdate {
 }
 
 impl SuspectUpdate {
+    /// For a service whose tasks run and answer wrongly. Nothing shows how they answered before, so only the time speaks for it.
+    pub(crate) fn is_recent(service: &Service, view: &View<'_>) -> bool {
+        let update = service
+            .update
+            .as_ref()
+            .filter(|update| matches!(update.state.as_str(), "updating" | "completed" | "paused"));
+        !service.changed.is_empty()
+            && update.is_some_and(|update| seconds_since(update.started, view) < RECENT)
+    }
+
     /// For a service whose tasks fail now.
     pub(crate) fn of(service: &Service, view: &View<'_>) -> Option<Self> {
         let update = service.update.as_ref().filter(|_| !service.changed.is_empty())?;

@@ -6,9 +6,11 @@
 mod directory;
 mod elsewhere;
 mod files;
+mod get;
 mod inside;
 mod inspected;
 mod output;
+pub(super) mod request;
 
 use super::{Artifact, Place, Session, apart};
 use directory::Directory;
@@ -67,6 +69,8 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, Why> {
     if let Some(why) = session.elsewhere() {
         return Err(why);
     }
+    // The output of the containers then has what they wrote about that request.
+    request::sent(session).await;
     let until = Instant::now() + session.options.deadline / 2;
     if session.fact::<artifact::Info>().await.get().map_err(|gap| gap.why)?.swarm.state != LocalState::Active
     {

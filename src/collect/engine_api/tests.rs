@@ -22,6 +22,7 @@ fn session(host: &str, deadline_ms: u64) -> Session {
     Session::new(Options {
         join: None,
         connections: Vec::new(),
+        request: None,
         stack: None,
         programs: Vec::new(),
         endpoint: Endpoint::resolve(Some(host), None, &|_| None).unwrap(),

@@ -313,6 +313,7 @@ fn collected(machine: &Machine) -> Ruleset {
             join: None,
             apps: BTreeMap::new(),
             connections: Vec::new(),
+            request: None,
             stack: None,
             programs: Vec::new(),
             listen: Duration::ZERO,

@@ -1,0 +1,154 @@
+//! The request that `why URL` sends, and what came back. Neither the URL nor a body is kept.
+
+use super::host_and_port;
+use crate::{NodeName, Timestamp};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::net::SocketAddr;
+use std::str::FromStr;
+
+/// From how many milliseconds an answer counts as slow.
+const SLOW_MS: u64 = 2_000;
+
+/// A URL that the user asks about, without a user name, a password or a fragment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Url {
+    /// Whether its scheme is https.
+    pub tls: bool,
+    /// A name in lower case, or an address.
+    pub host: String,
+    /// The published port.
+    pub port: u16,
+    /// The path with the query. It begins with a slash.
+    pub path: String,
+}
+
+impl Url {
+    /// The value of the header `Host`.
+    pub fn authority(&self) -> String {
+        let host = if self.host.contains(':') { format!("[{}]", self.host) } else { self.host.clone() };
+        let usual_port = if self.tls { 443 } else { 80 };
+        if self.port == usual_port { host } else { format!("{host}:{}", self.port) }
+    }
+}
+
+impl FromStr for Url {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let wrong = || format!("{text:?} is no URL such as https://shop.example/cart");
+        let Some((scheme @ ("http" | "https"), rest)) = text.split_once("://") else { return Err(wrong()) };
+        let Some((host, Some(port))) = host_and_port(text) else { return Err(wrong()) };
+        let rest = rest.split('#').next().unwrap_or_default();
+        let path = rest.find(['/', '?']).map_or("", |at| &rest[at..]);
+        let path = format!("/{}", path.strip_prefix('/').unwrap_or(path));
+        Ok(Self { tls: scheme == "https", host: host.to_ascii_lowercase(), port, path })
+    }
+}
+
+impl fmt::Display for Url {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}://{}{}", if self.tls { "https" } else { "http" }, self.authority(), self.path)
+    }
+}
+
+/// One GET to a published port, and the same to the backends behind it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Request {
+    /// The SHA-256 digest of the URL, whose path may be a secret.
+    pub digest: String,
+    /// The node that it went to; `None` for the node that sent it, whose firewall it then did not pass.
+    pub other_node: Option<NodeName>,
+    /// The service that publishes the port, where one is known to.
+    pub service: Option<String>,
+    /// What the published port answered.
+    pub front: Exchange,
+    /// What each backend answered from inside the proxy. They are asked only if the request failed or was slow.
+    pub backends: Vec<Backend>,
+}
+
+/// A server that a proxy forwards to.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Backend {
+    /// Its name in the settings of the proxy.
+    pub host: String,
+    /// Its port.
+    pub port: u16,
+    /// One for each task that was asked; none where the name stands for no running task.
+    pub tasks: Vec<Exchange>,
+}
+
+/// One request with its answer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Exchange {
+    /// Where it went.
+    pub addr: SocketAddr,
+    /// The certificate of the server, where it showed one.
+    pub certificate: Option<Served>,
+    /// How it ended.
+    pub reply: Reply,
+    /// How long it took, up to the end of the body.
+    pub took_ms: u64,
+}
+
+impl Exchange {
+    /// Whether a whole answer without an error came back.
+    pub fn succeeded(&self) -> bool {
+        matches!(self.reply, Reply::Status(..400))
+    }
+
+    /// Whether users would notice the wait.
+    pub fn is_slow(&self) -> bool {
+        self.took_ms >= SLOW_MS
+    }
+}
+
+/// How a request ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Reply {
+    /// With this status.
+    Status(u16),
+    /// With this status, and a body that broke off or stalled.
+    Cut(u16),
+    /// With this status, and a body of unknown length that had not ended yet. It may be a stream.
+    Unfinished(u16),
+    /// Nothing listens.
+    Refused,
+    /// No connection came about, or its TLS handshake got no answer.
+    Unreachable,
+    /// The TLS handshake failed.
+    NoHandshake,
+    /// The server accepted the connection, and sent nothing in time.
+    Silent,
+    /// The server closed the connection, or does not speak HTTP.
+    NotHttp,
+}
+
+/// The certificate of a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Served {
+    /// The start of its validity.
+    pub not_before: Timestamp,
+    /// The end of its validity.
+    pub not_after: Timestamp,
+    /// Whether it is for the host of the URL.
+    pub has_name: bool,
+    /// Whether its chain leads to an authority that this node trusts.
+    pub is_trusted: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Url;
+
+    #[test]
+    fn a_url_loses_its_login_and_its_fragment() {
+        for (typed, sent) in [
+            ("https://ann:made-up@Shop.example:443/a?b=/c#d", "https://shop.example/a?b=/c"),
+            ("http://[::1]:8080?next=/x", "http://[::1]:8080/?next=/x"),
+        ] {
+            assert_eq!(typed.parse::<Url>().unwrap().to_string(), sent);
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! `why URL` on a site whose services all stay at 1/1. curl on another host is the oracle.
+
+use crate::live::doctor::{Report, install, parsed};
+use crate::live::needs_a_lab;
+use lab::Lab;
+use std::time::Duration;
+
+/// nginx with a valid certificate on 8443 and an expired one on 9443, before a CGI program and a server of files.
+const SITE: &str = r#"
+set -e
+mkdir -p /srv/site/www/cgi-bin; cd /srv/site
+key='-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes'
+openssl req -x509 $key -keyout ca.key -out ca.pem -subj /CN=ca
+openssl req $key -keyout site.key -out site.csr -subj /CN=shop.example
+echo subjectAltName=DNS:shop.example > names; : > index; echo 01 > serial
+openssl x509 -req -in site.csr -CA ca.pem -CAkey ca.key -extfile names -out site.crt
+printf '[ca]\ndefault_ca=c\n[c]\ndatabase=index\nserial=serial\nnew_certs_dir=.\ndefault_md=sha256\npolicy=p\n[p]\ncommonName=supplied\n' > ca.conf
+openssl ca -batch -notext -config ca.conf -cert ca.pem -keyfile ca.key -in site.csr -extfile names \
+    -startdate 20200101000000Z -enddate 20200401000000Z -out old.crt
+cat > www/cgi-bin/price <<'END'
+#!/bin/sh
+if [ -n "$CURRENCY" ]; then printf 'Content-Type: text/plain\r\n\r\n7\n'; else printf 'HTTP/1.0 500 Error\r\n\r\n'; fi
+END
+chmod +x www/cgi-bin/price; echo misrouted > www/cart
+cat > nginx.conf <<'END'
+user root; pid /tmp/nginx.pid; error_log stderr; daemon off; events {}
+http { access_log /site/access.log; resolver 127.0.0.11 valid=1s ipv6=off; ssl_certificate_key /site/site.key;
+  server { listen 9443 ssl; ssl_certificate /site/old.crt; return 200; }
+  server { listen 8443 ssl; ssl_certificate /site/site.crt;
+    set $api api;
+    set $files files;
+    location /login { return 401; }
+    location /moved { return 302 /redirected; }
+    location /cgi-bin/ { proxy_pass http://$api:8000; }
+    location /old/ { proxy_pass http://$files:81; }
+    location / { proxy_pass http://$files:8000; } } }
+END
+docker network create -d overlay app
+create='docker service create -d -q --no-resolve-image --stop-grace-period 1s --update-monitor 1s --endpoint-mode dnsrr --network app
+    --constraint node.hostname==node1 --mount type=bind,src=/srv/site,dst=/site'
+$create --name api -e CURRENCY=EUR lab/busybox:1 httpd -f -p 8000 -h /site/www
+$create --name files lab/busybox:1 sh -c 'head -c 900000 /dev/zero > /var/www/large; exec httpd -f -p 8000 -h /var/www'
+$create --name front -p mode=host,published=8443,target=8443 -p mode=host,published=9443,target=9443 \
+    --mount type=bind,src=/srv/site/nginx.conf,dst=/etc/nginx/nginx.conf nginx:1.22 sh -c 'echo root:x:0: > /etc/group; exec nginx -e stderr'
+"#;
+
+/// Waits until curl on the other host gets this status, where 000 is none.
+fn curl_gets(lab: &Lab, url: &str, status: &str) {
+    let to_node = format!("::{}:", lab.node("node1").address());
+    let script = "curl -s --noproxy '*' -m 5 --cacert /ca.pem --connect-to \"$1\" -o /dev/null -w '%{http_code}' \"$2\"; true";
+    let has_status = || Ok(lab.node("node2").shell(script, &[&to_node, url])?.trim() == status);
+    lab.wait(&format!("{status} for {url}"), Duration::from_secs(120), has_status).unwrap();
+}
+
+#[track_caller]
+fn why(lab: &Lab, arguments: &[&str], exit: i32, says: &str) -> Report {
+    let command =
+        ["env", "SSL_CERT_FILE=/srv/site/ca.pem", "swarm-doctor", "why", "-o", "json", "--timeout", "20s"];
+    let answer = parsed(lab.node("node1"), &[&command, arguments].concat(), None);
+    let said = if exit == 1 { &answer.json["findings"][0]["summary"] } else { &answer.json };
+    assert!(answer.exit == exit && said.to_string().contains(says), "{arguments:?}: {:#}", answer.json);
+    answer
+}
+
+#[test]
+#[ignore = "live: cargo xtask live NAME"]
+fn the_answer_agrees_with_curl_and_names_the_service() {
+    needs_a_lab!();
+    let lab = Lab::builder().managers(1).nodes(1).up().unwrap();
+    let manager = lab.node("node1");
+    install(manager);
+    manager.import_packages("nginx", "nginx:1.22").unwrap();
+    manager.shell(SITE, &[]).unwrap();
+    lab.node("node2").write_file("/ca.pem", manager.read_file("/srv/site/ca.pem").unwrap()).unwrap();
+    let access_log = || String::from_utf8(manager.read_file("/srv/site/access.log").unwrap()).unwrap();
+    let price = "https://shop.example:8443/cgi-bin/price";
+    curl_gets(&lab, price, "200");
+
+    let with_login = "https://ann:made-up@shop.example:8443/cgi-bin/price";
+    manager.exec(&["swarm-doctor", "run"]).unwrap();
+    assert!(
+        manager
+            .exec(&["swarm-doctor", "why", "--no-request", price])
+            .unwrap()
+            .stdout
+            .contains("No request was sent")
+    );
+    assert!(!access_log().contains("swarm-doctor"));
+    why(&lab, &[with_login], 0, "gets HTTP 200");
+    assert_eq!((access_log().matches("swarm-doctor/").count(), access_log().contains("ann")), (1, false));
+
+    // An update that leaves the task running, healed by the remedy as it is printed.
+    manager
+        .docker(&["service", "update", "-d", "--no-resolve-image", "--env-rm", "CURRENCY", "api"])
+        .unwrap();
+    curl_gets(&lab, price, "500");
+    let answer = why(&lab, &[price, "--save", "/b.tar.zst"], 1, "the request to api gets HTTP 500");
+    let step = &answer.json["findings"][0]["remedy"]["steps"][0];
+    assert!(step["text"].as_str().unwrap().contains("CURRENCY"), "{step}");
+    manager.shell(step["commands"][0].as_str().unwrap(), &[]).unwrap();
+    curl_gets(&lab, price, "200");
+    why(&lab, &[price, "--bundle", "/b.tar.zst"], 1, "the request to api gets HTTP 500");
+
+    for (url, status, exit, says) in [
+        ("https://shop.example:8443/large", "200", 0, "gets HTTP 200"),
+        ("https://shop.example:8443/moved", "302", 0, "not followed"),
+        ("https://shop.example:8443/login", "401", 3, "no login was sent"),
+        ("https://shop.example:8443/cart", "404", 1, "although its backend api serves it"),
+        ("https://shop.example:8443/old/", "502", 1, "files listens on 8000"),
+        ("https://shop.example:9443/", "000", 1, "front serves expired on 2020-04-01"),
+        ("https://blog.example:8443/large", "000", 1, "is not valid for blog.example"),
+    ] {
+        curl_gets(&lab, url, status);
+        why(&lab, &[url], exit, says);
+    }
+    assert!(!access_log().contains("/redirected"));
+}
