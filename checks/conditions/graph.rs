@@ -17,7 +17,8 @@ type Listed<'a> = Vec<(usize, &'a Finding)>;
 /// The findings of one run, by the conditions that they say are broken.
 pub struct Graph<'a> {
     found: &'a [Finding],
-    broken: BTreeMap<Condition, Listed<'a>>,
+    /// Grouped by check: its findings do not explain each other, and there may be thousands.
+    broken: BTreeMap<Condition, BTreeMap<&'a str, Listed<'a>>>,
     by_check: BTreeMap<&'a str, Listed<'a>>,
     now: Timestamp,
 }
@@ -29,7 +30,8 @@ impl<'a> Graph<'a> {
         for (at, finding) in found.iter().enumerate() {
             graph.by_check.entry(finding.check.as_ref()).or_default().push((at, finding));
             for condition in finding.role.broken().filter(|condition| finding.breaks(*condition)) {
-                graph.broken.entry(condition).or_default().push((at, finding));
+                let checks = graph.broken.entry(condition).or_default();
+                checks.entry(finding.check.as_ref()).or_default().push((at, finding));
             }
         }
         graph
@@ -40,12 +42,14 @@ impl<'a> Graph<'a> {
     pub fn causes(&self, effect: &Finding) -> Vec<usize> {
         let mut causes = Vec::new();
         for (condition, distance) in below(&effect.check, effect.role.shows, &effect.rests_on) {
-            for &(at, cause) in self.broken.get(&condition).into_iter().flatten() {
+            let checks = self.broken.get(&condition).into_iter().flatten();
+            let others = checks.filter(|(check, _)| **check != effect.check);
+            for &(at, cause) in others.flat_map(|(_, findings)| findings) {
                 // Two findings that only show the same condition do not explain each other.
                 let is_reason = distance > 0 || cause.role.explains.contains(&condition);
                 let is_effect = cause.role.shows.iter().any(|shown| effect.role.explains.contains(shown));
                 let is_near = distance <= self.range(cause, effect) && cause.meets(effect, condition);
-                if cause.check != effect.check && is_reason && !is_effect && is_near {
+                if is_reason && !is_effect && is_near {
                     let elsewhere = !cause.subject.overlaps(&effect.subject);
                     causes.push((elsewhere, distance, Reverse(cause.severity), at));
                 }
