@@ -76,11 +76,16 @@ pub fn of_files(files: &[(String, String)]) -> Vec<Dependency> {
     let mut found = Vec::new();
     for (path, text) in files {
         let lines: Vec<_> = code(text).collect();
+        // In a program, a word without quotes is a variable or a keyword, as in `for url in urls`.
+        let is_program = [".js", ".mjs", ".php", ".py", ".rb"].iter().any(|end| path.ends_with(end));
+        let is_literal = |word: &str| {
+            !is_program || ['"', '\''].iter().any(|quote| text.contains(&format!("{quote}{word}{quote}")))
+        };
         for (number, words) in lines.iter().filter(|(_, words)| !words.iter().any(|it| is_of_others(it))) {
             for (at, word) in words.iter().enumerate() {
                 let key = at.checked_sub(1).map(|before| words[before]).filter(|key| names_host(key));
                 // A capital begins a word of a message, as in "Server Error".
-                let is_value = key.is_some() && !word.starts_with(char::is_uppercase);
+                let is_value = key.is_some() && !word.starts_with(char::is_uppercase) && is_literal(word);
                 let Some(address) = Address::of(word).filter(|it| it.is_evident || is_value) else {
                     continue;
                 };
@@ -171,6 +176,12 @@ mod tests {
                 "{text}"
             );
         }
+    }
+
+    #[test]
+    fn a_keyword_of_a_program_is_no_host() {
+        let program = [("/app.py".to_owned(), "for url in urls:\nconnect(host='db')".to_owned())];
+        assert_eq!(of_files(&program).iter().map(ToString::to_string).collect::<Vec<_>>(), ["db"]);
     }
 
     #[test]
