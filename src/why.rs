@@ -123,6 +123,11 @@ pub fn explain(
     };
     causes.extend(diagnosis.findings.iter().filter(is_related).cloned());
     causes.sort_by_key(|cause| std::cmp::Reverse(cause.finding.severity));
+    // A URL is repeated without its password.
+    let subject = match question {
+        Question::Url(url) if subject.contains('@') => &url.to_string(),
+        _ => subject,
+    };
     let question = [subject].into_iter().chain(target).map(checks::shell_quote).collect::<Vec<_>>().join(" ");
     Ok(Explanation { question, hops, causes, elsewhere: elsewhere.into_iter().collect(), note })
 }
@@ -141,6 +146,9 @@ fn requests<'a>(question: &Question, snapshot: &'a Snapshot) -> (Vec<Sent<'a>>, 
     for from in &snapshot.hosts {
         match from.request.get() {
             Ok(request) if request.digest == digest => sent.push(Sent { from, request }),
+            Err(facts::Gap { why: facts::Why::NotApplicable { reason: why }, .. }) => {
+                reason = format!(" because {why}")
+            }
             Err(gap) if !matches!(gap.why, facts::Why::NotAsked { .. }) => reason = format!(" ({})", gap.why),
             _ => {}
         }

@@ -3,9 +3,9 @@
 
 use super::{Asking, State};
 use crate::paths::Caller;
-use crate::{Condition, Severity};
+use crate::{Condition, Severity, Subject, View};
 use facts::connection::request::{Backend, Exchange, Reply, Request, Served, Url};
-use facts::{Host, Seen, Timestamp};
+use facts::{Host, NodeName, Seen, Timestamp};
 
 /// A request, with the node that sent it.
 #[derive(Clone, Copy)]
@@ -14,6 +14,24 @@ pub struct Sent<'a> {
     pub from: &'a Host,
     /// What came back.
     pub request: &'a Seen<Request>,
+}
+
+impl Sent<'_> {
+    /// The node that it went to. A worker knows only the addresses of the others.
+    pub(super) fn node(&self, view: &View<'_>) -> NodeName {
+        match self.request.other_node {
+            Some(_) => view.name_of(self.request.front.addr.ip()),
+            None => self.from.name.clone(),
+        }
+    }
+
+    /// Whether it got as far as a server that speaks HTTP, or that hangs.
+    pub(super) fn has_arrived(&self) -> bool {
+        !matches!(
+            self.request.front.reply,
+            Reply::Refused | Reply::Unreachable | Reply::NoHandshake | Reply::NotHttp
+        )
+    }
 }
 
 impl<'a> Asking<'a, '_> {
@@ -32,17 +50,24 @@ impl<'a> Asking<'a, '_> {
         let Some(&sent) = all.iter().max_by_key(rank) else { return };
         let (request, front) = (&sent.request.value, &sent.request.front);
         let known_service = all.iter().find_map(|other| other.request.service.as_deref());
-        let node = request.other_node.as_ref().unwrap_or(&sent.from.name);
+        let node = &sent.node(self.view);
         let server = known_service.map_or_else(|| format!("port {} of {node}", url.port), str::to_owned);
 
         self.port(url.port);
-        if !matches!(front.reply, Reply::Refused | Reply::Unreachable | Reply::NoHandshake | Reply::NotHttp) {
+        if sent.has_arrived() {
             self.passed_so_far();
         }
-        if let Some(certificate) = front.certificate {
+        let mut what = "the request succeeds";
+        if let Some(mut certificate) = front.certificate {
+            // Only the node on which the user asks may have been given the private authority.
+            certificate.is_trusted = all
+                .iter()
+                .flat_map(|other| other.request.front.certificate)
+                .any(|seen| seen == Served { is_trusted: true, ..certificate });
             let (state, detail) = judge_certificate(certificate, &url.host, sent.from.taken);
             self.hop(state, "the certificate is valid", format!("it {detail}"));
             if state == State::Broken {
+                what = "the server answers anyway";
                 self.wrong_certificate(
                     sent,
                     &server,
@@ -51,10 +76,10 @@ impl<'a> Asking<'a, '_> {
             }
         }
         let way = match &request.other_node {
-            Some(to) => format!("from {} to {to}", sent.from.name),
+            Some(_) => format!("from {} to {node}", sent.from.name),
             None => format!("from {node} itself"),
         };
-        self.hop(state(front), "the request succeeds", format!("it {}, {way}", describe(front)));
+        self.hop(state(front), what, format!("it {}, {way}", describe(front)));
         if request.other_node.is_none() || front.reply == Reply::Unreachable {
             self.way_from_outside(node, known_service);
         }
@@ -78,18 +103,17 @@ impl<'a> Asking<'a, '_> {
     }
 
     /// Adds a broken hop where the firewall or the address translation of the node stops clients.
-    fn way_from_outside(&mut self, node: &facts::NodeName, service: Option<&str>) {
+    fn way_from_outside(&mut self, node: &NodeName, service: Option<&str>) {
         use Condition::{Bridge, Chains, ForwardRules, Forwarding};
         let found = self.relate(|finding| {
-            let is_of_other_service =
-                finding.places().any(|place| matches!(place, crate::Subject::Service(_)))
-                    && !service.is_some_and(|service| super::is_about(finding, service));
+            let is_of_other_service = finding.places().any(|place| matches!(place, Subject::Service(_)))
+                && !service.is_some_and(|service| super::is_about(finding, service));
             finding.severity == Severity::Error
                 && finding
                     .role
                     .broken()
                     .any(|condition| matches!(condition, Bridge | Chains | ForwardRules | Forwarding))
-                && finding.affected_by(&crate::Subject::Node(node.clone()))
+                && finding.affected_by(&Subject::Node(node.clone()))
                 && !is_of_other_service
         });
         if let Some((_, summary)) = found {
@@ -101,6 +125,9 @@ impl<'a> Asking<'a, '_> {
     fn locate(&mut self, sent: Sent<'a>, server: &str) {
         let Request { front, backends, .. } = &sent.request.value;
         let symptom = format!("the request to {server} {}", describe(front));
+        if !sent.has_arrived() {
+            return self.blame(sent, server, symptom);
+        }
         let proxy = self.caller(server);
         let suspect = proxy.and_then(|proxy| Some((proxy, suspect(front, backends, proxy)?)));
         if let Some((proxy, (backend, failure))) = suspect {
@@ -150,10 +177,7 @@ fn suspect<'r>(
     if front.reply == Reply::Status(404) && (backends.len() > 1 || backends.iter().any(is_served)) {
         return None;
     }
-    // The request did not get as far as the proxy.
-    if matches!(front.reply, Reply::Refused | Reply::Unreachable | Reply::NoHandshake) {
-        return None;
-    }
+
     for backend in backends {
         if let Some(same) = backend.tasks.iter().find(|task| task.reply == front.reply) {
             return Some((backend, Some(same)));

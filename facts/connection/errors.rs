@@ -33,6 +33,13 @@ pub fn errors<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> (Vec
     (newest(repeated), newest(others))
 }
 
+/// Whether one of the repeated errors is among these early lines too, apart from its numbers.
+pub fn has_any_error<'a>(mut early: impl Iterator<Item = Line<'a>>, repeated: &[String]) -> bool {
+    let shape = |text: &str| text.replace(|char: char| char.is_ascii_digit(), "");
+    let shapes: Vec<String> = repeated.iter().map(|error| shape(error)).collect();
+    !shapes.is_empty() && early.any(|line| shapes.contains(&shape(&line.kept())))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -11,7 +11,7 @@ mod settings;
 mod traefik;
 
 pub use announced::announced;
-pub use errors::errors;
+pub use errors::{errors, has_any_error};
 pub use files::{FileLine, is_settings_file, loopback_line, of_files};
 pub use output::{Line, add_failures, has_failure};
 pub use proxy::{PROXY_FILES, Proxy, includes, upstreams};
@@ -62,6 +62,9 @@ pub struct Client {
     /// The errors that the program of a task wrote three times or more in five minutes, and last in the last minute, other than failed connections.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub repeated: Vec<String>,
+    /// Whether it wrote one of those errors in its first seconds already.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub fails_since_start: bool,
     /// Its last other errors.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub errors: Vec<String>,

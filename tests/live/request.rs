@@ -47,7 +47,7 @@ $create --name front -p mode=host,published=8443,target=8443 -p mode=host,publis
 /// Waits until curl on the other host gets this status, where 000 is none.
 fn curl_gets(lab: &Lab, url: &str, status: &str) {
     let to_node = format!("::{}:", lab.node("node1").address());
-    let script = "curl -s --noproxy '*' -m 5 --cacert /ca.pem --connect-to \"$1\" -o /dev/null -w '%{http_code}' \"$2\"; true";
+    let script = "curl -s --noproxy '*' -m 5 --cacert /ca.pem --connect-to \"$1\" -o /dev/null -w '%{http_code}' \"$2\" || true";
     let has_status = || Ok(lab.node("node2").shell(script, &[&to_node, url])?.trim() == status);
     lab.wait(&format!("{status} for {url}"), Duration::from_secs(120), has_status).unwrap();
 }
@@ -95,7 +95,9 @@ fn the_answer_agrees_with_curl_and_names_the_service() {
         .unwrap();
     curl_gets(&lab, price, "500");
     let answer = why(&lab, &[price, "--save", "/b.tar.zst"], 1, "the request to api gets HTTP 500");
-    let step = &answer.json["findings"][0]["remedy"]["steps"][0];
+    // The program logs nothing, so only the time points to the update.
+    let step = &answer.json["findings"][0]["remedy"]["steps"][1];
+    assert_eq!(step["alternative"], true);
     assert!(step["text"].as_str().unwrap().contains("CURRENCY"), "{step}");
     manager.shell(step["commands"][0].as_str().unwrap(), &[]).unwrap();
     curl_gets(&lab, price, "200");

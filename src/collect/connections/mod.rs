@@ -15,7 +15,8 @@ pub(super) mod request;
 use super::{Artifact, Place, Session, apart};
 use directory::Directory;
 use facts::connection::{
-    Client, Dependency, Line, Origin, add_failures, errors, loopback_line, of_files, of_settings, sockets,
+    Client, Dependency, Line, Origin, add_failures, errors, has_any_error, loopback_line, of_files,
+    of_settings, sockets,
 };
 use facts::container::Attachment;
 use facts::host::{Listener, Protocol};
@@ -149,7 +150,14 @@ async fn examine(session: &Session, mut client: Client, directory: Arc<Directory
     let taken = session.taken;
     apart(move || {
         if !client.service.is_empty() {
-            (client.repeated, client.errors) = errors(Line::all(&start).chain(Line::all(&output)), taken);
+            let lines = Line::all(&start).chain(Line::all(&output));
+            (client.repeated, client.errors) = errors(lines.clone(), taken);
+            let is_early = |line: &Line<'_>| {
+                let age =
+                    line.at.zip(inspected.state.started_at).map(|(at, started)| at.duration_since(started));
+                age.is_some_and(|age| age.as_secs() <= output::START_SECONDS)
+            };
+            client.fails_since_start = has_any_error(lines.filter(is_early), &client.repeated);
         }
         let process = super::netns::Process::of(inspected.state.pid, &client.container).map_err(stopped)?;
         let mounts = inspected.mounts.as_deref().unwrap_or_default();

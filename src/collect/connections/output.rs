@@ -10,7 +10,7 @@ use std::time::Duration;
 pub(super) const LAST_LINES: u32 = 60;
 
 /// For how many seconds a container counts as starting.
-const START_SECONDS: i64 = 20;
+pub(super) const START_SECONDS: i64 = 20;
 
 /// After how many seconds without a line a program no longer counts as busy with its start.
 const SILENT: i64 = 20;
