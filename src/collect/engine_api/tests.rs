@@ -250,10 +250,6 @@ async fn asks_only_managers_about_the_swarm() {
 
 #[tokio::test]
 async fn a_failed_connection_has_its_reason() {
-    let missed = async |session: &Session, need| match &session.artifacts(need).await[0].entry.status {
-        ArtifactStatus::Failed { why } => why.clone(),
-        look => panic!("{look:?}"),
-    };
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("docker.sock");
     let host = format!("unix://{}", path.display());
@@ -290,6 +286,13 @@ async fn a_failed_connection_has_its_reason() {
     assert_eq!(missed(&session(&host, 200), Need::Info).await, Why::TimedOut { after_ms: 200 });
     assert!(began.elapsed() < Duration::from_secs(2));
     drop(listener);
+}
+
+async fn missed(session: &Session, need: Need) -> Why {
+    match &session.artifacts(need).await[0].entry.status {
+        ArtifactStatus::Failed { why } => why.clone(),
+        status => panic!("{status:?}"),
+    }
 }
 
 #[test]
