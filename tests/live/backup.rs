@@ -125,6 +125,8 @@ fn a_swarm_comes_back_from_its_backup_on_another_host() {
     let (old, new) = (lab.node("node1"), lab.node("node4"));
     install(old);
     install(new);
+    // As on a host with keepalived: the addresses of the managers can be bound here, and still are not this host's.
+    new.shell("echo 1 > /proc/sys/net/ipv4/ip_nonlocal_bind", &[]).unwrap();
     let script = "docker swarm update --autolock=true; echo s3cret | docker secret create password -; echo a | docker config create site -
         docker network create -d overlay app
         docker service create -q --no-resolve-image --name web --network app --secret password --config site $1 sleep 9999";

@@ -4,6 +4,12 @@ use nix::ifaddrs::{InterfaceAddress, getifaddrs};
 use nix::net::if_::InterfaceFlags;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
+/// Whether an address means this host. A bind would not tell: with `ip_nonlocal_bind` it succeeds for any address.
+pub(super) fn holds(addr: IpAddr) -> bool {
+    let mut entries = getifaddrs().into_iter().flatten();
+    addr.is_unspecified() || addr.is_loopback() || entries.any(|entry| ip(&entry) == Some(addr))
+}
+
 /// The addresses of an interface.
 pub(super) fn addresses(name: &str) -> Vec<IpAddr> {
     let entries = getifaddrs().into_iter().flatten();

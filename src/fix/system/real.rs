@@ -14,7 +14,7 @@ use nix::unistd::Pid;
 use serde_json::Value;
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, ErrorKind, Write as _};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -184,7 +184,7 @@ impl System for RealSystem {
     }
 
     fn holds(&self, addr: IpAddr) -> bool {
-        UdpSocket::bind((addr, 0)).is_ok()
+        interfaces::holds(addr)
     }
 
     fn interface_addresses(&self, name: &str) -> Vec<IpAddr> {
