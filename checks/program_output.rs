@@ -111,7 +111,7 @@ impl Reading {
 mod tests {
     #[test]
     fn only_the_words_that_matched_stay() {
-        for (line, kept) in [("ERROR the ledger of ann rejects tulip#noon", "ERROR ****"), ("tulip", "****")]
+        for (line, kept) in [("ERROR the ledger of ann dislikes tulip#noon", "ERROR ****"), ("tulip", "****")]
         {
             assert_eq!(super::matched_words(line, &|_| false), kept);
         }

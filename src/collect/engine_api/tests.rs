@@ -299,7 +299,7 @@ async fn missed(session: &Session, need: Need) -> Why {
 fn a_forbidden_socket_is_denied() {
     lab::unprivileged(|| {
         let directory = tempfile::tempdir().unwrap();
-        let _listener = UnixListener::bind(directory.path().join("closed")).unwrap();
+        let _listener = std::os::unix::net::UnixListener::bind(directory.path().join("closed")).unwrap();
         let closed = directory.path().join("closed");
         std::fs::set_permissions(&closed, PermissionsExt::from_mode(0o000)).unwrap();
         let host = format!("unix://{}", closed.display());
