@@ -39,7 +39,7 @@ pub(crate) fn add_all(ports: impl Iterator<Item = PublishedPort>) -> Option<Stri
     (!options.is_empty()).then(|| options.join(" "))
 }
 
-/// The ports that a service publishes. A worker knows those of its own tasks, and those of the routing mesh without their protocol.
+/// The ports that a service publishes. A worker knows only those of the routing mesh, without their protocol.
 pub(crate) fn ports_of(service: &str, view: &View<'_>) -> Vec<PublishedPort> {
     if let Some(listed) = view.services_called(service).find(|listed| listed.name == service) {
         return listed.ports.clone();
@@ -47,12 +47,7 @@ pub(crate) fn ports_of(service: &str, view: &View<'_>) -> Vec<PublishedPort> {
     let mut networks =
         view.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok()).flat_map(|all| all.iter());
     let of_mesh = networks.find(|network| network.ingress).into_iter().flat_map(|network| &network.ports);
-    let mut containers = view.snapshot.hosts.iter().flat_map(|host| host.containers.items());
-    let of_task = containers
-        .find(|container| container.service_name == service)
-        .into_iter()
-        .flat_map(|task| task.ports.clone());
-    of_mesh.filter(|port| port.service == service).map(in_mesh).chain(of_task).collect()
+    of_mesh.filter(|port| port.service == service).map(in_mesh).collect()
 }
 
 /// A port of the routing mesh as a specification has it. TCP is the default.

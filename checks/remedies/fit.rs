@@ -51,6 +51,10 @@ fn state_impact(remedy: &mut Remedy, view: &View<'_>) {
     if warnings.is_empty() && remedy.steps.iter().any(|step| step.effect() == Effect::GrantsAccess) {
         warnings.extend(Effect::GrantsAccess.warning().map(str::to_owned));
     }
+    if remedy.steps.iter().any(|step| matches!(step, Step::ForceNewCluster { .. })) {
+        // The docker command cannot send the setting that prevents it.
+        warnings.push("If the root CA was ever rotated, the docker command rotates it again and the join tokens change; --fix keeps both.".to_owned());
+    }
     let alternative = remedy.steps.iter().filter(|step| step.is_alternative()).map(Step::effect).max();
     if let Some(risk) = alternative.map(Effect::risk).filter(|risk| *risk > effect.risk().max(Risk::Manual)) {
         warnings.push(format!("The alternative is {}.", risk.as_str()));

@@ -141,7 +141,8 @@ fn judge(
             let is_taken =
                 |own: &u16| specification().is_some_and(|it| it.ports.iter().any(|it| it.target == *own));
             let to = ports.iter().copied().min_by_key(is_taken).unwrap_or(*target);
-            let change = ServiceChange::retarget(port, to, &ports_of(service, view));
+            let all = if port.ingress { ports_of(service, view) } else { container.ports.clone() };
+            let change = ServiceChange::retarget(port, to, &all);
             let text = "publish the port on which the program listens, or let the program listen on the published one";
             let step = Step::update(
                 service,

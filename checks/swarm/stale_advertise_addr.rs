@@ -231,7 +231,9 @@ fn own(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         info.is_ok_and(|info| info.swarm.managers.iter().any(|it| it.node_id != info.swarm.node_id));
     // With DHCP the old address is often gone for good.
     let is_alone = only_manager && view.snapshot.nodes.get().is_ok() && !has_others;
-    if let Some((_, new)) = uplink_address(interfaces).filter(|_| is_alone) {
+    if let Some((_, new)) =
+        uplink_address(interfaces).filter(|_| is_alone && finding.confidence == Confidence::High)
+    {
         repair.steps.push(step!("swarm/move-only-manager", host, old = advertised, new = new.addr));
     }
     finding.remedy(repair.then(

@@ -4,7 +4,7 @@ use super::level::Level;
 use super::plan::Plan;
 use crate::terminal::text::sentence;
 use crate::terminal::writer::{Indent, Span, Style};
-use crate::terminal::{Console, steps};
+use crate::terminal::{Console, risk_line, steps};
 use checks::Risk;
 
 /// Writes a plan: the finding, what would be done here with its risk, and what is left to do by hand. Without
@@ -68,7 +68,7 @@ pub(crate) fn plan(
             let lead = if plan.here.is_empty() { "By hand:" } else { "Then, by hand:" };
             writer.flow(Indent(2, 4), &[Span::plain(lead)])?;
             if plan.here.is_empty() {
-                writer.flow(Indent(2, 4), &[Span::plain(crate::report::risk_line(remedy))])?;
+                writer.flow(Indent(2, 4), &[Span::plain(risk_line(remedy))])?;
             }
             steps(writer, 0, &plan.rest)?;
         }

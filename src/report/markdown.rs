@@ -3,8 +3,9 @@
 use super::headline::headline;
 use super::incomplete::{Reason, reasons};
 use super::tally::Tally;
-use super::{Format, TOOL_VERSION, evidence, finding, grouping, names, remedy};
+use super::{Format, TOOL_VERSION, evidence, finding, grouping, names};
 use crate::judge::{Cause, Diagnosis, Ignored};
+use crate::terminal::risk_line;
 use crate::terminal::text::{clean, count, cut, utc};
 use checks::{Finding, Step};
 use facts::Timestamp;
@@ -81,7 +82,7 @@ fn one(number: usize, cause: &Cause, taken: Timestamp, out: &mut dyn Write) -> i
     proofs(found, taken, out)?;
     if let Some(remedy) = &found.remedy {
         writeln!(out, "Remedy: **{}**\n", text(&remedy.title))?;
-        writeln!(out, "{}\n", text(&remedy::risk(remedy)))?;
+        writeln!(out, "{}\n", text(&risk_line(remedy)))?;
         for (at, step) in remedy.steps.iter().enumerate() {
             act(at + 1, step, out)?;
         }

@@ -61,7 +61,7 @@ pub use older::{Tone, Voice, ascii_wanted, color_wanted, nearest, width};
 pub use paste::paste;
 pub use progress::Progress;
 pub use prometheus::Prometheus;
-pub(crate) use remedy::risk as risk_line;
+
 pub use sarif::Sarif;
 pub use short::Short;
 pub use stats::stats;

@@ -1,8 +1,8 @@
 //! A remedy for people: what to do, its risk, and which commands to run on which node.
 
-use crate::terminal::steps;
 use crate::terminal::text::sentence;
 use crate::terminal::writer::{Indent, ReportWriter, Span, Style};
+use crate::terminal::{risk_label, steps};
 use checks::{Remedy, Risk};
 use std::io;
 
@@ -16,7 +16,7 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, indent: usize, remedy: &Remed
         Risk::Destructive => Style::Red,
     };
     let risk = [
-        Span::solid(style, label(remedy.risk())),
+        Span::solid(style, risk_label(remedy.risk())),
         Span::plain(if remedy.impact.is_empty() { "" } else { " " }),
         Span::plain(sentence(&remedy.impact)),
     ];
@@ -28,17 +28,4 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, indent: usize, remedy: &Remed
 pub(super) fn first_of(remedy: &Remedy) -> Option<String> {
     let steps = remedy.steps.iter().take_while(|step| !step.is_alternative()).count();
     (steps > 1).then(|| format!("step 1 of {steps}"))
-}
-
-/// "Manual" says who applies a remedy, and is no risk.
-fn label(risk: Risk) -> String {
-    match risk {
-        Risk::Manual => "Manual step.".to_owned(),
-        risk => format!("Risk: {}.", risk.as_str()),
-    }
-}
-
-/// The risk of a remedy with its impact: `Risk: safe. Running tasks are not affected.`
-pub(crate) fn risk(remedy: &Remedy) -> String {
-    format!("{} {}", label(remedy.risk()), sentence(&remedy.impact)).trim_end().to_owned()
 }

@@ -10,7 +10,7 @@ use std::env;
 use std::io::{self, IsTerminal};
 
 pub use console::{Console, MessageKind, Stream};
-pub(crate) use steps::steps;
+pub(crate) use steps::{risk_label, risk_line, steps};
 pub use text::Printable;
 
 /// When to use colour.

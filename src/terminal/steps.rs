@@ -1,7 +1,8 @@
-//! The steps of a remedy.
+//! The steps and the risk of a remedy.
 
+use super::text::sentence;
 use super::writer::{Indent, ReportWriter, Span, Style};
-use checks::Step;
+use checks::{Remedy, Risk, Step};
 use std::io;
 
 /// Writes steps, grouped by the node to run them on.
@@ -27,7 +28,7 @@ pub(crate) fn steps(writer: &mut ReportWriter<'_>, indent: usize, steps: &[Step]
         if let Some(warning) =
             step.effect().warning().filter(|_| step.is_alternative() && step.effect().needs_two_facts())
         {
-            let risk = format!("Risk: {}. {warning}", step.effect().risk().as_str());
+            let risk = format!("{} {warning}", risk_label(step.effect().risk()));
             writer.flow(Indent(hang + 2, hang + 2), &[Span::new(Style::Yellow, risk)])?;
         }
         for command in step.commands() {
@@ -35,4 +36,17 @@ pub(crate) fn steps(writer: &mut ReportWriter<'_>, indent: usize, steps: &[Step]
         }
     }
     Ok(())
+}
+
+/// "Manual" says who applies a remedy, and is no risk.
+pub(crate) fn risk_label(risk: Risk) -> String {
+    match risk {
+        Risk::Manual => "Manual step.".to_owned(),
+        risk => format!("Risk: {}.", risk.as_str()),
+    }
+}
+
+/// The risk of a remedy with its impact: `Risk: safe. Running tasks are not affected.`
+pub(crate) fn risk_line(remedy: &Remedy) -> String {
+    format!("{} {}", risk_label(remedy.risk()), sentence(&remedy.impact)).trim_end().to_owned()
 }

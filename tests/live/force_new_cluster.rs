@@ -54,7 +54,7 @@ fn an_older_raft_log_is_refused_and_the_printed_commands_restore_the_previous_sw
     let flatly = flat(&said);
     assert!(flatly.contains("It cannot be undone") && !flatly.contains("swarm-doctor undo"), "{said}");
     assert!(flatly.contains("cannot be seen from here"), "{said}");
-    assert!(flatly.contains("The new cluster has one manager, node1 at 192.0.2.1, and 1 services"), "{said}");
+    assert!(flatly.contains("The new cluster has one manager, node1 at 192.0.2.1, and 1 service."), "{said}");
     assert_eq!(node.docker(&["service", "ls", "--format", "{{.Name}}"]).unwrap(), "early");
 
     // Run the printed commands unchanged.

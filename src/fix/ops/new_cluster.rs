@@ -205,15 +205,14 @@ pub(in crate::fix) async fn aftermath(saved: &Path, context: &FixContext<'_>) ->
 /// How the other nodes come back into a new cluster, given the managers of the old one.
 pub(in crate::fix) async fn rejoining(managers: &Managers, context: &FixContext<'_>) -> Result<Vec<String>> {
     let (info, nodes) = (context.get("/info").await?, context.get("/nodes").await?);
-    let services = items(&context.get("/services").await?).count();
+    let services = crate::terminal::text::count(items(&context.get("/services").await?).count(), "service");
     let own = text(&info["Swarm"]["NodeID"]);
     let advertised = text(&info["Swarm"]["NodeAddr"]);
     let here = &context.here;
     let raft = items(&nodes).find(|node| node["ID"] == own).map(|node| text(&node["ManagerStatus"]["Addr"]));
     let raft = raft.unwrap_or_default();
     let reachable = raft.parse::<SocketAddr>().is_ok_and(|addr| context.system.holds(addr.ip()));
-    let mut lines =
-        vec![format!("The new cluster has one manager, {here} at {advertised}, and {services} services.")];
+    let mut lines = vec![format!("The new cluster has one manager, {here} at {advertised}, and {services}.")];
     // Raft keeps the old address permanently, and tells each node to dial it.
     if !reachable {
         lines.push(format!(

@@ -5,7 +5,8 @@ use crate::judge::{Cause, Diagnosis, Ignored, Status, Verdict};
 use crate::matrix::{Layer, State};
 use crate::report::finding::confidence;
 use crate::report::page_of;
-use crate::report::{evidence, grouping, remedy as risk_of};
+use crate::report::{evidence, grouping};
+use crate::terminal::risk_line;
 use crate::terminal::text::{clean, count, cut, cut_end, markup};
 use checks::{Evidence, Finding, Remedy, Step};
 use facts::Timestamp;
@@ -148,7 +149,7 @@ fn remedy_block(remedy: &Remedy, out: &mut dyn Write) -> io::Result<()> {
         out,
         "<h4>Remedy</h4>\n<p><strong>{}</strong></p>\n<p>{}</p>",
         prose(&remedy.title),
-        prose(&risk_of::risk(remedy))
+        prose(&risk_line(remedy))
     )?;
     steps(&remedy.steps, out)
 }

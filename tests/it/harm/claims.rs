@@ -218,6 +218,7 @@ fn a_command_for_a_file_stays_in_the_data_of_the_service() {
     let mut victims = Victims::new();
     for (line, wanted) in [
         ("error: open /uploads/2026/a.png: permission denied", Some("-R 1000 /mounted/2026")),
+        ("touch: /uploads/2026/a.png: Permission denied", Some("-R 1000 /mounted/2026")),
         ("error: open /static/a: permission denied", None),
         ("error: open /host/lib/x.db: permission denied", None),
         ("error: permissions on /uploads/key are too open", Some("go= /mounted/key")),
