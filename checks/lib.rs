@@ -4,6 +4,7 @@
 mod check;
 #[macro_use]
 pub mod catalogue;
+mod claim;
 pub mod conditions;
 mod engine_version;
 mod file_edit;
@@ -15,6 +16,7 @@ mod paths;
 mod phrase;
 mod placement;
 mod port_option;
+mod quote;
 mod remedies;
 mod remedy;
 mod renamed;
@@ -44,6 +46,7 @@ pub mod why;
 mod workloads;
 
 pub use check::{BuiltIn, Check, Judged, Meta, Run, Str};
+pub use claim::{Claim, Logged, ValueOrigin};
 pub use conditions::{Condition, Role};
 pub use facts::JsonRepair;
 pub use finding::{Confidence, Evidence, Finding, Findings, Flow, Severity, Subject};
@@ -51,12 +54,12 @@ pub use firewall_change::FirewallChange;
 pub use index::Index;
 pub use model::links::overlay_echo::OverlayEcho;
 pub use model::links::table::{Path, paths};
+pub use quote::shell_quote;
 pub use remedies::fit::fit_remedies;
 pub use remedy::{Remedy, Risk};
 pub use renamed::{RENAMED, renamed};
 pub use service_change::ServiceChange;
-pub use steps::quote::shell_quote;
-pub use steps::{Claim, Command, Effect, Instruction, Logged, SYSCTL_FILE, Step, ValueOrigin};
+pub use steps::{Command, Effect, Instruction, SYSCTL_FILE, Step};
 pub use target::Target;
 pub use thresholds::Thresholds;
 pub use view::View;

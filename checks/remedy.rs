@@ -1,6 +1,6 @@
 //! What to do about a finding. Checks describe it; nothing in this crate carries it out.
 
-pub(crate) use crate::steps::quote::{shell_line, shell_quote};
+pub(crate) use crate::quote::{shell_line, shell_quote};
 use crate::{Command, Effect, Step, Str, Target};
 
 /// A proposed change, with its steps.

@@ -1,9 +1,9 @@
 //! Changes one part of the command of a service, or of one of its configs.
 
+use crate::quote::field;
 use crate::remedy::{shell_line, shell_quote};
 use crate::service_change::update_command;
 use crate::service_value::QUOTED_WORD;
-use crate::steps::quote::field;
 use facts::service::{ConfigFile, Service};
 
 /// The option of `docker service update` that replaces parts of the command. `None` unless each occurs once.

@@ -2,7 +2,7 @@
 
 use super::pattern::Text;
 use super::{Kind, Meaning, Node, Place, Row, When};
-use crate::steps::{Claim, Logged, ValueOrigin};
+use crate::claim::{Claim, Logged, ValueOrigin};
 use crate::{Command, Step, Target, shell_quote};
 use facts::service::Service;
 use std::collections::BTreeMap;

@@ -1,10 +1,11 @@
 //! What to do about a damaged file of the engine's state.
 
 use super::rejoin::{demote, join_command, join_target, remove_old_entry};
+use crate::model::engine::data_root::root;
 use crate::model::members::local_addresses::uplink_address;
 use crate::model::members::state_files::StateFile;
 use crate::{Remedy, View};
-use facts::{Fact, Host, Source};
+use facts::Host;
 
 /// The remedy for a file that cannot be used.
 pub(crate) fn replace_state_file(host: &Host, file: StateFile, view: &View<'_>) -> Remedy {
@@ -102,16 +103,4 @@ fn was_manager(host: &Host) -> bool {
         .get()
         .is_ok_and(|info| info.swarm.error.contains("raft") || info.swarm.error.contains("WAL"));
     host.certified_manager().unwrap_or(false) || by_error
-}
-
-/// The data root, from the path of the state file.
-pub(crate) fn root(host: &Host) -> String {
-    let source = |fact: &Fact<_>| -> Source {
-        match fact {
-            Fact::Seen(seen) => seen.source.clone(),
-            Fact::Unseen(gap) => gap.source.clone(),
-        }
-    };
-    let origin = source(&host.swarm_state).origin;
-    origin.strip_suffix("/swarm/docker-state.json").unwrap_or("/var/lib/docker").to_owned()
 }

@@ -1,6 +1,6 @@
 use crate::catalogue::{Kind, shows};
+use crate::claim::Writer;
 use crate::model::tasks::last_words::{exited, explained, last_lines, last_words};
-use crate::steps::Writer;
 use crate::{Condition, Confidence, Evidence, Finding, Findings, Judged, Subject, Target, View};
 use facts::Host;
 use facts::log::Line;

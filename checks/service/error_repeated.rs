@@ -1,10 +1,10 @@
 use super::reasons::{reason, refusing};
 use crate::catalogue::Kind;
+use crate::claim::Writer;
 use crate::model::apps::workload::is_stateful;
 use crate::model::tasks::last_words::{Explained, explained, last_error};
 use crate::paths::listening::sockets;
 use crate::paths::{Caller, Trace, callers};
-use crate::steps::Writer;
 use crate::{Confidence, Findings, Judged, Severity, Subject, Target, View};
 use facts::SignedDuration;
 use facts::connection::{Client, Failure};

@@ -1,10 +1,10 @@
 //! Why the program of a task exited, and what to do about it: by its last lines, and by the specifications.
 
 use super::reasons::{Needed, Reason, correct_file, needed, reason, refusing};
+use crate::claim::Writer;
 use crate::model::tasks::last_update::{SuspectUpdate, changes};
 use crate::model::tasks::last_words::{Explained, exited, explained, is_killed, last_lines, last_words};
 use crate::remedies::roll_back::roll_back;
-use crate::steps::Writer;
 use crate::{Finding, Remedy, Target, View};
 use facts::Seen;
 use facts::app::{Apps, Exited};

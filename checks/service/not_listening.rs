@@ -1,9 +1,9 @@
 use super::reasons::{correct_file, reason, refusing};
+use crate::claim::Writer;
 use crate::model::tasks::last_words::{explained, last_error};
 use crate::model::tasks::task_slots::seconds_since;
 use crate::paths::{Caller, callers};
 use crate::remedies::roll_back::or_roll_back;
-use crate::steps::Writer;
 use crate::{Confidence, Findings, Judged, Subject, Target, View};
 use facts::connection::Client;
 

@@ -1,11 +1,11 @@
 //! The remedy for a known error of a task, with the values of its service.
 
 use crate::catalogue::{Found, Kind, has_placeholder};
+use crate::claim::{Logged, Mounted, ValueOrigin};
+use crate::quote::{field, quote_word};
 use crate::remedy::shell_quote;
 use crate::service_change::update_command;
 use crate::service_value::split_unprinted;
-use crate::steps::quote::{field, quote_word};
-use crate::steps::{Logged, Mounted, ValueOrigin};
 use crate::{Step, Target, port_option};
 use facts::service::{Mount, Service};
 use std::path::Path;

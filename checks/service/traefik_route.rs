@@ -6,8 +6,8 @@ use crate::model::apps::traefik::{
     Flaw, Proxy, WrongOption, flaw, flaw_without_swarm, network_flaw, proxy_flaw,
 };
 use crate::model::networks::network_names::{names_are_known, network_name};
+use crate::quote::quote_word;
 use crate::service_value::ServiceValue;
-use crate::steps::quote::quote_word;
 use crate::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, Subject, View};
 use facts::Seen;
 use facts::service::Service;

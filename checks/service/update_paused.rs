@@ -1,9 +1,9 @@
 use super::start_error::start_step;
 use crate::catalogue::{Kind, Place, shows};
+use crate::claim::Writer;
 use crate::model::tasks::last_words::{exited, explained, is_killed, last_lines};
 use crate::model::tasks::task_slots::{lacks_image, never_started, nodes_of, seconds_since, slots};
 use crate::remedies::roll_back::{has_way_back, reverts};
-use crate::steps::Writer;
 use crate::{Evidence, Findings, Judged, ServiceChange, Severity, Step, Subject, Target, View};
 use facts::TaskState;
 use facts::service::{Service, Task};

@@ -1,7 +1,7 @@
 //! Steps that a person carries out.
 
-use super::{Effect, Logged, Step};
-use crate::Target;
+use super::{Effect, Step};
+use crate::{Logged, Target};
 use facts::engine::{EngineAction, EngineService};
 use serde::Deserialize;
 

@@ -1,19 +1,15 @@
 //! One step of a remedy on one node. The printed command and the operation of `--fix` are two renderings of it.
 
-mod claim;
 mod effect;
 mod instruction;
-pub(crate) mod quote;
 
-pub use claim::{Claim, Logged, ValueOrigin};
-pub(crate) use claim::{Mounted, Writer};
 pub use effect::Effect;
 pub use instruction::{Command, Instruction};
 
+use crate::quote::shell_quote;
 use crate::remedies::BACKUP;
 use crate::remedies::rejoin::join_command;
 use crate::remedies::remove_network::create_again;
-use crate::remedy::shell_quote;
 use crate::service_change::update_command;
 use crate::{FirewallChange, JsonRepair, ServiceChange, Target, port_option};
 use facts::NodeName;

@@ -1,9 +1,9 @@
 use crate::catalogue::{Kind, shows};
 use crate::model::engine::copied_log::{component_error, is_copy};
+use crate::model::engine::data_root::root;
 use crate::phrase::minute;
 use crate::remedies::init_flags::init_flags;
 use crate::remedies::rejoin::join_target;
-use crate::remedies::state_files::root;
 use crate::{Evidence, Findings, Judged, Remedy, Step, Target, View};
 use facts::swarm::{Certificate, LocalState};
 use facts::{Gap, Host, Seen};

@@ -1,7 +1,7 @@
 //! The command line with which a Traefik reads the services of the swarm.
 
+use crate::quote::quote_word;
 use crate::service_value::ServiceValue;
-use crate::steps::quote::quote_word;
 use facts::app::version;
 use facts::service::Service;
 

@@ -4,8 +4,8 @@ mod command;
 mod mounted_files;
 
 use crate::catalogue::{Found, Kind, KnownErrors, Place, When, shows};
+use crate::claim::{Claim, Writer};
 use crate::model::members::local_addresses::is_public;
-use crate::steps::{Claim, Writer};
 use crate::{Evidence, View};
 use facts::Seen;
 use facts::app::{Apps, Exited};

@@ -1,10 +1,10 @@
 //! Why a file is not in a container: it is at another path, or a mount covers it.
 
 use super::Reason;
+use crate::claim::{Claim, Writer};
+use crate::quote::field;
 use crate::remedy::shell_quote;
 use crate::service_edit::rights;
-use crate::steps::quote::field;
-use crate::steps::{Claim, Writer};
 use crate::{Effect, Remedy, Step};
 use facts::service::Service;
 use std::path::Path;

@@ -1,8 +1,8 @@
 //! Why a program lacks a variable: it has another name, it is in a file, or another service of the stack has it.
 
 use super::Reason;
+use crate::claim::{Claim, Writer};
 use crate::remedies::spec_value;
-use crate::steps::{Claim, Writer};
 use crate::{Effect, Remedy, Step, View};
 use facts::service::Service;
 

@@ -15,9 +15,9 @@ pub(super) use given_file::correct_file;
 pub(super) use needed_service::{Needed, needed};
 
 use crate::catalogue::Kind;
+use crate::claim::Writer;
 use crate::model::tasks::last_words::Explained;
 use crate::paths::Caller;
-use crate::steps::Writer;
 use crate::{Remedy, View};
 use facts::service::Service;
 

@@ -6,11 +6,11 @@
 use super::Explained;
 use super::mounted_files::{chown, is_own_data, make_private};
 use crate::catalogue::Kind;
+use crate::claim::{Claim, Writer};
 use crate::model::apps::traefik_provider::with_swarm_provider;
-use crate::remedies::state_files::root;
+use crate::model::engine::data_root::root;
+use crate::quote::field;
 use crate::service_edit::edit_config;
-use crate::steps::quote::field;
-use crate::steps::{Claim, Writer};
 use crate::{Effect, Remedy, Step, Target, View, shell_quote};
 use facts::service::{Mount, Service, name_and_tag};
 use std::path::Path;

@@ -3,8 +3,8 @@
 //! They run in a container that has only that mount. A program can plant a symbolic link in its own folder, and on the node the
 //! link could lead anywhere.
 
+use crate::claim::Mounted;
 use crate::shell_quote;
-use crate::steps::Mounted;
 use facts::service::{Mount, Service};
 use std::path::Path;
 
