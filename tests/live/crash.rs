@@ -142,13 +142,10 @@ fn a_fix_killed_between_leave_and_join_is_completed_by_the_next_fix() {
         between += u64::from(reported("LocalNodeState") != "active");
         let second = fix("300");
         let said = format!("after {seconds} s: {}{}", second.stdout, second.stderr);
-        // An engine that could not tell the others that it leaves keeps its port ("timeout waiting for leave broadcast"): the
-        // fix then takes all back.
-        let kept_its_port = second.stdout.contains("still holds 7946/tcp");
-        let addr = if kept_its_port { "192.0.2.99" } else { "192.0.2.2" };
+        // An engine that keeps its gossip port after it has left is restarted, so the join always comes about.
         assert_eq!(
             (reported("LocalNodeState").as_str(), reported("NodeAddr").as_str()),
-            ("active", addr),
+            ("active", "192.0.2.2"),
             "{said}"
         );
         let history = node.exec(&["swarm-doctor", "history"]).unwrap().stdout;
