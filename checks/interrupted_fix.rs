@@ -1,7 +1,7 @@
 //! A fix or an undo that ended between two of its operations. Its receipt is in no bundle, so only a run on that node finds it.
 
-use crate::{Check, Effect, Evidence, Findings, Meta, Remedy, Role, Severity, Step, View, shell_quote};
 use facts::{Need, Source};
+use model::{Check, Effect, Evidence, Findings, Meta, Remedy, Role, Severity, Step, View, shell_quote};
 use std::borrow::Cow;
 
 /// What is known of the check before it runs.

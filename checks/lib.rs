@@ -1,33 +1,7 @@
 //! What can be wrong with a swarm: one pure check a file, over the facts in [`facts::Snapshot`].
 
-#[macro_use]
-mod check;
-#[macro_use]
-pub mod catalogue;
-mod claim;
-pub mod conditions;
-mod engine_version;
-mod file_edit;
-mod finding;
-mod firewall_change;
-mod index;
-mod model;
-mod paths;
-mod phrase;
-mod placement;
-mod port_option;
-mod quote;
-mod remedies;
-mod remedy;
-mod renamed;
-mod service_change;
-mod service_edit;
-mod service_value;
-mod steps;
-mod target;
-mod thresholds;
-mod view;
-mod withhold;
+#[macro_use(check, edit, remedy, step)]
+extern crate model;
 
 pub mod apps;
 pub mod dns;
@@ -37,32 +11,19 @@ pub mod interrupted_fix;
 pub mod join;
 pub mod network;
 pub mod posture;
-pub mod program_output;
+mod renamed;
+pub mod request_failed;
 pub mod service;
 pub mod stack;
 pub mod swarm;
 pub mod what_if;
-pub mod why;
-mod workloads;
 
-pub use check::{BuiltIn, Check, Judged, Meta, Run, Str};
-pub use claim::{Claim, Logged, ValueOrigin};
-pub use conditions::{Condition, Role};
-pub use facts::JsonRepair;
-pub use finding::{Confidence, Evidence, Finding, Findings, Flow, Severity, Subject};
-pub use firewall_change::FirewallChange;
-pub use index::Index;
-pub use model::links::overlay_echo::OverlayEcho;
-pub use model::links::table::{Path, paths};
-pub use quote::shell_quote;
-pub use remedies::fit::fit_remedies;
-pub use remedy::{Remedy, Risk};
+// The types of a finding, under the names that earlier releases gave them.
+pub use model::{
+    BuiltIn, Check, Confidence, Evidence, Finding, Findings, Meta, Remedy, Risk, Severity, Step, Str,
+    Subject, Target, Thresholds, View,
+};
 pub use renamed::{RENAMED, renamed};
-pub use service_change::ServiceChange;
-pub use steps::{Command, Effect, Instruction, SYSCTL_FILE, Step};
-pub use target::Target;
-pub use thresholds::Thresholds;
-pub use view::View;
 
 /// Every built-in check. Findings of one severity are shown in this order.
 pub fn built_in() -> impl Iterator<Item = &'static BuiltIn> {
@@ -81,4 +42,9 @@ pub fn built_in() -> impl Iterator<Item = &'static BuiltIn> {
     .into_iter()
     .flatten()
     .copied()
+}
+
+/// The checks from whose findings those of this check may follow directly.
+pub fn possible_causes(check: &Meta) -> Vec<&str> {
+    model::conditions::possible_causes(check, built_in().map(|other| &other.meta))
 }

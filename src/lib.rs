@@ -3,42 +3,19 @@
 //! [`examine`], [`bundle`] and [`report`] are the entry points for other programs. The other modules are internal to the
 //! workspace, except for the types that these three take and return; see `docs/compatibility.md`.
 
-mod atomic_file;
-pub mod bundle;
-pub mod check_id;
 pub mod cli;
-pub mod collect;
 pub mod commands;
-mod container;
-pub mod demo;
-pub mod diff;
-pub mod error;
-pub mod examine;
-pub mod exit;
-pub mod explain;
-pub mod fix;
-pub mod fleet;
-mod input;
-mod json_strings;
-pub mod judge;
-pub mod matrix;
-mod messages;
 pub mod pager;
-pub mod policy;
 pub mod preflight;
-mod process_group;
-mod redact;
 pub mod report;
-pub mod request;
-pub mod rules;
 pub mod serve;
-mod sha256;
-mod spelling;
-pub mod terminal;
-pub mod timeline;
-mod toml_place;
-mod version;
 pub mod watch;
-pub mod watchdog;
 pub mod what_if;
 pub mod why;
+
+pub use diagnosis::{demo, diff, explain, judge, matrix, policy, timeline};
+pub use examine::{fleet, request};
+pub use os::watchdog;
+pub use rules::check_id;
+pub use terminal::{error, exit};
+pub use {bundle, collect, examine, fix, rules, terminal};

@@ -1,21 +1,22 @@
 //! Preflight: what would fail when a node joins or a stack is deployed, and otherwise the command to run.
 
 use crate::cli::{self, Preflight};
-use crate::collect::{Secret, StackFile, Target};
-use crate::error::ExpectedError;
-use crate::examine::{judged, live, offline};
-use crate::input;
-use crate::judge::{Diagnosis, Member};
-use crate::policy::Policy;
-use crate::request::{self, Asked};
-use checks::{Effect, Severity, Step, shell_quote};
+use collect::{Secret, StackFile, Target};
+use diagnosis::judge::{Diagnosis, Member};
+use diagnosis::judged;
+use diagnosis::policy::Policy;
+use examine::request::{self, Asked};
+use examine::{live, offline};
 use facts::join::Found;
 use facts::swarm::LocalState;
 use facts::{Host, Need, Snapshot, Why};
+use model::{Effect, Severity, Step, shell_quote};
+use os::input;
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
+use terminal::error::ExpectedError;
 
 /// What is printed in place of a token.
 const MASKED: &str = "SWMTKN-1-***";
@@ -85,7 +86,7 @@ async fn examine(
 async fn files_alone(preflight: &Preflight, policy: &Policy, asked: Asked) -> Result<Member, ExpectedError> {
     let bundle = request::collect(&preflight.source, policy, asked).await?;
     if let Some(path) = &preflight.save {
-        crate::bundle::write(&bundle, path)?;
+        bundle::write(&bundle, path)?;
     }
     Ok(Member::collected(bundle))
 }
@@ -150,7 +151,7 @@ fn deploying(stack: &StackFile) -> Step {
     let files = stack.all().map(|(path, _)| format!("-c {}", shell_quote(&path.to_string_lossy())));
     let files = files.collect::<Vec<_>>().join(" ");
     Step::manual(
-        checks::Target::AnyManager,
+        model::Target::AnyManager,
         Effect::RestartsTasks,
         "deploy the stack, and send the registry login to the nodes",
         vec![format!("docker stack deploy --with-registry-auth {files} {name}")],
@@ -182,13 +183,13 @@ fn joining(host: &Host, command: String, token: bool) -> Vec<Step> {
     let mut steps = Vec::new();
     if !token {
         steps.push(Step::manual(
-            checks::Target::AnyManager,
+            model::Target::AnyManager,
             Effect::Reads,
             "print the join token for the role of this host",
             join_tokens(),
         ));
     }
-    steps.push(Step::manual(checks::Target::from(&host.name), Effect::StartsTasks, "join; only the join itself shows whether the secret in the token is valid, and whether it makes a worker or a \
+    steps.push(Step::manual(model::Target::from(&host.name), Effect::StartsTasks, "join; only the join itself shows whether the secret in the token is valid, and whether it makes a worker or a \
                manager", vec![command]));
     steps
 }
@@ -197,17 +198,17 @@ fn joining(host: &Host, command: String, token: bool) -> Vec<Step> {
 fn inviting(host: &Host) -> Vec<Step> {
     let Ok(info) = host.info.get() else { return Vec::new() };
     let Some(addr) = info.swarm.node_addr.filter(|_| info.swarm.control_available) else { return Vec::new() };
-    let manual = |node: checks::Target, text: &str, commands: Vec<String>| {
+    let manual = |node: model::Target, text: &str, commands: Vec<String>| {
         Step::manual(node, Effect::Reads, text, commands)
     };
     vec![
         manual(
-            checks::Target::from(&host.name),
+            model::Target::from(&host.name),
             "print the join token for a worker or a manager",
             join_tokens(),
         ),
         manual(
-            checks::Target::Described("the joining host"),
+            model::Target::Described("the joining host"),
             "check whether the host can join with that token",
             vec![format!("swarm-doctor preflight --join {addr} --token TOKEN")],
         ),

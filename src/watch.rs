@@ -1,13 +1,13 @@
 //! Running more than once: until a run passes, or until it is interrupted.
 
-use crate::error::ExpectedError;
-use crate::exit::ExitCode;
-use crate::judge::Diagnosis;
-use crate::policy::Policy;
-use crate::terminal::{Console, MessageKind};
-use checks::{Finding, Severity};
+use diagnosis::judge::Diagnosis;
+use diagnosis::policy::Policy;
+use model::{Finding, Severity};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
+use terminal::error::ExpectedError;
+use terminal::exit::ExitCode;
+use terminal::{Console, MessageKind};
 use tokio::time::sleep;
 
 /// The pause between two runs of `--wait`.

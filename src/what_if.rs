@@ -1,15 +1,15 @@
 //! `preflight --drain`, `--reboot` and `--upgrade`: what the change would break, or its steps.
 
 use crate::cli::{self, Preflight};
-use crate::error::ExpectedError;
-use crate::examine::{live, members, together};
-use crate::judge::{Diagnosis, Member, judge};
-use crate::policy::Policy;
-use crate::request::Asked;
-use crate::spelling::hint;
 use checks::what_if::Change;
-use checks::{Check, Finding, Severity, View};
+use diagnosis::judge::{Diagnosis, Member, judge};
+use diagnosis::policy::Policy;
+use examine::request::Asked;
+use examine::{live, members, together};
 use facts::{NodeId, Snapshot};
+use model::{Check, Finding, Severity, View};
+use terminal::error::ExpectedError;
+use terminal::spelling::hint;
 
 /// Examines this host or the bundles, and predicts.
 pub(crate) async fn what_if(preflight: &Preflight, policy: &Policy) -> Result<Diagnosis, ExpectedError> {

@@ -1,8 +1,8 @@
-use crate::model::apps::app_member::{Member, first_per_service, members};
-use crate::model::apps::host_scope::{HostScope, scope_inside};
-use crate::remedies::app_naming::own_name;
-use crate::{Confidence, Findings, Judged, View};
 use facts::app::{Endpoint, HostSetting};
+use model::apps::app_member::{Member, first_per_service, members};
+use model::apps::host_scope::{HostScope, scope_inside};
+use model::remedies::app_naming::own_name;
+use model::{Confidence, Findings, Judged, View};
 use std::iter;
 use std::net::IpAddr;
 

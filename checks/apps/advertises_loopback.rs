@@ -1,8 +1,8 @@
-use crate::model::apps::app_member::{Member, first_per_service, members};
-use crate::model::apps::host_scope::{HostScope, advertised_with, listed_with};
-use crate::remedies::app_naming::own_name;
-use crate::{Findings, Judged, View};
 use facts::app::{Endpoint, HostSetting};
+use model::apps::app_member::{Member, first_per_service, members};
+use model::apps::host_scope::{HostScope, advertised_with, listed_with};
+use model::remedies::app_naming::own_name;
+use model::{Findings, Judged, View};
 use std::iter;
 
 check! {

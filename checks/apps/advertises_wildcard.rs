@@ -1,7 +1,7 @@
-use crate::model::apps::app_member::{first_per_service, members};
-use crate::model::apps::host_scope::{HostScope, advertised_with, listed_with};
-use crate::remedies::app_naming::{own_name, own_number};
-use crate::{Findings, Judged, View};
+use model::apps::app_member::{first_per_service, members};
+use model::apps::host_scope::{HostScope, advertised_with, listed_with};
+use model::remedies::app_naming::{own_name, own_number};
+use model::{Findings, Judged, View};
 use std::iter;
 
 check! {

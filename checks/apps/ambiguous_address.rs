@@ -1,10 +1,10 @@
-use crate::model::apps::app_member::{Member, members};
-use crate::remedies::app_address::configure;
-use crate::remedy::shell_quote;
-use crate::service_edit::edit_command;
-use crate::{Confidence, Findings, Judged, Severity, Step, View};
 use facts::app::{Requirement, Setting};
 use facts::service::Service;
+use model::apps::app_member::{Member, members};
+use model::remedies::app_address::configure;
+use model::remedy::shell_quote;
+use model::service_edit::edit_command;
+use model::{Confidence, Findings, Judged, Severity, Step, View};
 
 check! {
     /// A clustered application picks the address that it advertises from several networks.

@@ -1,8 +1,8 @@
-use crate::model::apps::app_member::members;
-use crate::phrase::joined;
-use crate::remedies::app_address::configure;
-use crate::{Findings, Judged, View};
 use facts::app::Requirement;
+use model::apps::app_member::members;
+use model::phrase::joined;
+use model::remedies::app_address::configure;
+use model::{Findings, Judged, View};
 
 check! {
     /// Redis replicas connect to their primary through a VIP, so that Sentinel learns the balancer's address.

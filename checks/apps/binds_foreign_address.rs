@@ -1,9 +1,9 @@
-use crate::catalogue::{Kind, shows};
-use crate::model::apps::app_member::{Member, first_per_service, members};
-use crate::model::apps::host_scope::{HostScope, scope_inside};
-use crate::remedies::app_naming::{number, own_name, own_number};
-use crate::{Findings, Judged, View};
+use catalogue::{Kind, shows};
 use facts::app::{Endpoint, HostSetting};
+use model::apps::app_member::{Member, first_per_service, members};
+use model::apps::host_scope::{HostScope, scope_inside};
+use model::remedies::app_naming::{number, own_name, own_number};
+use model::{Findings, Judged, View};
 use std::iter;
 
 check! {

@@ -1,11 +1,11 @@
-use crate::model::apps::app_member::{Member, first_per_service, members};
-use crate::model::apps::host_scope::{HostScope, scope_of_literal};
-use crate::remedies::app_naming::own_name;
-use crate::{Evidence, Findings, Judged, View};
 use facts::app::{Endpoint, HostSetting};
 use facts::container::{Container, Netns};
 use facts::host::Listener;
 use facts::{Gap, Seen};
+use model::apps::app_member::{Member, first_per_service, members};
+use model::apps::host_scope::{HostScope, scope_of_literal};
+use model::remedies::app_naming::own_name;
+use model::{Evidence, Findings, Judged, View};
 use std::iter;
 
 check! {

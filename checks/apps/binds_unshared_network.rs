@@ -1,10 +1,10 @@
-use crate::model::apps::app_member::{Member, members};
-use crate::model::networks::gateway_bridge::gateway_subnet_of;
-use crate::remedies::app_address::configure;
-use crate::{Evidence, Findings, Judged, View};
 use facts::app::{App, Endpoint};
 use facts::container::Container;
 use facts::{Gap, Host};
+use model::apps::app_member::{Member, members};
+use model::networks::gateway_bridge::gateway_subnet_of;
+use model::remedies::app_address::configure;
+use model::{Evidence, Findings, Judged, View};
 use std::net::IpAddr;
 
 check! {

@@ -1,7 +1,7 @@
-use crate::model::apps::app_member::members;
-use crate::remedies::app_naming;
-use crate::{Evidence, Findings, Judged, Remedy, ServiceChange, Step, View};
 use facts::app::Requirement;
+use model::apps::app_member::members;
+use model::remedies::app_naming;
+use model::{Evidence, Findings, Judged, Remedy, ServiceChange, Step, View};
 
 check! {
     /// An application stores its data under its hostname, and its hostname changes with every task.

@@ -1,8 +1,8 @@
-use crate::catalogue::{Found, KnownErrors, Place, Row};
-use crate::model::apps::app_member::members;
-use crate::remedies::app_address::configure;
-use crate::{Confidence, Findings, Judged, View};
+use catalogue::{Found, KnownErrors, Place, Row};
 use facts::app::App;
+use model::apps::app_member::members;
+use model::remedies::app_address::configure;
+use model::{Confidence, Findings, Judged, View};
 
 check! {
     /// A member of an application's cluster runs, and its own log says that it has no cluster.

@@ -21,7 +21,7 @@ mod shared_identity;
 mod short_hostname;
 mod unshared_peer_address;
 
-use crate::BuiltIn;
+use model::BuiltIn;
 
 /// A host with its port, where that is known.
 fn at(host: &str, port: Option<u16>) -> String {

@@ -1,7 +1,7 @@
-use crate::model::apps::app_member::members;
-use crate::remedies::app_address::configure;
-use crate::{Confidence, Findings, Judged, View};
 use facts::app::Requirement;
+use model::apps::app_member::members;
+use model::remedies::app_address::configure;
+use model::{Confidence, Findings, Judged, View};
 
 check! {
     /// A clustered application looks for its peers by multicast, which overlay networks do not carry.

@@ -1,7 +1,8 @@
-use crate::catalogue::{Found, Kind, KnownErrors, Place};
-use crate::model::apps::app_member::{Member, members};
-use crate::{Effect, Findings, Judged, Remedy, Severity, Step, Target, View, shell_quote};
+use catalogue::{Found, Kind, KnownErrors, Place};
 use facts::app::App;
+use model::KnownRemedy as _;
+use model::apps::app_member::{Member, members};
+use model::{Effect, Findings, Judged, Remedy, Severity, Step, Target, View, shell_quote};
 
 check! {
     /// A NiFi node is not connected to its cluster, or lists nodes that are not.

@@ -1,8 +1,8 @@
-use crate::model::apps::app_member::{Member, members};
-use crate::phrase::joined;
-use crate::remedies::app_naming::{self, replace_host};
-use crate::{Confidence, Effect, Findings, Judged, Remedy, ServiceChange, Step, View};
 use facts::app::{Origin, Requirement, Setting};
+use model::apps::app_member::{Member, members};
+use model::phrase::joined;
+use model::remedies::app_naming::{self, replace_host};
+use model::{Confidence, Effect, Findings, Judged, Remedy, ServiceChange, Step, View};
 
 check! {
     /// A clustered application lists its members by a name that resolves to a VIP.

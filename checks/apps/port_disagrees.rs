@@ -1,10 +1,10 @@
-use crate::model::apps::app_member::{Member, members};
-use crate::remedies::host_mode::publish_in_host_mode;
-use crate::{Effect, Evidence, Findings, Judged, Remedy, ServiceChange, Step, View};
 use facts::container::{Container, Netns};
 use facts::host::Protocol;
 use facts::service::PublishedPort;
 use facts::{Gap, Seen};
+use model::apps::app_member::{Member, members};
+use model::remedies::host_mode::publish_in_host_mode;
+use model::{Effect, Evidence, Findings, Judged, Remedy, ServiceChange, Step, View};
 use std::net::{IpAddr, Ipv4Addr};
 
 check! {

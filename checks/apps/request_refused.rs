@@ -1,7 +1,7 @@
-use crate::catalogue::{Found, Kind, first_sign};
-use crate::model::apps::app_member::{Member, first_per_service, members};
-use crate::{Effect, Findings, Judged, Remedy, ServiceChange, Step, View};
+use catalogue::{Found, Kind, first_sign};
 use facts::app::{HttpProbe, Reply};
+use model::apps::app_member::{Member, first_per_service, members};
+use model::{Effect, Findings, Judged, Remedy, ServiceChange, Step, View};
 
 check! {
     /// NiFi refuses requests for the name or port with which it is called.

@@ -1,9 +1,9 @@
-use crate::model::apps::app_member::members;
-use crate::model::apps::workload::base_name;
-use crate::remedies::host_mode::publish_in_host_mode;
-use crate::{Effect, Evidence, Findings, Judged, Remedy, Step, View};
 use facts::Host;
 use facts::app::WEB_SERVER;
+use model::apps::app_member::members;
+use model::apps::workload::base_name;
+use model::remedies::host_mode::publish_in_host_mode;
+use model::{Effect, Evidence, Findings, Judged, Remedy, Step, View};
 
 check! {
     /// The nodes of a NiFi cluster that needs a login are published as one service through the routing mesh.

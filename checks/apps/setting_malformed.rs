@@ -1,7 +1,7 @@
-use crate::model::apps::app_member::{Member, members};
-use crate::remedies::app_address::{edit_mounted, restart};
-use crate::{Effect, Findings, Judged, Remedy, ServiceChange, Step, View};
 use facts::app::Origin;
+use model::apps::app_member::{Member, members};
+use model::remedies::app_address::{edit_mounted, restart};
+use model::{Effect, Findings, Judged, Remedy, ServiceChange, Step, View};
 
 check! {
     /// A setting of a clustered application has an invalid value.

@@ -1,9 +1,9 @@
-use crate::model::apps::app_member::{Member, members};
-use crate::model::apps::host_scope::{HostScope, scope_of_literal};
-use crate::remedies::app_naming;
-use crate::remedy::shell_quote;
-use crate::{Effect, Findings, Judged, Remedy, ServiceChange, Step, View};
 use facts::app::{Origin, Setting};
+use model::apps::app_member::{Member, members};
+use model::apps::host_scope::{HostScope, scope_of_literal};
+use model::remedies::app_naming;
+use model::remedy::shell_quote;
+use model::{Effect, Findings, Judged, Remedy, ServiceChange, Step, View};
 
 check! {
     /// Two members of an application's cluster have the same identity.

@@ -1,7 +1,7 @@
-use crate::model::apps::app_member::{Member, members};
-use crate::remedies::app_naming;
-use crate::{Effect, Findings, Judged, Remedy, ServiceChange, Step, Target, View};
 use facts::app::Requirement;
+use model::apps::app_member::{Member, members};
+use model::remedies::app_naming;
+use model::{Effect, Findings, Judged, Remedy, ServiceChange, Step, Target, View};
 
 check! {
     /// RabbitMQ's node name does not fit the name by which its peers look for it.

@@ -1,12 +1,12 @@
-use crate::catalogue::{Kind, shows};
-use crate::model::apps::app_member::{Member, members};
-use crate::model::networks::gateway_bridge::gateway_subnet_of;
-use crate::remedies::app_address::configure;
-use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
+use catalogue::{Kind, shows};
 use facts::app::App;
 use facts::network::Network;
 use facts::service::Task;
 use facts::{Gap, Seen, TaskState};
+use model::apps::app_member::{Member, members};
+use model::networks::gateway_bridge::gateway_subnet_of;
+use model::remedies::app_address::configure;
+use model::{Confidence, Evidence, Findings, Judged, Subject, View};
 use std::net::IpAddr;
 
 check! {

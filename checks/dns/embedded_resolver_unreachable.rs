@@ -1,7 +1,7 @@
-use crate::{Confidence, Evidence, Findings, Judged, View};
 use facts::container::{Answer, Container, Netns};
 use facts::link::Outcome;
 use facts::{Gap, Host, TaskState, Why};
+use model::{Confidence, Evidence, Findings, Judged, View};
 use std::collections::BTreeSet;
 
 check! {

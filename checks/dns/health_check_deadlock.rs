@@ -1,14 +1,14 @@
-use crate::model::apps::configured_hosts::{configured_hosts, contains_host, has_host_entry};
-use crate::model::tasks::health_output::Cause;
-use crate::model::tasks::last_words::{exited, is_unresolved_in, unhealthy};
-use crate::model::tasks::task_slots::listed;
-use crate::paths::Caller;
-use crate::remedy::shell_quote;
-use crate::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
 use facts::app::Apps;
 use facts::connection::Error;
 use facts::service::{Service, Task};
 use facts::{Seen, TaskState};
+use model::apps::configured_hosts::{configured_hosts, contains_host, has_host_entry};
+use model::paths::Caller;
+use model::remedy::shell_quote;
+use model::tasks::health_output::Cause;
+use model::tasks::last_words::{exited, is_unresolved_in, unhealthy};
+use model::tasks::task_slots::listed;
+use model::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeSet;
 
 check! {

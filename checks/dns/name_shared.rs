@@ -1,11 +1,11 @@
-use crate::conditions::Role;
-use crate::model::apps::configured_hosts::{configured_hosts, has_host_entry};
-use crate::model::networks::network_names::network_name;
-use crate::paths::{Caller, Trace, readdress};
-use crate::{Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, Target, View};
 use facts::Seen;
 use facts::connection::{Dependency, Origin};
 use facts::service::Service;
+use model::apps::configured_hosts::{configured_hosts, has_host_entry};
+use model::conditions::Role;
+use model::networks::network_names::network_name;
+use model::paths::{Caller, Trace, readdress};
+use model::{Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, Target, View};
 use std::collections::BTreeSet;
 
 check! {

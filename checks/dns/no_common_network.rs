@@ -1,8 +1,8 @@
-use crate::model::apps::configured_hosts::{configured_hosts, has_host_entry};
-use crate::model::networks::network_names::{network_name, network_names};
-use crate::remedy::shell_quote;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, ServiceChange, Step, Target, View};
 use facts::service::Service;
+use model::apps::configured_hosts::{configured_hosts, has_host_entry};
+use model::networks::network_names::{network_name, network_names};
+use model::remedy::shell_quote;
+use model::{Confidence, Evidence, Findings, Judged, Remedy, ServiceChange, Step, Target, View};
 
 check! {
     /// A service is configured with the name of another service, and they share no network.

@@ -1,8 +1,8 @@
-use crate::model::gossip::service_discovery::{Expected, examined_containers};
-use crate::{Evidence, Findings, Judged, Target, View};
 use facts::container::{Answer, Container, Netns};
 use facts::service::{Service, Task};
 use facts::{Host, NetworkId, Seen};
+use model::links::gossip::service_discovery::{Expected, examined_containers};
+use model::{Evidence, Findings, Judged, Target, View};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 

@@ -1,7 +1,7 @@
-use crate::remedy::shell_quote;
-use crate::{Evidence, Findings, Judged, Remedy, Subject, Target, View};
 use facts::Host;
 use facts::container::{Container, ResolvConf};
+use model::remedy::shell_quote;
+use model::{Evidence, Findings, Judged, Remedy, Subject, Target, View};
 use std::collections::BTreeSet;
 
 check! {

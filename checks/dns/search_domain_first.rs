@@ -1,6 +1,6 @@
-use crate::{Confidence, Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::container::ResolvConf;
+use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
     /// Containers look for service names in the search domain of the node first.

@@ -1,6 +1,6 @@
-use crate::remedy::shell_quote;
-use crate::{Evidence, Findings, Judged, Severity, Subject, Target, View};
 use facts::Host;
+use model::remedy::shell_quote;
+use model::{Evidence, Findings, Judged, Severity, Subject, Target, View};
 use std::collections::BTreeSet;
 
 check! {

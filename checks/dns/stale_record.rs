@@ -1,9 +1,9 @@
-use crate::model::gossip::service_discovery::{Expected, examined_containers, is_live};
-use crate::phrase::joined;
-use crate::{Evidence, Findings, Judged, View};
 use facts::container::{Container, Netns};
 use facts::service::{Service, Task};
 use facts::{Host, Seen, TaskState};
+use model::links::gossip::service_discovery::{Expected, examined_containers, is_live};
+use model::phrase::joined;
+use model::{Evidence, Findings, Judged, View};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 

@@ -1,11 +1,11 @@
-use crate::catalogue::{Found, Kind, sign};
-use crate::phrase::joined;
-use crate::remedy::shell_quote;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Target, View};
+use catalogue::{Found, Kind, sign};
 use facts::container::{Container, NameServer, Netns};
 use facts::log::{Line, Log, Program};
 use facts::network::Network;
 use facts::{Host, Seen, Timestamp};
+use model::phrase::joined;
+use model::remedy::shell_quote;
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Target, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 

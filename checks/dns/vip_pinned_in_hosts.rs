@@ -1,12 +1,12 @@
-use crate::model::apps::configured_hosts::contains_host;
-use crate::phrase::joined;
-use crate::remedies::host_entry::remove_entry;
-use crate::{
-    Confidence, Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, Target, View,
-};
 use facts::container::{Answer, Container, HostsFile, HostsLine};
 use facts::service::Service;
 use facts::{Host, Seen};
+use model::apps::configured_hosts::contains_host;
+use model::phrase::joined;
+use model::remedies::host_entry::remove_entry;
+use model::{
+    Confidence, Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, Target, View,
+};
 use std::net::IpAddr;
 
 check! {

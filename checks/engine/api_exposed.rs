@@ -1,7 +1,7 @@
-use crate::{Evidence, Findings, Judged, View};
 use facts::engine::Process;
 use facts::host::{Listener, Owner, Protocol};
 use facts::{Gap, Host, Why};
+use model::{Evidence, Findings, Judged, View};
 use std::net::SocketAddr;
 
 check! {

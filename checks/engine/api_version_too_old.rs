@@ -1,10 +1,10 @@
-use crate::catalogue::programs::{ApiClient, PROGRAMS};
-use crate::engine_version::EngineVersion;
-use crate::remedy::shell_quote;
-use crate::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, View};
+use catalogue::engine_version::EngineVersion;
+use catalogue::programs::{ApiClient, PROGRAMS};
 use facts::engine::EngineAction;
 use facts::service::Service;
 use facts::{Host, Seen, Why};
+use model::remedy::shell_quote;
+use model::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, View};
 
 check! {
     /// A service uses the Docker API in a version that the engine no longer accepts.

@@ -1,9 +1,10 @@
 use super::exit_cause::containerd_cause;
 use super::exit_reason::containerd_exit;
-use crate::catalogue::{Kind, shows};
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Step, Subject, View};
+use catalogue::{Kind, shows};
 use facts::Host;
 use facts::log::Line;
+use model::KnownRemedy as _;
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Step, Subject, View};
 
 /// The age in minutes up to which a log line counts: an engine that starts its containerd cannot reach it for a moment.
 const RECENT: i64 = 5;

@@ -1,14 +1,15 @@
 use super::exit_cause::exit_cause;
 use super::exit_reason::{exit_reason, is_oom_kill, is_panic};
 use super::panic::{frames, package};
-use crate::catalogue::{Kind, shows};
-use crate::engine_version::EngineVersion;
-use crate::model::engine::copied_log::is_copy;
-use crate::model::engine::regressions::fixed_panic;
-use crate::model::members::state_files::is_exhaustion;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, View};
+use catalogue::engine_version::EngineVersion;
+use catalogue::{Kind, shows};
 use facts::log::{Line, Program};
 use facts::{Host, SignedDuration};
+use model::KnownRemedy as _;
+use model::engine::copied_log::is_copy;
+use model::engine::regressions::fixed_panic;
+use model::members::state_files::is_exhaustion;
+use model::{Confidence, Evidence, Findings, Judged, Remedy, View};
 
 check! {
     /// dockerd crashed or was killed, and was started again.

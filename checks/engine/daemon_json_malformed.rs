@@ -1,6 +1,6 @@
-use crate::{Effect, Evidence, Findings, Judged, Remedy, Step, View};
 use facts::engine::DaemonJson;
 use facts::{Host, Why};
+use model::{Effect, Evidence, Findings, Judged, Remedy, Step, View};
 
 check! {
     /// `daemon.json` is not valid JSON.

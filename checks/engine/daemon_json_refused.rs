@@ -1,11 +1,11 @@
 use super::directives::{DIRECTIVES, closest, directive, equally_close, flattened, known};
 use super::exit_reason::exit_message;
-use crate::catalogue::{Kind, shows, sign};
-use crate::engine_version::EngineVersion;
-use crate::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, View};
+use catalogue::engine_version::EngineVersion;
+use catalogue::{Kind, shows, sign};
 use facts::engine::{DaemonJson, Process};
 use facts::log::Line;
 use facts::{Host, Seen};
+use model::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, View};
 
 check! {
     /// `daemon.json` is valid JSON and contains options that dockerd rejects.

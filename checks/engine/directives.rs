@@ -1,7 +1,7 @@
 //! The options of daemon.json, from `catalogue/daemon-json.toml`.
 
-use crate::catalogue::embedded;
-use crate::engine_version::EngineVersion;
+use catalogue::embedded;
+use catalogue::engine_version::EngineVersion;
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ pub(super) struct Directives {
 }
 
 pub(super) static DIRECTIVES: LazyLock<Directives> =
-    LazyLock::new(|| embedded(include_str!("../catalogue/daemon-json.toml")));
+    LazyLock::new(|| embedded(include_str!("daemon-json.toml")));
 
 /// A key of daemon.json.
 #[derive(Deserialize)]

@@ -1,10 +1,10 @@
 //! Why dockerd or its containerd exits at startup, by the last log lines.
 
 use super::panic::{is_of_database, package};
-use crate::View;
-use crate::catalogue::{Found, Kind, Place};
+use catalogue::{Found, Kind, Place};
 use facts::Host;
 use facts::log::{Line, Program};
+use model::View;
 
 /// The cause that the last log lines of a program name, if it is known.
 pub(super) fn exit_cause(program: Program, messages: &str, host: &Host, view: &View<'_>) -> Option<Found> {

@@ -1,8 +1,8 @@
 //! How a dockerd that does not run ended, from the log of the engine, of systemd and of the kernel.
 
-use crate::catalogue::{Kind, shows};
-use crate::model::members::state_files::is_exhaustion;
+use catalogue::{Kind, shows};
 use facts::log::{Level, Line, Log, Program};
+use model::members::state_files::is_exhaustion;
 
 /// How dockerd ended.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -1,8 +1,8 @@
-use crate::{Evidence, Findings, Judged, Severity, View};
 use facts::engine::{EngineProcess, Process};
 use facts::join_progress::since_start;
 use facts::log::{Line, Program};
 use facts::{Host, Seen};
+use model::{Evidence, Findings, Judged, Severity, View};
 
 /// The age in minutes up to which a log line counts.
 const RECENT: i64 = 10;

@@ -1,9 +1,9 @@
 //! What the checks of options that swarm mode refuses have in common.
 
-use crate::{Evidence, Remedy, Step};
 use facts::engine::DaemonJson;
 use facts::swarm::LocalState;
 use facts::{Gap, Host, Seen};
+use model::{Evidence, Remedy, Step};
 
 /// The line of daemon.json that sets an option to this value.
 pub(super) fn quote(seen: &Seen<Option<DaemonJson>>, file: &DaemonJson, key: &str, value: &str) -> Evidence {

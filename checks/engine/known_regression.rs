@@ -1,7 +1,7 @@
-use crate::model::engine::regression_scope::{Concern, report_concerns};
-use crate::model::engine::regressions::{Condition, REGRESSIONS};
-use crate::{Finding, Findings, Judged, Subject, View};
 use facts::{Host, Snapshot};
+use model::engine::regression_scope::{Concern, report_concerns};
+use model::engine::regressions::{Condition, REGRESSIONS};
+use model::{Finding, Findings, Judged, Subject, View};
 
 check! {
     /// This version of the engine has a known regression that breaks this swarm.
@@ -17,7 +17,7 @@ check! {
     /// ## When it is wrong
     /// Where a distribution applied the fix to its own build of the version.
     ///
-    /// Source: the address in each row of `checks/catalogue/regressions.toml`.
+    /// Source: the address in each row of `crates/model/engine/regressions.toml`.
     "engine/known-regression": Warning, "this engine or kernel version has a known regression";
     healthy "no known regression of this engine and kernel breaks this swarm";
     needs Version, Info, OsRelease, Networks, Nodes;

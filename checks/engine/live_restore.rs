@@ -1,8 +1,8 @@
 use super::incompatible_option::{change, loaded, member, quote};
-use crate::engine_version::EngineVersion;
-use crate::{Evidence, Findings, Judged, Remedy, Severity, Step, View};
+use catalogue::engine_version::EngineVersion;
 use facts::log::{Line, Log};
 use facts::{Gap, Host};
+use model::{Evidence, Findings, Judged, Remedy, Severity, Step, View};
 
 check! {
     /// Live restore is on, and this engine is in a swarm.

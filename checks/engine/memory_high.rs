@@ -1,6 +1,6 @@
-use crate::phrase::minute;
-use crate::{Confidence, Evidence, Findings, Judged, View};
 use facts::Host;
+use model::phrase::minute;
+use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
     /// dockerd uses a large part of the memory of the node.

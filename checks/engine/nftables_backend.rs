@@ -1,10 +1,10 @@
 use super::exit_reason::exit_message;
 use super::incompatible_option::{change, loaded, member, quote};
-use crate::engine_version::EngineVersion;
-use crate::{Evidence, Findings, Judged, Remedy, Severity, Step, View};
+use catalogue::engine_version::EngineVersion;
 use facts::engine::Process;
 use facts::swarm::LocalState;
 use facts::{Gap, Host};
+use model::{Evidence, Findings, Judged, Remedy, Severity, Step, View};
 
 check! {
     /// The engine uses the firewall backend nftables, and this engine is in a swarm.

@@ -1,5 +1,5 @@
-use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
 use facts::Host;
+use model::{Confidence, Evidence, Findings, Judged, Subject, View};
 
 check! {
     /// The systemd unit of the engine is not enabled on a member of a swarm.

@@ -1,6 +1,6 @@
 //! Where in dockerd or containerd a Go panic happened.
 
-use crate::catalogue::{Kind, shows};
+use catalogue::{Kind, shows};
 use facts::log::Line;
 
 /// The most lines after a panic in which its goroutine is looked for.

@@ -1,8 +1,8 @@
 use super::exit_reason::{is_ready, is_stop_signal};
-use crate::{Evidence, Findings, Judged, Remedy, Severity, View};
 use facts::engine::{EngineProcess, Process};
 use facts::log::{Line, Program};
 use facts::{Host, Seen, SignedDuration};
+use model::{Evidence, Findings, Judged, Remedy, Severity, View};
 
 check! {
     /// Two engines run on this host, or a second one tries to start.

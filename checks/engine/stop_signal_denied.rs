@@ -1,8 +1,8 @@
-use crate::catalogue::{Kind, shows, sign};
-use crate::phrase::counted;
-use crate::{Confidence, Evidence, Findings, Judged, View};
+use catalogue::{Kind, shows, sign};
 use facts::log::{Line, Program};
 use facts::{Host, SignedDuration};
+use model::phrase::counted;
+use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
     /// AppArmor does not let the engine send signals to containers.

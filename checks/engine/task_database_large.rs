@@ -1,7 +1,7 @@
-use crate::{Confidence, Evidence, Findings, Judged, Severity, View};
 use facts::Host;
 use facts::host::Disk;
 use facts::swarm::LocalState;
+use model::{Confidence, Evidence, Findings, Judged, Severity, View};
 
 check! {
     /// The file in which the node stores its tasks, `swarm/worker/tasks.db`, has grown to hundreds of MiB.

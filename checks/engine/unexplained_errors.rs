@@ -1,12 +1,12 @@
 use super::exit_reason::{is_exit_message, is_ready};
 use super::known_errors::{Known, known};
-use crate::catalogue::{Kind, shows};
-use crate::conditions::Layer;
-use crate::phrase::{counted, second};
-use crate::{Condition, Evidence, Finding, Findings, Judged, Severity, Subject, View};
+use catalogue::{Kind, shows};
 use facts::link::{Attempt, Outcome, Probe};
 use facts::log::{Level, Line, Log, Program};
 use facts::{Host, Need, Seen, SignedDuration, Timestamp};
+use model::conditions::Layer;
+use model::phrase::{counted, second};
+use model::{Condition, Evidence, Finding, Findings, Judged, Severity, Subject, View};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -25,7 +25,7 @@ check! {
     /// ## When it is wrong
     /// When the line has no consequence. Errors of connections and of tasks, errors that healthy engines log now and then, and errors
     /// that were logged once or twice, are left out a minute after the last line. Lines that healthy engines write are left out by the table in
-    /// `checks/catalogue/errors/engine-log.toml`.
+    /// `crates/catalogue/errors/engine-log.toml`.
     ///
     /// Source: moby and swarmkit at 17.03 to 29 (`Errorf` and `Fatalf` calls).
     "engine/unexplained-errors": Info, "dockerd logged errors that no check explains";

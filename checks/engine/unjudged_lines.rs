@@ -2,10 +2,11 @@
 //! that there is.
 
 use super::{Known, known_line};
-use crate::catalogue::KnownErrors;
-use crate::{Confidence, Evidence, Finding, Findings, Severity, Target, built_in};
+use crate::built_in;
+use catalogue::KnownErrors;
 use facts::log::{Level, Log, Program};
 use facts::{Host, Need, Seen};
+use model::{Confidence, Evidence, Finding, Findings, Severity, Target};
 use std::collections::BTreeMap;
 
 /// The age in seconds, at the end of the log, up to which a line counts.

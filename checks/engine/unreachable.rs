@@ -4,11 +4,11 @@ mod hung;
 mod not_running;
 
 use super::lifecycle::{Phase, phase, unfinished_start};
-use crate::model::engine::copied_log::is_copy;
-use crate::{Evidence, Findings, Judged, View};
 use denied::{BAD_CERTIFICATE, certificate_rejected, denied};
 use facts::{Gap, Host, Why};
 use hung::{hung, no_endpoint, stuck_start};
+use model::engine::copied_log::is_copy;
+use model::{Evidence, Findings, Judged, View};
 use not_running::{ended, last_start_failed, not_installed, not_running};
 
 check! {
@@ -28,7 +28,7 @@ check! {
     /// run for more than a minute, a slow start or stop looks like a hang. For a copied log the finding is about the time at
     /// which the log ends.
     ///
-    /// Source: moby `cmd/dockerd/daemon.go`; the rows of `checks/catalogue/errors/engine-exit.toml`.
+    /// Source: moby `cmd/dockerd/daemon.go`; the rows of `crates/catalogue/errors/engine-exit.toml`.
     "engine/unreachable": Error, "the engine does not answer";
     healthy "the engine answers its API";
     needs Ping, EngineProcess, EngineLog, OsRelease;

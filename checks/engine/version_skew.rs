@@ -1,8 +1,8 @@
-use crate::catalogue::programs::PROGRAMS;
-use crate::engine_version::EngineVersion;
-use crate::{Confidence, Evidence, Findings, Judged, Severity, Subject, Target, View};
+use catalogue::engine_version::EngineVersion;
+use catalogue::programs::PROGRAMS;
 use facts::Seen;
 use facts::swarm::Node;
+use model::{Confidence, Evidence, Findings, Judged, Severity, Subject, Target, View};
 
 check! {
     /// The engine versions of the nodes are far apart.

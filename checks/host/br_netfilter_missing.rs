@@ -1,8 +1,8 @@
 use super::kernel_log::contains;
-use crate::{Evidence, Findings, Judged, Severity, Step, View};
 use facts::Host;
 use facts::join_progress::since_start;
 use facts::swarm::LocalState;
+use model::{Evidence, Findings, Judged, Severity, Step, View};
 
 check! {
     /// Bridged packets do not pass the iptables rules: `br_netfilter` is not loaded, or `bridge-nf-call-iptables` is 0.

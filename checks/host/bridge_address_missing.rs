@@ -1,9 +1,9 @@
-use crate::model::networks::gateway_bridge::GATEWAY;
-use crate::remedies::unmanage::unmanage;
-use crate::{Evidence, Findings, Judged, Severity, Step, View};
 use facts::Host;
 use facts::host::Address;
 use facts::swarm::LocalState;
+use model::networks::gateway_bridge::GATEWAY;
+use model::remedies::unmanage::unmanage;
+use model::{Evidence, Findings, Judged, Severity, Step, View};
 
 check! {
     /// A bridge of the engine has lost its gateway address, or systemd-networkd manages it.

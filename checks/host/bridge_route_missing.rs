@@ -1,6 +1,6 @@
-use crate::model::networks::gateway_bridge::{GATEWAY, ensure_set_up, working};
-use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
+use model::networks::gateway_bridge::{GATEWAY, ensure_set_up, working};
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// The node has no route to the subnet of docker_gwbridge.

@@ -1,6 +1,6 @@
 use super::packages::PackageManager;
-use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// The system clock of this node is not synchronised.

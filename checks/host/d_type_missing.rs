@@ -1,5 +1,5 @@
-use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// The file system of the engine's data root has no `d_type` support.

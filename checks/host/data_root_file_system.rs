@@ -1,6 +1,6 @@
-use crate::{Evidence, Findings, Judged, Severity, View};
 use facts::Host;
 use facts::swarm::LocalState;
+use model::{Evidence, Findings, Judged, Severity, View};
 
 check! {
     /// The data root of the engine is on a network file system or in memory.

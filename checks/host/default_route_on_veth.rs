@@ -1,7 +1,7 @@
-use crate::remedies::unmanage::unmanage;
-use crate::{Confidence, Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::host::Route;
+use model::remedies::unmanage::unmanage;
+use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
     /// The default route of the node leads into the veth interface of a container.

@@ -1,8 +1,8 @@
 use super::kernel_log::recent_kernel;
-use crate::catalogue::{Kind, shows};
-use crate::{Condition, Confidence, Evidence, Findings, Judged, Remedy, Severity, View};
+use catalogue::{Kind, shows};
 use facts::Host;
 use facts::log::Line;
+use model::{Condition, Confidence, Evidence, Findings, Judged, Remedy, Severity, View};
 
 check! {
     /// The kernel reports disk errors, or processes that wait for a disk for minutes.

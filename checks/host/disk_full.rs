@@ -1,9 +1,9 @@
-use crate::catalogue::{Kind, shows};
-use crate::remedy::shell_quote;
-use crate::{Condition, Evidence, Findings, Judged, Remedy, Severity, Target, Thresholds, View};
+use catalogue::{Kind, shows};
 use facts::host::{ContainerLog, Disk};
 use facts::log::{Level, Line, Log, Program};
 use facts::{Gap, Host, SignedDuration};
+use model::remedy::shell_quote;
+use model::{Condition, Evidence, Findings, Judged, Remedy, Severity, Target, Thresholds, View};
 use std::collections::BTreeSet;
 
 check! {

@@ -1,11 +1,11 @@
 use super::firewall::engine_rules::{RuleBackend, has_chain, jumps, rule_backend};
 use super::firewall::rule_owner::RuleOwner;
 use super::firewall::source_nat::without_nat;
-use crate::model::networks::gateway_bridge::GATEWAY;
-use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::host::Address;
 use facts::swarm::LocalState;
+use model::networks::gateway_bridge::GATEWAY;
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// The iptables rules of the engine are missing.

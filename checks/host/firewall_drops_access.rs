@@ -1,9 +1,9 @@
 use super::firewall::blocked::report_blocked;
 use super::firewall::required_flow::inbound_flows;
-use crate::{Findings, Judged, Severity, View};
 use facts::host::{Listener, Protocol};
 use facts::swarm::LocalState;
 use facts::{Gap, Host};
+use model::{Findings, Judged, Severity, View};
 
 check! {
     /// This node listens for remote Docker clients or SSH, and its own firewall blocks the other nodes.

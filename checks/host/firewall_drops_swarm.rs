@@ -2,9 +2,9 @@ use super::firewall::arp::report_dropped_arp;
 use super::firewall::blocked::report_blocked;
 use super::firewall::logged::report_logged;
 use super::firewall::required_flow::{joining_flows, required_flows};
-use crate::{Confidence, Findings, Judged, Severity, Subject, View};
 use facts::Host;
 use facts::swarm::LocalState;
+use model::{Confidence, Findings, Judged, Severity, Subject, View};
 
 check! {
     /// The firewall of this node drops, rejects or redirects traffic that the nodes of the swarm exchange.

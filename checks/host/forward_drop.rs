@@ -2,15 +2,15 @@ use super::firewall::forwarding::{Forwarding, on_bridge};
 use super::firewall::published::{Block, Published, published_ports};
 use super::firewall::remedy::{iptables_delete, iptables_insert, nft_chain, nft_insert};
 use super::firewall::rule_owner::{BanProgram, RuleOwner, render};
-use crate::model::networks::gateway_bridge::{GATEWAY, working};
-use crate::phrase::joined;
-use crate::remedy::shell_quote;
-use crate::{
-    Effect, Evidence, Findings, FirewallChange, Judged, Remedy, Severity, Step, Subject, Target, View,
-};
 use facts::firewall::{Direction, Flow, Location, Outcome, Ruleset, evaluate, evaluate_on_bridge};
 use facts::host::Protocol;
 use facts::{Host, Seen};
+use model::networks::gateway_bridge::{GATEWAY, working};
+use model::phrase::joined;
+use model::remedy::shell_quote;
+use model::{
+    Effect, Evidence, Findings, FirewallChange, Judged, Remedy, Severity, Step, Subject, Target, View,
+};
 use std::collections::BTreeSet;
 
 check! {

@@ -1,14 +1,14 @@
 use super::firewall::engine_rules::{RuleBackend, has_chain, jumps, rule_backend, tables};
 use super::firewall::forwarding::{Forwarding, published};
 use super::firewall::rule_owner::render;
-use crate::model::engine::ipvs_family::unknown_family;
-use crate::phrase::joined;
-use crate::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, View};
 use facts::Host;
 use facts::balancer::Sandbox;
 use facts::firewall::{Expr, Field, Outcome, Rule, Ruleset, Table, Verdict, conditions, evaluate};
 use facts::host::Protocol;
 use facts::swarm::LocalState;
+use model::engine::ipvs_family::unknown_family;
+use model::phrase::joined;
+use model::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, View};
 use std::collections::BTreeSet;
 
 check! {

@@ -1,7 +1,7 @@
-use crate::{Evidence, Findings, Judged, Step, View};
 use facts::host::{Interface, Sysctls};
 use facts::swarm::LocalState;
 use facts::{Gap, Host, Why};
+use model::{Evidence, Findings, Judged, Step, View};
 
 check! {
     /// IPv4 forwarding is disabled in the kernel.

@@ -1,10 +1,10 @@
 use super::kernel_log::{contains, says};
 use super::packages::missing_module_steps;
-use crate::catalogue::{Kind, shows};
-use crate::{Evidence, Findings, Judged, Step, View};
+use catalogue::{Kind, shows};
 use facts::Host;
 use facts::join_progress::since_start;
 use facts::log::{Level, Line};
+use model::{Evidence, Findings, Judged, Step, View};
 
 check! {
     /// The kernel has no IPsec support, or iptables cannot match VXLAN packets, so encrypted overlay networks do not work.

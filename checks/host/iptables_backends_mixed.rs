@@ -1,7 +1,7 @@
-use crate::{Evidence, Findings, Judged, Severity, View};
 use facts::Host;
 use facts::firewall::{Chain, Family, Table};
 use facts::swarm::LocalState;
+use model::{Evidence, Findings, Judged, Severity, View};
 
 check! {
     /// The rules of Docker are in both iptables backends, legacy and nft.

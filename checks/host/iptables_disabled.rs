@@ -1,9 +1,9 @@
 use super::firewall::engine_rules::{RuleBackend, rule_backend};
-use crate::model::networks::gateway_bridge::GATEWAY;
-use crate::{Evidence, Findings, Judged, Step, View};
 use facts::Host;
 use facts::firewall::{Expr, Ruleset};
 use facts::swarm::LocalState;
+use model::networks::gateway_bridge::GATEWAY;
+use model::{Evidence, Findings, Judged, Step, View};
 
 check! {
     /// The engine of a swarm node is configured not to manage firewall rules (`"iptables": false`).

@@ -1,7 +1,7 @@
-use crate::remedy::shell_quote;
-use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::swarm::LocalState;
+use model::remedy::shell_quote;
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// New connections through VIPs and published ports may wait for one second: IPVS checks connections whose source port is

@@ -1,11 +1,11 @@
 use super::kernel_log::contains;
 use super::packages::missing_module_steps;
-use crate::catalogue::{Kind, shows};
-use crate::model::engine::ipvs_family::unknown_family;
-use crate::{Effect, Evidence, Findings, Judged, Step, View};
+use catalogue::{Kind, shows};
 use facts::Host;
 use facts::join_progress::since_start;
 use facts::log::{Level, Line};
+use model::engine::ipvs_family::unknown_family;
+use model::{Effect, Evidence, Findings, Judged, Step, View};
 
 check! {
     /// The kernel has IPVS but not all parts of it that the engine needs.

@@ -1,8 +1,8 @@
 use super::packages::missing_module_steps;
-use crate::model::engine::ipvs_family::unknown_family;
-use crate::{Evidence, Findings, Judged, Remedy, Severity, Step, View};
 use facts::host::{Module, ModuleState, Modules};
 use facts::{Gap, Host, Seen, Why};
+use model::engine::ipvs_family::unknown_family;
+use model::{Evidence, Findings, Judged, Remedy, Severity, Step, View};
 
 check! {
     /// The kernel has no IPVS (module `ip_vs`).

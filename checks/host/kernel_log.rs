@@ -1,8 +1,8 @@
 //! Recent lines of the kernel and the engine.
 
-use crate::View;
-use crate::catalogue::{Kind, shows};
+use catalogue::{Kind, shows};
 use facts::log::{Line, Log, Program, has_part};
+use model::View;
 
 /// The lines of the kernel in the last minutes of the log, the newest first.
 pub(super) fn recent_kernel<'a>(

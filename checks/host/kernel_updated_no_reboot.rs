@@ -1,10 +1,10 @@
 use super::kernel_log::says;
-use crate::catalogue::Kind;
-use crate::{Evidence, Findings, Judged, Severity, Target, View};
+use catalogue::Kind;
 use facts::Host;
 use facts::host::ModuleState;
 use facts::join_progress::since_start;
 use facts::swarm::LocalState;
+use model::{Evidence, Findings, Judged, Severity, Target, View};
 
 check! {
     /// The kernel package was updated and the host was not rebooted: the modules of the running kernel are gone.

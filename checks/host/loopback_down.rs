@@ -1,5 +1,5 @@
-use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// The loopback interface of the node is down.

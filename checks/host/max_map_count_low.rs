@@ -1,6 +1,6 @@
-use crate::phrase::joined;
-use crate::{Evidence, Findings, Judged, Step, Subject, View};
 use facts::Host;
+use model::phrase::joined;
+use model::{Evidence, Findings, Judged, Step, Subject, View};
 use std::collections::BTreeMap;
 
 check! {

@@ -44,7 +44,7 @@ mod unregister_netdevice;
 mod unsupported_environment;
 mod vxlan_missing;
 
-use crate::BuiltIn;
+use model::BuiltIn;
 
 /// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[

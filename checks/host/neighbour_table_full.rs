@@ -1,7 +1,7 @@
 use super::kernel_log::{contains, recent_kernel};
-use crate::catalogue::{Kind, shows};
-use crate::{Evidence, Findings, Judged, Severity, Step, View};
+use catalogue::{Kind, shows};
 use facts::Host;
+use model::{Evidence, Findings, Judged, Severity, Step, View};
 
 check! {
     /// The neighbour (ARP) table of the kernel is full.

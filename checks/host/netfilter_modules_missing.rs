@@ -1,9 +1,9 @@
 use super::kernel_log::{contains, says};
 use super::packages::missing_module_steps;
-use crate::catalogue::Kind;
-use crate::{Evidence, Findings, Judged, Step, View};
+use catalogue::Kind;
 use facts::Host;
 use facts::log::{Line, Program};
+use model::{Evidence, Findings, Judged, Step, View};
 
 check! {
     /// dockerd cannot create its firewall rules because the kernel lacks a netfilter module.

@@ -1,7 +1,7 @@
 use super::kernel_log::recent_kernel;
-use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::log::Line;
+use model::{Evidence, Findings, Judged, View};
 use std::collections::BTreeMap;
 
 check! {

@@ -1,8 +1,8 @@
 use super::kernel_log::recent_kernel;
-use crate::phrase::joined;
-use crate::{Evidence, Findings, Judged, Severity, View};
 use facts::Host;
 use facts::log::Line;
+use model::phrase::joined;
+use model::{Evidence, Findings, Judged, Severity, View};
 use std::collections::BTreeMap;
 
 check! {

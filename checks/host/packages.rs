@@ -1,10 +1,10 @@
 //! Package commands that fit the distribution of a node.
 
-use crate::Effect;
-use crate::Step;
-use crate::remedy::shell_quote;
 use facts::Host;
 use facts::host::OsRelease;
+use model::Effect;
+use model::Step;
+use model::remedy::shell_quote;
 
 /// The package manager of a distribution family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

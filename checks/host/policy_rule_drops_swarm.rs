@@ -1,7 +1,7 @@
 use super::firewall::required_flow::{FlowKind, RequiredFlow, required_flows};
-use crate::{Evidence, Findings, Flow, Judged, View};
 use facts::Host;
 use facts::host::{PolicyRule, Protocol};
+use model::{Evidence, Findings, Flow, Judged, View};
 
 check! {
     /// A policy routing rule (`ip rule`) rejects the packets to a port of the swarm.

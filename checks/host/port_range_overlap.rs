@@ -1,8 +1,8 @@
 use super::ephemeral_ports::{DEFAULT_START, EphemeralPorts, RANGE, RESERVED};
-use crate::phrase::joined;
-use crate::{Evidence, Findings, Judged, Severity, Step, View};
 use facts::Host;
 use facts::swarm::LocalState;
+use model::phrase::joined;
+use model::{Evidence, Findings, Judged, Severity, Step, View};
 use std::collections::BTreeMap;
 
 check! {

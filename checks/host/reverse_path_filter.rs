@@ -1,8 +1,8 @@
-use crate::phrase::joined;
-use crate::{Confidence, Evidence, Findings, Judged, Step, View};
 use facts::host::Route;
 use facts::swarm::LocalState;
 use facts::{Host, peers_of};
+use model::phrase::joined;
+use model::{Confidence, Evidence, Findings, Judged, Step, View};
 use std::collections::BTreeSet;
 
 check! {

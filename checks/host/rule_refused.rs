@@ -1,10 +1,10 @@
 use super::kernel_log::contains;
 use super::packages::missing_module_steps;
-use crate::catalogue::{Kind, first_sign, shows};
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, View};
+use catalogue::{Kind, first_sign, shows};
 use facts::Host;
 use facts::join_progress::since_start;
 use facts::log::{Line, Program};
+use model::{Confidence, Evidence, Findings, Judged, Remedy, View};
 use std::collections::BTreeMap;
 
 check! {

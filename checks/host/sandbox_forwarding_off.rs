@@ -1,7 +1,7 @@
-use crate::remedy::shell_quote;
-use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::swarm::LocalState;
+use model::remedy::shell_quote;
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// IPv4 forwarding is disabled in a load balancer namespace of the engine (`ingress_sbox` or `lb_*`).

@@ -1,8 +1,8 @@
 use super::kernel_log::recent_kernel;
-use crate::catalogue::{Kind, shows};
-use crate::{Confidence, Evidence, Findings, Judged, View};
+use catalogue::{Kind, shows};
 use facts::Host;
 use facts::log::Line;
+use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
     /// Processors of this node stand still for many seconds at a time.

@@ -1,10 +1,10 @@
 use super::ephemeral_ports::{EphemeralPorts, RANGE, RESERVED};
-use crate::model::links::reachability::{Reach, by_peer, note_untested};
-use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::errno::EADDRNOTAVAIL;
 use facts::link::Outcome;
 use facts::swarm::GOSSIP_PORT;
+use model::links::reachability::{Reach, by_peer, note_untested};
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// The kernel has no free source port for a connection to another node.

@@ -1,7 +1,7 @@
 use super::kernel_log::recent_kernel;
-use crate::{Evidence, Findings, Judged, View};
 use facts::log::Line;
 use facts::{Host, SignedDuration};
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// The kernel cannot remove the network interface of an ended container, and lets the engine wait.

@@ -1,7 +1,7 @@
-use crate::{Confidence, Evidence, Findings, Judged, Severity, Subject, View};
 use facts::Host;
 use facts::link::{Attempt, Outcome, Probe};
 use facts::swarm::{LocalState, Node};
+use model::{Confidence, Evidence, Findings, Judged, Severity, Subject, View};
 
 check! {
     /// The engine of this swarm node runs in an environment that does not support overlay networks, or only in part.

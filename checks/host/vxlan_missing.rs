@@ -1,10 +1,10 @@
 use super::kernel_log::contains;
 use super::packages::missing_module_steps;
-use crate::{Evidence, Findings, Judged, Severity, View};
 use facts::host::ModuleState;
 use facts::join_progress::since_start;
 use facts::swarm::LocalState;
 use facts::{Gap, Host, Why};
+use model::{Evidence, Findings, Judged, Severity, View};
 
 check! {
     /// The kernel has no VXLAN support (module `vxlan`).

@@ -1,8 +1,8 @@
-use crate::phrase::joined;
-use crate::remedies::leave_swarm::leave_first;
-use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::swarm::LocalState;
+use model::phrase::joined;
+use model::remedies::leave_swarm::leave_first;
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// This host is already in a swarm, or is joining one.

@@ -1,8 +1,8 @@
-use crate::phrase::minute;
-use crate::{Confidence, Evidence, Findings, Judged, View};
 use facts::join::RootCa;
 use facts::swarm::Certificate;
 use facts::{Host, Timestamp};
+use model::phrase::minute;
+use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
     /// The certificates of the manager are not valid by the clock of this host.

@@ -1,8 +1,8 @@
-use crate::model::links::reachability::{describe_outcome, tested};
-use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::link::Outcome;
 use facts::swarm::GOSSIP_PORT;
+use model::links::reachability::{describe_outcome, tested};
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// The manager accepts the join, and its gossip port is not reachable.

@@ -1,12 +1,12 @@
-use crate::model::links::reachability::{describe_outcome, tested};
-use crate::model::members::join_failure::desktop_manager;
-use crate::remedies::join_token::name_a_manager;
-use crate::remedies::retry_join::retry_join;
-use crate::{Evidence, Findings, Judged, Remedy, Target, View};
 use facts::Host;
 use facts::join::{Found, Manager};
 use facts::link::Outcome;
 use facts::swarm::MANAGER_PORT;
+use model::links::reachability::{describe_outcome, tested};
+use model::members::join_failure::desktop_manager;
+use model::remedies::join_token::name_a_manager;
+use model::remedies::retry_join::retry_join;
+use model::{Evidence, Findings, Judged, Remedy, Target, View};
 
 check! {
     /// The manager to join is not reachable.

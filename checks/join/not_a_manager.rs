@@ -1,8 +1,8 @@
-use crate::remedies::join_token::name_a_manager;
-use crate::{Evidence, Findings, Judged, Remedy, View};
 use facts::Host;
 use facts::join::Greeting;
 use facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
+use model::remedies::join_token::name_a_manager;
+use model::{Evidence, Findings, Judged, Remedy, View};
 use std::net::{IpAddr, SocketAddr};
 
 check! {

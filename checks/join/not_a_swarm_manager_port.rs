@@ -1,5 +1,5 @@
-use crate::{Evidence, Findings, Judged, Target, View};
 use facts::Host;
+use model::{Evidence, Findings, Judged, Target, View};
 
 /// The first engine version that requires TLS ALPN of a manager.
 const REQUIRES_ALPN: u32 = 28;

@@ -1,5 +1,5 @@
-use crate::{Evidence, Findings, Judged, Target, View};
 use facts::Host;
+use model::{Evidence, Findings, Judged, Target, View};
 
 check! {
     /// The address of the manager to join is an address of this host.

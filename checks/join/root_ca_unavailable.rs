@@ -1,6 +1,6 @@
-use crate::{Confidence, Evidence, Findings, Judged, Target, View};
 use facts::Host;
 use facts::join::RootCa;
+use model::{Confidence, Evidence, Findings, Judged, Target, View};
 
 check! {
     /// The manager does not return the root CA of its swarm.

@@ -1,7 +1,7 @@
-use crate::remedies::join_token::print_token;
-use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::join::{RootCa, Token};
+use model::remedies::join_token::print_token;
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// The join token belongs to another swarm than the manager, or is older than the present root CA.

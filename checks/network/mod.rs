@@ -7,7 +7,7 @@ mod overlay;
 mod subnets;
 mod underlay;
 
-use crate::BuiltIn;
+use model::BuiltIn;
 
 /// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[

@@ -1,4 +1,4 @@
-use crate::{Evidence, Findings, Judged, Target, View};
+use model::{Evidence, Findings, Judged, Target, View};
 
 check! {
     /// daemon.json sets `default-address-pools`, and the swarm has the default pool.

@@ -1,4 +1,4 @@
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 
 check! {
     /// Autolock is off.

@@ -1,4 +1,4 @@
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 
 check! {
     /// Node certificates are valid for less than a day or more than a year.

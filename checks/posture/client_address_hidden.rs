@@ -1,6 +1,6 @@
-use crate::model::apps::workload::base_name;
-use crate::remedies::host_mode::publish_in_host_mode;
-use crate::{Evidence, Findings, Judged, Target, View};
+use model::apps::workload::base_name;
+use model::remedies::host_mode::publish_in_host_mode;
+use model::{Evidence, Findings, Judged, Target, View};
 
 check! {
     /// A reverse proxy publishes its port through the routing mesh.

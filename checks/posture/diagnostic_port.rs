@@ -1,6 +1,6 @@
-use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::swarm::LocalState;
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// `network-diagnostic-port` is set in daemon.json.

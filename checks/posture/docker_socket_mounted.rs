@@ -1,4 +1,4 @@
-use crate::{Evidence, Findings, Judged, Target, View};
+use model::{Evidence, Findings, Judged, Target, View};
 
 check! {
     /// A service mounts the socket of the engine.

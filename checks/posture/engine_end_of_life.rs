@@ -1,6 +1,6 @@
-use crate::engine_version::EngineVersion;
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
+use catalogue::engine_version::EngineVersion;
 use facts::Timestamp;
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 
 check! {
     /// Nodes run an engine release that is not maintained any more.

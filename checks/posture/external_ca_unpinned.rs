@@ -1,4 +1,4 @@
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 
 check! {
     /// The swarm asks an external CA for node certificates, by plain HTTP or without the root certificate of its server.

@@ -1,4 +1,4 @@
-use crate::{Evidence, Findings, Judged, Target, View};
+use model::{Evidence, Findings, Judged, Target, View};
 
 check! {
     /// The image of a service has no digest.

@@ -1,6 +1,6 @@
-use crate::model::engine::regression_scope::report_concerns;
-use crate::{Findings, Judged, View};
 use facts::Host;
+use model::engine::regression_scope::report_concerns;
+use model::{Findings, Judged, View};
 
 check! {
     /// This version of the engine or of the kernel has a known regression that can hit this swarm.
@@ -15,7 +15,7 @@ check! {
     /// ## When it is wrong
     /// Where a distribution applied the fix to its own build of the version.
     ///
-    /// Source: the address in each row of `checks/catalogue/regressions.toml`.
+    /// Source: the address in each row of `crates/model/engine/regressions.toml`.
     "posture/known-regression": Info, "this engine or kernel version has a regression that can hit this swarm";
     healthy "no known regression of this engine and kernel can hit this swarm";
     needs Version, Info, OsRelease, Networks, Services, Swarm;

@@ -1,7 +1,7 @@
-use crate::placement::has_to_run;
-use crate::{Evidence, Findings, Judged, Target, View, shell_quote};
 use facts::TaskState;
 use facts::service::Service;
+use model::placement::has_to_run;
+use model::{Evidence, Findings, Judged, Target, View, shell_quote};
 
 check! {
     /// Managers run tasks of replicated services although there are workers.

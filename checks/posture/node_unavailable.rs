@@ -1,6 +1,6 @@
-use crate::{Evidence, Findings, Judged, Target, View};
 use facts::Availability;
 use facts::swarm::NodeState;
+use model::{Evidence, Findings, Judged, Target, View};
 
 check! {
     /// A worker is Ready, and its availability is drain or pause.

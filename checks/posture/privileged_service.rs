@@ -1,4 +1,4 @@
-use crate::{Evidence, Findings, Judged, Target, View};
+use model::{Evidence, Findings, Judged, Target, View};
 
 check! {
     /// A service has all capabilities, or SYS_ADMIN, or mounts the root directory of the node.

@@ -1,5 +1,5 @@
-use crate::model::members::local_addresses::is_public;
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
+use model::members::local_addresses::is_public;
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 
 check! {
     /// Nodes advertise addresses of the Internet.

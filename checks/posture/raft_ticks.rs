@@ -1,4 +1,4 @@
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 
 check! {
     /// The election or heartbeat tick of raft is not the default.

@@ -1,4 +1,4 @@
-use crate::{Evidence, Findings, Judged, Target, View};
+use model::{Evidence, Findings, Judged, Target, View};
 
 check! {
     /// A variable of a service has the name of a secret and a value.

@@ -1,4 +1,4 @@
-use crate::{Evidence, Findings, Judged, Subject, Target, View, shell_quote};
+use model::{Evidence, Findings, Judged, Subject, Target, View, shell_quote};
 
 check! {
     /// The swarm has several nodes and one manager.

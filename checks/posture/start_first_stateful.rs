@@ -1,5 +1,5 @@
-use crate::model::apps::workload::is_stateful;
-use crate::{Evidence, Findings, Judged, Target, View};
+use model::apps::workload::is_stateful;
+use model::{Evidence, Findings, Judged, Target, View};
 
 check! {
     /// A service with a volume starts the new task of an update before the old one stops.

@@ -1,5 +1,5 @@
-use crate::model::apps::workload::is_stateful;
-use crate::{Evidence, Findings, Judged, Target, View};
+use model::apps::workload::is_stateful;
+use model::{Evidence, Findings, Judged, Target, View};
 
 check! {
     /// A program that keeps data is killed when it does not stop within 10 seconds.

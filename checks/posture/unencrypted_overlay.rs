@@ -1,7 +1,7 @@
-use crate::model::members::local_addresses::is_public;
-use crate::remedies::remove_network::create_again_in_use;
-use crate::{Evidence, Findings, Judged, Target, View};
 use facts::network::Network;
+use model::members::local_addresses::is_public;
+use model::remedies::remove_network::create_again_in_use;
+use model::{Evidence, Findings, Judged, Target, View};
 
 check! {
     /// An overlay network is not encrypted while the nodes have public addresses.

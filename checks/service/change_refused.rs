@@ -1,8 +1,9 @@
-use crate::catalogue::Place;
-use crate::model::members::refused_requests::{refused_requests, within_minutes};
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
+use catalogue::Place;
 use facts::Host;
 use facts::log::{Program, split_at_part};
+use model::KnownRemedy as _;
+use model::members::refused_requests::{refused_requests, within_minutes};
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeSet;
 
 check! {

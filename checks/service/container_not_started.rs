@@ -1,11 +1,11 @@
 use super::start_error::start_step;
-use crate::catalogue::{Found, Kind, Place, first_sign};
-use crate::model::tasks::missing_image::is_missing_image;
-use crate::model::tasks::present::got_to_its_image;
-use crate::{Effect, Evidence, Findings, Judged, Step, Subject, Target, View};
+use catalogue::{Found, Kind, Place, first_sign};
 use facts::Host;
 use facts::log::Line;
 use facts::service::Service;
+use model::tasks::missing_image::is_missing_image;
+use model::tasks::present::got_to_its_image;
+use model::{Effect, Evidence, Findings, Judged, Step, Subject, Target, View};
 use std::collections::{BTreeMap, BTreeSet};
 
 check! {

@@ -1,6 +1,6 @@
-use crate::remedy::shell_quote;
-use crate::{Evidence, Findings, Judged, Subject, View};
 use facts::Host;
+use model::remedy::shell_quote;
+use model::{Evidence, Findings, Judged, Subject, View};
 
 check! {
     /// The container of a task is paused, or a signal has stopped its program.

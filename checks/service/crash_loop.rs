@@ -1,16 +1,16 @@
 use super::exit::{Exit, container};
-use crate::catalogue::{Kind, shows};
-use crate::model::tasks::health_output::{Cause, health_output};
-use crate::model::tasks::last_words::{Explained, is_killed, unhealthy};
-use crate::model::tasks::task_slots::{Slot, listed, never_started, nodes_of, seconds_since, slots};
-use crate::remedies::restart_policy::without_limit;
-use crate::remedies::roll_back::or_roll_back;
-use crate::{
+use catalogue::{Kind, shows};
+use facts::TaskState;
+use facts::service::{Changed, RestartCondition, Service, Task};
+use model::remedies::restart_policy::without_limit;
+use model::remedies::roll_back::or_roll_back;
+use model::tasks::health_output::{Cause, health_output};
+use model::tasks::last_words::{Explained, is_killed, unhealthy};
+use model::tasks::task_slots::{Slot, listed, never_started, nodes_of, seconds_since, slots};
+use model::{
     Condition, Confidence, Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject,
     Target, View,
 };
-use facts::TaskState;
-use facts::service::{Changed, RestartCondition, Service, Task};
 
 check! {
     /// The program of a service exits again and again.

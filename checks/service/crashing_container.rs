@@ -1,9 +1,10 @@
-use crate::catalogue::{Kind, shows};
-use crate::claim::Writer;
-use crate::model::tasks::last_words::{exited, explained, last_lines, last_words};
-use crate::{Condition, Confidence, Evidence, Finding, Findings, Judged, Subject, Target, View};
+use catalogue::claim::Writer;
+use catalogue::{Kind, shows};
 use facts::Host;
 use facts::log::Line;
+use model::KnownRemedy as _;
+use model::tasks::last_words::{exited, explained, last_lines, last_words};
+use model::{Condition, Confidence, Evidence, Finding, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeMap;
 
 check! {

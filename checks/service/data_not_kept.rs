@@ -1,6 +1,6 @@
-use crate::{Evidence, Findings, Judged, Subject, View};
 use facts::Host;
 use facts::connection::AnonymousVolume;
+use model::{Evidence, Findings, Judged, Subject, View};
 
 check! {
     /// A task writes its data to an anonymous volume, although its service asks for a mount.

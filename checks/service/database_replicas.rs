@@ -1,5 +1,5 @@
-use crate::model::apps::single_server::is_single_server;
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
+use model::apps::single_server::is_single_server;
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 
 check! {
     /// A database has several tasks that share nothing.

@@ -1,9 +1,9 @@
-use crate::paths::listening::Deaf;
-use crate::paths::{Fault, Trace, callers, is_internal, report};
-use crate::{Findings, Judged, Severity, Subject, View};
 use facts::app::Program;
 use facts::connection::{Origin, Proxy};
 use facts::service::Service;
+use model::paths::listening::Deaf;
+use model::paths::{Fault, Trace, callers, is_internal, report};
+use model::{Findings, Judged, Severity, Subject, View};
 use std::collections::BTreeMap;
 
 check! {

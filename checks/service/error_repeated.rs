@@ -1,13 +1,13 @@
 use super::reasons::{reason, refusing};
-use crate::catalogue::Kind;
-use crate::claim::Writer;
-use crate::model::apps::workload::is_stateful;
-use crate::model::tasks::last_words::{Explained, explained, last_error};
-use crate::paths::listening::sockets;
-use crate::paths::{Caller, Trace, callers};
-use crate::{Confidence, Findings, Judged, Severity, Subject, Target, View};
+use catalogue::Kind;
+use catalogue::claim::Writer;
 use facts::SignedDuration;
 use facts::connection::{Client, Failure};
+use model::apps::workload::is_stateful;
+use model::paths::listening::sockets;
+use model::paths::{Caller, Trace, callers};
+use model::tasks::last_words::{Explained, explained, last_error};
+use model::{Confidence, Findings, Judged, Severity, Subject, Target, View};
 
 check! {
     /// A task runs, and writes the same known error again and again.

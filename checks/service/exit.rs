@@ -1,14 +1,14 @@
 //! Why the program of a task exited, and what to do about it: by its last lines, and by the specifications.
 
 use super::reasons::{Needed, Reason, correct_file, needed, reason, refusing};
-use crate::claim::Writer;
-use crate::model::tasks::last_update::{SuspectUpdate, changes};
-use crate::model::tasks::last_words::{Explained, exited, explained, is_killed, last_lines, last_words};
-use crate::remedies::roll_back::roll_back;
-use crate::{Finding, Remedy, Target, View};
+use catalogue::claim::Writer;
 use facts::Seen;
 use facts::app::{Apps, Exited};
 use facts::service::{Changed, Service, Task};
+use model::remedies::roll_back::roll_back;
+use model::tasks::last_update::{SuspectUpdate, changes};
+use model::tasks::last_words::{Explained, exited, explained, is_killed, last_lines, last_words};
+use model::{Finding, Remedy, Target, View};
 
 /// The end of a task. Without its container, which is on a node that was not examined, no cause is known.
 pub(super) struct Exit<'a> {

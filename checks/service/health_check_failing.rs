@@ -1,15 +1,15 @@
-use crate::conditions::{Condition, Role};
-use crate::model::tasks::health_output::{Cause, command_line};
-use crate::model::tasks::last_words::{is_error, unhealthy};
-use crate::paths::listening::{self, Deaf, deaf};
-use crate::{
-    Confidence, Evidence, Finding, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, Target,
-    View,
-};
 use facts::connection::{Error, has_failure, host_and_port};
 use facts::host::Listener;
 use facts::service::Service;
 use facts::{Host, TaskState};
+use model::conditions::{Condition, Role};
+use model::paths::listening::{self, Deaf, deaf};
+use model::tasks::health_output::{Cause, command_line};
+use model::tasks::last_words::{is_error, unhealthy};
+use model::{
+    Confidence, Evidence, Finding, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, Target,
+    View,
+};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 

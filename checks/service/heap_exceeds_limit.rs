@@ -1,5 +1,5 @@
-use crate::model::apps::workload::java_heap;
-use crate::{Evidence, Findings, Judged, Remedy, ServiceChange, Step, Subject, View};
+use model::apps::workload::java_heap;
+use model::{Evidence, Findings, Judged, Remedy, ServiceChange, Step, Subject, View};
 
 check! {
     /// The Java heap of a service is as large as its memory limit.

@@ -1,11 +1,11 @@
-use crate::catalogue::{Found, Place, When};
-use crate::model::tasks::task_slots::{lacks_image, listed, nodes_of, seconds_since, slots};
-use crate::remedies::roll_back::reverts;
-use crate::remedy::shell_quote;
-use crate::{Effect, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
+use catalogue::{Found, Place, When};
 use facts::service::{Service, Task, name_and_tag};
 use facts::swarm::Node;
 use facts::{NodeName, TaskState};
+use model::remedies::roll_back::reverts;
+use model::remedy::shell_quote;
+use model::tasks::task_slots::{lacks_image, listed, nodes_of, seconds_since, slots};
+use model::{Effect, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
 
 check! {
     /// Nodes do not have the image of a service and cannot pull it.

@@ -1,6 +1,6 @@
-use crate::{Evidence, Findings, Judged, Subject, View};
 use facts::Host;
 use facts::log::Line;
+use model::{Evidence, Findings, Judged, Subject, View};
 use std::collections::BTreeMap;
 
 check! {

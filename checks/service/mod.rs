@@ -41,7 +41,7 @@ mod update_stalled;
 mod value_lost;
 mod volume_left_behind;
 
-use crate::BuiltIn;
+use model::BuiltIn;
 
 /// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[

@@ -1,11 +1,11 @@
 use super::reasons::{correct_file, reason, refusing};
-use crate::claim::Writer;
-use crate::model::tasks::last_words::{explained, last_error};
-use crate::model::tasks::task_slots::seconds_since;
-use crate::paths::{Caller, callers};
-use crate::remedies::roll_back::or_roll_back;
-use crate::{Confidence, Findings, Judged, Subject, Target, View};
+use catalogue::claim::Writer;
 use facts::connection::Client;
+use model::paths::{Caller, callers};
+use model::remedies::roll_back::or_roll_back;
+use model::tasks::last_words::{explained, last_error};
+use model::tasks::task_slots::seconds_since;
+use model::{Confidence, Findings, Judged, Subject, Target, View};
 
 check! {
     /// The program of a running task wrote an error, opened no port, and has been silent since.

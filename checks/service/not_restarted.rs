@@ -1,9 +1,9 @@
-use crate::model::tasks::task_slots::{nodes_of, not_replaced, seconds_since, slots};
-use crate::placement::has_to_run;
-use crate::remedies::restart_policy::without_limit;
-use crate::{Confidence, Evidence, Findings, Judged, Severity, Subject, View};
 use facts::TaskState;
 use facts::service::{RestartCondition, Service, Task};
+use model::placement::has_to_run;
+use model::remedies::restart_policy::without_limit;
+use model::tasks::task_slots::{nodes_of, not_replaced, seconds_since, slots};
+use model::{Confidence, Evidence, Findings, Judged, Severity, Subject, View};
 
 check! {
     /// A task ended without an error, and the restart policy of its service starts no other.

@@ -1,10 +1,10 @@
 //! The program of a node that listens on a port which a task needs.
 
-use crate::{Evidence, Remedy, Target, View, port_option};
 use facts::host::{Listener, Owner};
 use facts::service::Service;
 use facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
 use facts::{NodeName, Seen};
+use model::{Evidence, Remedy, Target, View, port_option};
 
 /// Servers whose systemd unit has the name of their process.
 const UNITS: &[&str] = &["apache2", "caddy", "haproxy", "httpd", "lighttpd", "nginx", "dnsmasq"];

@@ -1,9 +1,9 @@
-use crate::port_option::{added_at, free_port, in_mesh, replace};
-use crate::{Evidence, Findings, Judged, Remedy, Severity, Subject, Target, View};
 use facts::host::{Listener, Owner, Protocol};
 use facts::join_progress::since_start;
 use facts::network::{MeshPort, Network};
 use facts::{Gap, Host};
+use model::port_option::{added_at, free_port, in_mesh, replace};
+use model::{Evidence, Findings, Judged, Remedy, Severity, Subject, Target, View};
 use std::collections::BTreeMap;
 
 check! {

@@ -1,11 +1,11 @@
 use super::exit::Exit;
 use super::unallocated::Unallocated;
-use crate::model::tasks::task_slots::{Slot, is_on_down_node, listed, nodes_of, seconds_since, slots};
-use crate::placement::has_to_run;
-use crate::remedies::restart_policy::without_limit;
-use crate::{Condition, Evidence, Findings, Judged, Remedy, ServiceChange, Step, Subject, Target, View};
 use facts::TaskState;
 use facts::service::{RestartCondition, Service, Task};
+use model::placement::has_to_run;
+use model::remedies::restart_policy::without_limit;
+use model::tasks::task_slots::{Slot, is_on_down_node, listed, nodes_of, seconds_since, slots};
+use model::{Condition, Evidence, Findings, Judged, Remedy, ServiceChange, Step, Subject, Target, View};
 
 check! {
     /// Fewer tasks of a service run than it wants.

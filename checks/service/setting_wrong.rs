@@ -1,6 +1,6 @@
-use crate::model::networks::network_names::names_are_known;
-use crate::workloads::{RULES, Workload};
-use crate::{Evidence, Finding, Findings, Judged, Remedy, Step, Subject, View};
+use model::networks::network_names::names_are_known;
+use model::workloads::{RULES, Workload};
+use model::{Evidence, Finding, Findings, Judged, Remedy, Step, Subject, View};
 
 check! {
     /// A running service has a setting that cannot work.

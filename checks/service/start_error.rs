@@ -1,13 +1,14 @@
 //! The remedy for a known error of a task, with the values of its service.
 
-use crate::catalogue::{Found, Kind, has_placeholder};
-use crate::claim::{Logged, Mounted, ValueOrigin};
-use crate::quote::{field, quote_word};
-use crate::remedy::shell_quote;
-use crate::service_change::update_command;
-use crate::service_value::split_unprinted;
-use crate::{Step, Target, port_option};
+use catalogue::claim::{Logged, Mounted, ValueOrigin};
+use catalogue::quote::{field, quote_word};
+use catalogue::{Found, Kind, has_placeholder};
 use facts::service::{Mount, Service};
+use model::KnownRemedy as _;
+use model::remedy::shell_quote;
+use model::service_change::update_command;
+use model::service_value::split_unprinted;
+use model::{Step, Target, port_option};
 use std::path::Path;
 
 /// What to do about an error on this node. A command that names a network or a published port is repeated for each.

@@ -1,15 +1,15 @@
-use crate::model::tasks::task_slots::seconds_since;
-use crate::paths::listening::{Deaf, deaf, listen_everywhere, owner, shown, sockets};
-use crate::port_option::{in_mesh, ports_of};
-use crate::{
-    Confidence, Evidence, Findings, Instruction, Judged, Remedy, ServiceChange, Severity, Step, Subject,
-    Target, View,
-};
 use facts::connection::Client;
 use facts::container::{Attachment, Container, Netns};
 use facts::host::Protocol;
 use facts::service::PublishedPort;
 use facts::{Host, Seen};
+use model::paths::listening::{Deaf, deaf, listen_everywhere, owner, shown, sockets};
+use model::port_option::{in_mesh, ports_of};
+use model::tasks::task_slots::seconds_since;
+use model::{
+    Confidence, Evidence, Findings, Instruction, Judged, Remedy, ServiceChange, Severity, Step, Subject,
+    Target, View,
+};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 

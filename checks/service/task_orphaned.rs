@@ -1,11 +1,11 @@
-use crate::model::gossip::service_discovery::taken_at_once;
-use crate::model::tasks::last_words::unhealthy;
-use crate::model::tasks::task_slots::{nodes_of, seconds_since};
-use crate::placement::is_open;
-use crate::{Confidence, Evidence, Findings, Judged, Severity, Subject, View};
 use facts::container::Container;
 use facts::service::{Service, Task};
 use facts::{Host, Seen, TaskState};
+use model::links::gossip::service_discovery::taken_at_once;
+use model::placement::is_open;
+use model::tasks::last_words::unhealthy;
+use model::tasks::task_slots::{nodes_of, seconds_since};
+use model::{Confidence, Evidence, Findings, Judged, Severity, Subject, View};
 
 check! {
     /// A container still runs for a task that the managers stopped, replaced or do not know.

@@ -1,5 +1,5 @@
-use crate::{Evidence, Findings, Judged, Subject, View};
 use facts::Host;
+use model::{Evidence, Findings, Judged, Subject, View};
 
 check! {
     /// A task still has an image or a mounted file that was replaced on its node.

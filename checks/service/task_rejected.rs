@@ -1,11 +1,11 @@
 use super::port_holder::Holder;
 use super::start_error::start_step;
-use crate::catalogue::{Found, Kind, Place, When};
-use crate::model::tasks::task_slots::{is_superseded, lacks_image, listed, nodes_of, slots};
-use crate::remedies::roll_back::or_roll_back;
-use crate::{Evidence, Findings, Judged, Remedy, Subject, Target, View};
+use catalogue::{Found, Kind, Place, When};
 use facts::service::{Service, Task};
 use facts::{NodeName, Seen, TaskState};
+use model::remedies::roll_back::or_roll_back;
+use model::tasks::task_slots::{is_superseded, lacks_image, listed, nodes_of, slots};
+use model::{Evidence, Findings, Judged, Remedy, Subject, Target, View};
 use std::collections::BTreeMap;
 
 check! {

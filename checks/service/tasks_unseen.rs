@@ -1,14 +1,14 @@
 use super::traefik_proxy::Traefik;
-use crate::model::apps::traefik::is_routed;
-use crate::model::apps::workload::base_name;
-use crate::model::networks::network_names::{names_are_known, network_name};
-use crate::model::tasks::task_slots::listed;
-use crate::paths::{Caller, Server};
-use crate::placement::constrain;
-use crate::{Effect, Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, View};
 use facts::connection::Origin;
 use facts::service::Service;
 use facts::{NodeName, Seen};
+use model::apps::traefik::is_routed;
+use model::apps::workload::base_name;
+use model::networks::network_names::{names_are_known, network_name};
+use model::paths::{Caller, Server};
+use model::placement::constrain;
+use model::tasks::task_slots::listed;
+use model::{Effect, Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, View};
 use std::collections::BTreeSet;
 
 check! {

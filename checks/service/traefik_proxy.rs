@@ -1,9 +1,9 @@
 //! A running Traefik, with the options that it really has.
 
-use crate::View;
-use crate::model::apps::traefik::{Provider, WrongOption, provider, settings, wrong_option};
-use crate::paths::Caller;
 use facts::service::{Service, base_name};
+use model::View;
+use model::apps::traefik::{Provider, WrongOption, provider, settings, wrong_option};
+use model::paths::Caller;
 
 /// A service that runs Traefik.
 pub(super) struct Traefik<'a> {

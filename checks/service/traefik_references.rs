@@ -2,11 +2,11 @@
 
 use super::traefik_proxy::Traefik;
 use super::traefik_remedy::set_labels;
-use crate::model::apps::traefik::is_routed;
-use crate::model::tasks::task_slots::listed;
-use crate::{Evidence, Findings, ServiceChange, Subject, Target};
 use facts::Seen;
 use facts::service::Service;
+use model::apps::traefik::is_routed;
+use model::tasks::task_slots::listed;
+use model::{Evidence, Findings, ServiceChange, Subject, Target};
 use std::collections::BTreeSet;
 
 /// What the proxies of a swarm and the labels of its services define.

@@ -1,12 +1,12 @@
 //! The change of a service, or of Traefik, after which a route is served.
 
 use super::traefik_proxy::Traefik;
-use crate::model::apps::traefik::{Flaw, flaw, network_label};
-use crate::model::apps::traefik_provider::with_swarm_provider;
-use crate::paths::Server;
-use crate::service_change::update_command;
-use crate::{Effect, Remedy, ServiceChange, Step, Target, View, port_option};
 use facts::service::{PublishedPort, Service};
+use model::apps::traefik::{Flaw, flaw, network_label};
+use model::apps::traefik_provider::with_swarm_provider;
+use model::paths::Server;
+use model::service_change::update_command;
+use model::{Effect, Remedy, ServiceChange, Step, Target, View, port_option};
 
 /// Changes labels of a service, which restarts no task.
 pub(super) fn set_labels(name: &str, text: &str, changes: Vec<ServiceChange>) -> Remedy {

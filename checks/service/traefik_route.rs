@@ -2,15 +2,13 @@ use super::traefik_proxy::Traefik;
 use super::traefik_references::Defined;
 use super::traefik_remedy::remedy;
 use super::traefik_tasks::{closed_port, on_worker};
-use crate::model::apps::traefik::{
-    Flaw, Proxy, WrongOption, flaw, flaw_without_swarm, network_flaw, proxy_flaw,
-};
-use crate::model::networks::network_names::{names_are_known, network_name};
-use crate::quote::quote_word;
-use crate::service_value::ServiceValue;
-use crate::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, Subject, View};
+use catalogue::quote::quote_word;
 use facts::Seen;
 use facts::service::Service;
+use model::apps::traefik::{Flaw, Proxy, WrongOption, flaw, flaw_without_swarm, network_flaw, proxy_flaw};
+use model::networks::network_names::{names_are_known, network_name};
+use model::service_value::ServiceValue;
+use model::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, Subject, View};
 
 check! {
     /// A service asks Traefik for a route, and Traefik cannot serve it.

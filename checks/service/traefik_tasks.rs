@@ -1,12 +1,12 @@
 //! Problems of Traefik's routes that only running tasks show.
 
 use super::traefik_remedy::set_labels;
-use crate::model::tasks::task_slots::{listed, seconds_since};
-use crate::placement::constrain;
-use crate::{Confidence, Evidence, Findings, Judged, ServiceChange, Step, Subject, Target, View};
 use facts::TaskState;
 use facts::host::Protocol;
 use facts::service::Service;
+use model::placement::constrain;
+use model::tasks::task_slots::{listed, seconds_since};
+use model::{Confidence, Evidence, Findings, Judged, ServiceChange, Step, Subject, Target, View};
 use std::collections::BTreeSet;
 
 /// How long a program may take to open all its ports, in seconds.

@@ -1,10 +1,10 @@
 //! Why the managers do not allocate a service, so that its tasks stay New.
 
-use crate::catalogue::{Kind, shows};
-use crate::{Evidence, Finding, Remedy, Subject, Target, View, port_option};
+use catalogue::{Kind, shows};
 use facts::Seen;
 use facts::log::{Line, Log};
 use facts::service::{PublishedPort, Service, Task};
+use model::{Evidence, Finding, Remedy, Subject, Target, View, port_option};
 
 /// The error of the leader where a published port is in use.
 const PORT_IN_USE: &str = "requested bit is already allocated";

@@ -1,9 +1,9 @@
-use crate::model::tasks::task_slots::seconds_since;
-use crate::placement::{is_open, satisfies};
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
 use facts::TaskState;
 use facts::service::{Service, Task};
 use facts::swarm::Node;
+use model::placement::{is_open, satisfies};
+use model::tasks::task_slots::seconds_since;
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 
 check! {
     /// All tasks of a service run on one node, while another node that could run them has none.

@@ -1,12 +1,12 @@
 mod diagnosis;
 
-use crate::model::tasks::task_slots::{seconds_since, slots};
-use crate::placement::{is_open, satisfies};
-use crate::{Evidence, Findings, Judged, Severity, Subject, Target, View};
 use diagnosis::Scheduling;
 use facts::service::{Service, Task};
 use facts::swarm::Node;
 use facts::{Seen, TaskState};
+use model::placement::{is_open, satisfies};
+use model::tasks::task_slots::{seconds_since, slots};
+use model::{Evidence, Findings, Judged, Severity, Subject, Target, View};
 
 check! {
     /// No node can run a task of the service.

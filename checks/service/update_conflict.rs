@@ -1,7 +1,7 @@
-use crate::model::members::refused_requests::{refused_requests, within_minutes};
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
 use facts::Host;
 use facts::log::Line;
+use model::members::refused_requests::{refused_requests, within_minutes};
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeMap;
 
 check! {

@@ -1,12 +1,12 @@
 use super::start_error::start_step;
-use crate::catalogue::{Kind, Place, shows};
-use crate::claim::Writer;
-use crate::model::tasks::last_words::{exited, explained, is_killed, last_lines};
-use crate::model::tasks::task_slots::{lacks_image, never_started, nodes_of, seconds_since, slots};
-use crate::remedies::roll_back::{has_way_back, reverts};
-use crate::{Evidence, Findings, Judged, ServiceChange, Severity, Step, Subject, Target, View};
+use catalogue::claim::Writer;
+use catalogue::{Kind, Place, shows};
 use facts::TaskState;
 use facts::service::{Service, Task};
+use model::remedies::roll_back::{has_way_back, reverts};
+use model::tasks::last_words::{exited, explained, is_killed, last_lines};
+use model::tasks::task_slots::{lacks_image, never_started, nodes_of, seconds_since, slots};
+use model::{Evidence, Findings, Judged, ServiceChange, Severity, Step, Subject, Target, View};
 
 check! {
     /// An update of the service is paused or was rolled back.

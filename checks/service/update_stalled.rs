@@ -1,7 +1,7 @@
-use crate::model::tasks::task_slots::{is_on_down_node, listed, nodes_of, seconds_since, slots};
-use crate::{Evidence, Findings, Judged, Severity, Subject, Target, View};
 use facts::TaskState;
 use facts::service::{Service, Task};
+use model::tasks::task_slots::{is_on_down_node, listed, nodes_of, seconds_since, slots};
+use model::{Evidence, Findings, Judged, Severity, Subject, Target, View};
 
 check! {
     /// An update of a service makes no progress.

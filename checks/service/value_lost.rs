@@ -1,11 +1,11 @@
-use crate::catalogue::{Kind, shows};
-use crate::model::apps::traefik_rule;
-use crate::paths::{Caller, callers};
-use crate::remedies::spec_value;
-use crate::remedy::shell_quote;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, View};
+use catalogue::{Kind, shows};
 use facts::hidden::{ValueFlaw, is_password};
 use facts::service::{Service, name_and_tag};
+use model::apps::traefik_rule;
+use model::paths::{Caller, callers};
+use model::remedies::spec_value;
+use model::remedy::shell_quote;
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, View};
 
 check! {
     /// A value of a running service is not the one that was meant.

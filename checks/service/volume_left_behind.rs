@@ -1,8 +1,8 @@
-use crate::model::apps::workload::is_stateful;
-use crate::model::tasks::task_slots::{nodes_of, slots};
-use crate::placement::constrain;
-use crate::{Confidence, Evidence, Findings, Judged, Step, Subject, View};
 use facts::service::{Mount, Service, Task};
+use model::apps::workload::is_stateful;
+use model::placement::constrain;
+use model::tasks::task_slots::{nodes_of, slots};
+use model::{Confidence, Evidence, Findings, Judged, Step, Subject, View};
 
 check! {
     /// A database runs on another node than before, and its data stayed in a local volume.

@@ -1,9 +1,9 @@
 use super::{compose, edit_of, subject};
-use crate::catalogue::programs::{CachingProxy, PROGRAMS, has};
-use crate::model::apps::stack_app::mounted;
-use crate::model::apps::workload::base_name;
-use crate::{Confidence, Evidence, Findings, Judged, View};
+use catalogue::programs::{CachingProxy, PROGRAMS, has};
 use facts::stack::{Compose, StackService};
+use model::apps::stack_app::mounted;
+use model::apps::workload::base_name;
+use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
     /// A proxy connects to the addresses that tasks had when it started.

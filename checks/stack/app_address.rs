@@ -1,10 +1,10 @@
 use super::requirement::{proposed_hostname, unmet};
 use super::{compose, edit_of, file_and_line, line, members, subject};
-use crate::model::apps::stack_app::Member;
-use crate::remedies::app_naming::{replace_host, with_host, with_wildcard};
-use crate::{Confidence, Findings, Judged, Severity, View};
 use facts::app::{Addressing, HostSetting, Malformed, Setting, version};
 use facts::stack::Compose;
+use model::apps::stack_app::Member;
+use model::remedies::app_naming::{replace_host, with_host, with_wildcard};
+use model::{Confidence, Findings, Judged, Severity, View};
 
 check! {
     /// A clustered program is configured with an address at which its peers do not reach it.

@@ -1,8 +1,8 @@
 use super::{compose, file_and_line, line, manual, subject, surroundings};
-use crate::placement::{is_open, satisfies};
-use crate::remedy::shell_quote;
-use crate::{Effect, Evidence, Findings, Judged, Step, View};
 use facts::Host;
+use model::placement::{is_open, satisfies};
+use model::remedy::shell_quote;
+use model::{Effect, Evidence, Findings, Judged, Step, View};
 
 check! {
     /// A path that a service mounts does not exist on this node.

@@ -1,5 +1,5 @@
-use crate::workloads::caddy;
-use crate::{Findings, Judged, View};
+use model::workloads::caddy;
+use model::{Findings, Judged, View};
 
 check! {
     /// A service asks Caddy for a route, and shares no network with it.

@@ -1,7 +1,7 @@
 use super::{compose, file_and_line, line, subject};
-use crate::model::apps::stack_app::mounted;
-use crate::model::apps::workload::base_name;
-use crate::{Confidence, Evidence, Findings, Judged, View};
+use model::apps::stack_app::mounted;
+use model::apps::workload::base_name;
+use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
     /// nginx allows only some clients, and the routing mesh hides their addresses.

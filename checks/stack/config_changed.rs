@@ -1,6 +1,6 @@
 use super::{compose, file_and_line, line, surroundings};
-use crate::{Evidence, Findings, Judged, Subject, View};
 use facts::stack::Kind;
+use model::{Evidence, Findings, Judged, Subject, View};
 
 check! {
     /// A config of the stack exists already with other content.

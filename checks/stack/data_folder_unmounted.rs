@@ -1,5 +1,5 @@
-use crate::workloads::data_folder;
-use crate::{Findings, Judged, View};
+use model::workloads::data_folder;
+use model::{Findings, Judged, View};
 
 check! {
     /// The volume of a database is not mounted where its image stores the data.

@@ -1,6 +1,6 @@
 use super::{compose, files, line, subject};
-use crate::model::apps::single_server::is_single_server;
-use crate::{Findings, Judged, View};
+use model::apps::single_server::is_single_server;
+use model::{Findings, Judged, View};
 
 check! {
     /// A database has several tasks that share nothing.

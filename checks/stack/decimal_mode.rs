@@ -1,5 +1,5 @@
 use super::{compose, file_and_line, line, subject};
-use crate::{Findings, Judged, View};
+use model::{Findings, Judged, View};
 
 check! {
     /// The mode of a secret or config is a decimal number.

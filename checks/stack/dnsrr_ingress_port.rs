@@ -1,5 +1,5 @@
 use super::{compose, file_and_line, line, subject};
-use crate::{Findings, Judged, View};
+use model::{Findings, Judged, View};
 
 check! {
     /// A service with `endpoint_mode: dnsrr` publishes a port through the routing mesh.

@@ -1,11 +1,11 @@
 use super::{compose, files, line, subject};
-use crate::placement::{is_open, satisfies};
-use crate::workloads::Workload;
-use crate::workloads::engine_access::{access, flaws};
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Severity, View};
 use facts::Seen;
 use facts::stack::Stack;
 use facts::swarm::Node;
+use model::placement::{is_open, satisfies};
+use model::workloads::Workload;
+use model::workloads::engine_access::{access, flaws};
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, View};
 
 check! {
     /// A service that reads or manages the swarm cannot reach the engine API that it needs.

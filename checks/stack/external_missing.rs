@@ -1,8 +1,8 @@
 use super::{compose, edit_of, files, line, surroundings};
-use crate::remedy::shell_quote;
-use crate::{Effect, Evidence, Findings, Judged, Remedy, Step, Subject, View};
 use facts::stack::{Compose, Kind, StackResource};
 use facts::{Gap, Host, Source, Why};
+use model::remedy::shell_quote;
+use model::{Effect, Evidence, Findings, Judged, Remedy, Step, Subject, View};
 
 check! {
     /// The swarm does not have a network, secret or config that the stack expects.

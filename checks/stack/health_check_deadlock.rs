@@ -1,6 +1,6 @@
 use super::{compose, file_and_line, line, subject};
-use crate::model::apps::configured_hosts::contains_host;
-use crate::{Findings, Judged, View};
+use model::apps::configured_hosts::contains_host;
+use model::{Findings, Judged, View};
 
 check! {
     /// The health check of a service connects to the service by its own name.

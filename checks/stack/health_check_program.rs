@@ -1,8 +1,8 @@
 use super::{compose, file_and_line, line, subject};
-use crate::catalogue::programs::PROGRAMS;
-use crate::{Confidence, Findings, Judged, View};
+use catalogue::programs::PROGRAMS;
 use facts::app::version;
 use facts::stack::StackService;
+use model::{Confidence, Findings, Judged, View};
 
 check! {
     /// The health check of a service calls a program that its image does not have.

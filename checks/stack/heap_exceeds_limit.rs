@@ -1,6 +1,6 @@
 use super::{compose, file_and_line, line, subject};
-use crate::model::apps::workload::java_heap;
-use crate::{Findings, Judged, View};
+use model::apps::workload::java_heap;
+use model::{Findings, Judged, View};
 
 check! {
     /// The Java heap of a service is as large as its memory limit.

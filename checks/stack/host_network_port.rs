@@ -1,5 +1,5 @@
 use super::{compose, file_and_line, is_on_host, line, subject};
-use crate::{Findings, Judged, View};
+use model::{Findings, Judged, View};
 
 check! {
     /// A service on the network `host` publishes a port through the routing mesh.

@@ -1,10 +1,10 @@
 use super::{compose, files, line, subject};
-use crate::model::apps::workload::is_stateful;
-use crate::phrase::joined;
-use crate::placement::{is_open, satisfies};
-use crate::{Confidence, Evidence, Findings, Judged, View};
 use facts::stack::{Compose, Kind, StackMount, StackResource};
 use facts::swarm::Node;
+use model::apps::workload::is_stateful;
+use model::phrase::joined;
+use model::placement::{is_open, satisfies};
+use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
     /// A service has its data in a volume of one node, and its tasks may run on other nodes.

@@ -1,7 +1,7 @@
 use super::{compose, file_and_line, line, subject};
-use crate::{Confidence, Evidence, Findings, Judged, View};
 use facts::stack::Compose;
 use facts::{Gap, Host};
+use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
     /// A log driver sends to a port of the routing mesh at localhost, which resolves to an IPv6 address.

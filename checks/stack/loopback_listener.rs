@@ -1,6 +1,6 @@
 use super::{compose, files, line, subject};
-use crate::model::apps::loopback_servers::loopback_server;
-use crate::{Confidence, Findings, Judged, View};
+use model::apps::loopback_servers::loopback_server;
+use model::{Confidence, Findings, Judged, View};
 
 check! {
     /// A service is to be reachable from outside, and its program listens only on the loopback address of its container.
@@ -16,7 +16,7 @@ check! {
     /// ## When it is wrong
     /// A configuration file in the image sets another address.
     ///
-    /// Source: the manuals of the programs, listed in `checks/model/apps/loopback_servers.rs`.
+    /// Source: the manuals of the programs, listed in `crates/model/apps/loopback_servers.rs`.
     "stack/loopback-listener": Error, "a published service listens only on the loopback address of its container";
     healthy "no published service of the stack listens only on its loopback address";
     needs Stack;

@@ -1,9 +1,9 @@
 use super::{edit_of, file_and_line, is_offline, line, place, surroundings, unset_variables};
-use crate::catalogue::programs::PROGRAMS;
-use crate::engine_version::EngineVersion;
-use crate::{Finding, Findings, Judged, Severity, Subject, View};
+use catalogue::engine_version::EngineVersion;
+use catalogue::programs::PROGRAMS;
 use facts::stack::{At, Compose, Kind, Refused, Stack};
 use facts::{Host, Seen};
+use model::{Finding, Findings, Judged, Severity, Subject, View};
 use std::collections::{BTreeMap, BTreeSet};
 
 check! {

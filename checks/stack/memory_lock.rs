@@ -1,5 +1,5 @@
 use super::{compose, files, line, subject};
-use crate::{Confidence, Findings, Judged, View};
+use model::{Confidence, Findings, Judged, View};
 
 check! {
     /// Elasticsearch or OpenSearch has to lock its memory, and its service does not raise the limit `memlock`.

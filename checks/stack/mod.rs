@@ -43,14 +43,14 @@ mod variable_unset;
 mod volume_changed;
 mod volume_unmountable;
 
-pub(crate) use crate::file_edit::{NOTHING_RUNS, edit_of, manual};
-use crate::model::apps::stack_app::{self, Member, files, line};
-use crate::model::apps::workload::base_name;
-use crate::workloads::{Rule, Workload};
-use crate::{BuiltIn, Findings, Judged, Severity, Subject, View};
 use facts::service::Service;
 use facts::stack::{Compose, Kind, Stack, StackService, Surroundings, Variable};
 use facts::{Gap, Seen, Why};
+use model::apps::stack_app::{self, Member, files, line};
+use model::apps::workload::base_name;
+pub(crate) use model::file_edit::{NOTHING_RUNS, edit_of, manual};
+use model::workloads::{Rule, Workload};
+use model::{BuiltIn, Findings, Judged, Severity, Subject, View};
 use std::collections::BTreeSet;
 
 /// The checks of this folder.

@@ -1,5 +1,5 @@
 use super::{compose, deployed, files, line, subject};
-use crate::{Evidence, Findings, Judged, View};
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// A service is deployed as replicated and is global in the stack file, or the other way round.

@@ -1,11 +1,11 @@
 use super::{compose, edit_of, file_and_line, if_deployable, line, members, subject};
-use crate::model::apps::configured_hosts::hosts_in;
-use crate::model::apps::stack_app::Member;
-use crate::model::apps::traefik::only_stores_settings;
-use crate::{Confidence, Findings, Judged, View};
 use facts::Seen;
 use facts::app::Setting;
 use facts::stack::{Compose, Kind, Stack, StackService};
+use model::apps::configured_hosts::hosts_in;
+use model::apps::stack_app::Member;
+use model::apps::traefik::only_stores_settings;
+use model::{Confidence, Findings, Judged, View};
 
 check! {
     /// A service of the stack is configured with a name that it will not resolve.

@@ -1,6 +1,6 @@
 use super::{compose, file_and_line, line, surroundings};
-use crate::{Confidence, Evidence, Findings, Judged, Severity, Subject, View};
 use facts::stack::Kind;
+use model::{Confidence, Evidence, Findings, Judged, Severity, Subject, View};
 use std::net::IpAddr;
 
 check! {

@@ -1,9 +1,9 @@
 use super::{compose, edit_of, files, is_offline, line, subject};
-use crate::catalogue::programs::PROGRAMS;
-use crate::engine_version::EngineVersion;
-use crate::{Finding, Findings, Judged, Remedy, Severity, Subject, View};
+use catalogue::engine_version::EngineVersion;
+use catalogue::programs::PROGRAMS;
 use facts::stack::{At, Ignored, Stack};
 use facts::{Host, Seen};
+use model::{Finding, Findings, Judged, Remedy, Severity, Subject, View};
 
 check! {
     /// The file has options that swarm ignores.

@@ -1,10 +1,10 @@
 use super::{compose, edit_of, file_and_line, line, place, subject};
-use crate::model::links::swarm_ports::is_swarm_port;
-use crate::{Evidence, Findings, Judged, Severity, View};
 use facts::Host;
 use facts::host::{Listener, Owner, Protocol};
 use facts::service::{PublishedPort, Service};
 use facts::stack::{At, Stack, StackPort, StackService};
+use model::links::swarm_ports::is_swarm_port;
+use model::{Evidence, Findings, Judged, Severity, View};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 

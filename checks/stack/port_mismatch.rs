@@ -1,11 +1,11 @@
 use super::{compose, file_and_line, line, members, subject};
-use crate::catalogue::programs::PROGRAMS;
-use crate::model::apps::workload::base_name;
-use crate::phrase::joined;
-use crate::{Findings, Judged, View};
+use catalogue::programs::PROGRAMS;
 use facts::Seen;
 use facts::host::Protocol;
 use facts::stack::{At, Stack, StackPort, StackService};
+use model::apps::workload::base_name;
+use model::phrase::joined;
+use model::{Findings, Judged, View};
 
 check! {
     /// A service publishes a port on which its program does not listen.

@@ -1,8 +1,8 @@
 use super::{compose, files, line, members, subject};
-use crate::model::apps::stack_app::Member;
-use crate::{Confidence, Findings, Judged, Severity, View};
 use facts::app::HostCheck;
 use facts::stack::{At, StackPort};
+use model::apps::stack_app::Member;
+use model::{Confidence, Findings, Judged, Severity, View};
 
 check! {
     /// NiFi will refuse the requests that reach it through its published port.

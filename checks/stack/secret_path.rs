@@ -1,5 +1,5 @@
-use crate::workloads::secrets;
-use crate::{Findings, Judged, View};
+use model::workloads::secrets;
+use model::{Findings, Judged, View};
 
 check! {
     /// A service reads a secret that it is not given.

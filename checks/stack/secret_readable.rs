@@ -1,5 +1,5 @@
 use super::{compose, file_and_line, line, subject};
-use crate::{Findings, Judged, View};
+use model::{Findings, Judged, View};
 
 check! {
     /// A program refuses its key, because others than the owner may read it.

@@ -1,6 +1,6 @@
 use super::{compose, file_and_line, line, subject};
-use crate::model::apps::workload::is_stateful;
-use crate::{Findings, Judged, View};
+use model::apps::workload::is_stateful;
+use model::{Findings, Judged, View};
 
 check! {
     /// An update starts the new task first, and both tasks need the same port or data.

@@ -1,7 +1,7 @@
 use super::{compose, file_and_line, is_on_host, line, subject};
-use crate::catalogue::programs::{PROGRAMS, has};
-use crate::phrase::joined;
-use crate::{Findings, Judged, View};
+use catalogue::programs::{PROGRAMS, has};
+use model::phrase::joined;
+use model::{Findings, Judged, View};
 
 check! {
     /// A service sets a kernel setting that belongs to the node.

@@ -1,8 +1,8 @@
 use super::{compose, subject};
-use crate::model::apps::stack_app::mounted;
-use crate::model::apps::workload::base_name;
-use crate::{Evidence, Findings, Judged, View};
 use facts::stack::{Compose, StackService};
+use model::apps::stack_app::mounted;
+use model::apps::workload::base_name;
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// Prometheus collects metrics from the VIP of several tasks.

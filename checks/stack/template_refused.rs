@@ -1,6 +1,6 @@
 use super::{compose, edit_of, file_and_line, line, subject};
-use crate::catalogue::programs::{PROGRAMS, has};
-use crate::{Findings, Judged, View};
+use catalogue::programs::{PROGRAMS, has};
+use model::{Findings, Judged, View};
 
 check! {
     /// A value has `{{ }}` with something that swarm does not know.

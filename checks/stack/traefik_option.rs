@@ -1,6 +1,6 @@
 use super::{compose, edit_of, files, line, subject};
-use crate::model::apps::traefik::wrong_option;
-use crate::{Confidence, Findings, Judged, View};
+use model::apps::traefik::wrong_option;
+use model::{Confidence, Findings, Judged, View};
 
 check! {
     /// Traefik has an option with which it does not start, or finds no service.

@@ -1,10 +1,8 @@
 use super::{compose, edit_of, files, line, subject};
-use crate::model::apps::traefik::{
-    Flaw, Proxy, flaw, flaw_without_swarm, network_flaw, provider, proxy_flaw,
-};
-use crate::model::networks::network_names::{names_are_known, network_name};
-use crate::{Confidence, Findings, Judged, View};
 use facts::stack::{At, Compose, Kind, Stack, StackService};
+use model::apps::traefik::{Flaw, Proxy, flaw, flaw_without_swarm, network_flaw, provider, proxy_flaw};
+use model::networks::network_names::{names_are_known, network_name};
+use model::{Confidence, Findings, Judged, View};
 use std::collections::BTreeMap;
 
 check! {

@@ -1,9 +1,9 @@
 use super::{compose, file_and_line, line, subject};
-use crate::phrase::joined;
-use crate::placement::{Constraint, closed_because, is_open, satisfies};
-use crate::{Evidence, Finding, Findings, Judged, View};
 use facts::stack::{At, StackService};
 use facts::swarm::Node;
+use model::phrase::joined;
+use model::placement::{Constraint, closed_because, is_open, satisfies};
+use model::{Evidence, Finding, Findings, Judged, View};
 
 check! {
     /// No node of this swarm can run the tasks of a service.

@@ -1,8 +1,8 @@
 use super::{compose, edit_of, file_and_line, files, if_deployable, line, place, subject};
-use crate::phrase::joined;
-use crate::{Confidence, Findings, Judged, Severity, Subject, View};
 use facts::Seen;
 use facts::stack::{At, Compose, SINGLE_DOLLAR_HASH, Stack, StackService};
+use model::phrase::joined;
+use model::{Confidence, Findings, Judged, Severity, Subject, View};
 
 check! {
     /// A value of the stack file does not reach the program as it is meant.

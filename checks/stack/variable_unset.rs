@@ -1,8 +1,8 @@
 use super::{compose, line, manual, place, surroundings, unset_variables};
-use crate::remedy::shell_quote;
-use crate::{Effect, Evidence, Finding, Findings, Judged, Severity, Step, Subject, Target, View};
 use facts::Seen;
 use facts::stack::{Compose, Kind, Stack, Variable};
+use model::remedy::shell_quote;
+use model::{Effect, Evidence, Finding, Findings, Judged, Severity, Step, Subject, Target, View};
 use std::collections::BTreeSet;
 
 check! {

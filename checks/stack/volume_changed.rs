@@ -1,6 +1,6 @@
 use super::{compose, deployed, file_and_line, line};
-use crate::{Evidence, Findings, Judged, Subject, View};
 use facts::stack::Kind;
+use model::{Evidence, Findings, Judged, Subject, View};
 
 check! {
     /// The options of a volume differ from those that it was created with.

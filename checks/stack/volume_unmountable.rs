@@ -1,8 +1,8 @@
 use super::{compose, file_and_line, line};
-use crate::engine_version::EngineVersion;
-use crate::{Confidence, Findings, Judged, Severity, Subject, View};
+use catalogue::engine_version::EngineVersion;
 use facts::Host;
 use facts::stack::{At, Kind, StackResource};
+use model::{Confidence, Findings, Judged, Severity, Subject, View};
 use std::net::IpAddr;
 
 check! {

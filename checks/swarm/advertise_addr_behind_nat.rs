@@ -1,9 +1,9 @@
-use crate::model::members::local_addresses::{is_private, private_side_of};
-use crate::remedies::rejoin::rejoin_worker;
-use crate::{Confidence, Evidence, Findings, Judged, Severity, Target, View};
 use facts::Host;
 use facts::overlay::Overlay;
 use facts::swarm::{LocalState, NodeState, saved_ip};
+use model::members::local_addresses::{is_private, private_side_of};
+use model::remedies::rejoin::rejoin_worker;
+use model::{Confidence, Evidence, Findings, Judged, Severity, Target, View};
 use std::net::IpAddr;
 
 check! {

@@ -1,8 +1,8 @@
-use crate::model::members::refused_requests::{refused_requests, within_minutes};
-use crate::remedies::leave_swarm::leave_first;
-use crate::{Evidence, Findings, Judged, Severity, View};
 use facts::Host;
 use facts::swarm::LocalState;
+use model::members::refused_requests::{refused_requests, within_minutes};
+use model::remedies::leave_swarm::leave_first;
+use model::{Evidence, Findings, Judged, Severity, View};
 
 /// The age in minutes up to which a refused command is reported.
 const RECENT: i64 = 30;

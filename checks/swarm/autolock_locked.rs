@@ -1,7 +1,7 @@
-use crate::model::engine::copied_log::{component_error, is_copy, is_locked};
-use crate::{Evidence, Findings, Judged, Step, Target, View};
 use facts::Host;
 use facts::swarm::LocalState;
+use model::engine::copied_log::{component_error, is_copy, is_locked};
+use model::{Evidence, Findings, Judged, Step, Target, View};
 
 check! {
     /// The manager restarted with autolock enabled and waits for the unlock key.

@@ -1,12 +1,12 @@
-use crate::catalogue::{Kind, shows};
-use crate::model::engine::copied_log::{component_error, is_copy};
-use crate::model::engine::data_root::root;
-use crate::phrase::minute;
-use crate::remedies::init_flags::init_flags;
-use crate::remedies::rejoin::join_target;
-use crate::{Evidence, Findings, Judged, Remedy, Step, Target, View};
+use catalogue::{Kind, shows};
 use facts::swarm::{Certificate, LocalState};
 use facts::{Gap, Host, Seen};
+use model::engine::copied_log::{component_error, is_copy};
+use model::engine::data_root::root;
+use model::phrase::minute;
+use model::remedies::init_flags::init_flags;
+use model::remedies::rejoin::join_target;
+use model::{Evidence, Findings, Judged, Remedy, Step, Target, View};
 
 check! {
     /// The certificate that identifies the node in the swarm is expired or not yet valid.
@@ -141,7 +141,7 @@ fn renew(host: &Host, view: &View<'_>) -> Remedy {
             flags: init_flags(host),
         }]);
     }
-    let shell_old = crate::remedies::rejoin::old_entry(host.own_id().as_ref(), &node);
+    let shell_old = model::remedies::rejoin::old_entry(host.own_id().as_ref(), &node);
     let (remedy, remove_old_entry) = if is_manager {
         let replace = step!("swarm/replace-manager-entry", Target::AnyManager, shell_old, name = node);
         (remedy!("swarm/rejoin-expired-manager", host), replace)

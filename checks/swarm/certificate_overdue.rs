@@ -1,8 +1,8 @@
-use crate::phrase::minute;
-use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::log::Line;
 use facts::swarm::LocalState;
+use model::phrase::minute;
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// The renewal of the node certificate is overdue.

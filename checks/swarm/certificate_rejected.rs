@@ -1,10 +1,10 @@
-use crate::engine_version::EngineVersion;
-use crate::model::engine::copied_log::is_copy;
-use crate::model::members::moved_manager::addresses;
-use crate::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
+use catalogue::engine_version::EngineVersion;
 use facts::Host;
 use facts::log::{Line, split_at_part};
 use facts::swarm::NodeState;
+use model::engine::copied_log::is_copy;
+use model::members::moved_manager::addresses;
+use model::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 

@@ -1,6 +1,6 @@
-use crate::model::members::refused_requests::{refused_requests, within_minutes};
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
 use facts::Host;
+use model::members::refused_requests::{refused_requests, within_minutes};
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 
 check! {
     /// The managers refuse a change because it is larger than a raft message may be.

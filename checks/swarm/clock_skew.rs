@@ -1,5 +1,5 @@
-use crate::{Confidence, Evidence, Findings, Judged, Severity, Subject, View};
 use facts::{Host, NodeName};
+use model::{Confidence, Evidence, Findings, Judged, Severity, Subject, View};
 use std::net::IpAddr;
 
 check! {
@@ -37,7 +37,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Err(clocks.not_applicable("no other node answered an ICMP timestamp request"));
     }
     let skewed: Vec<_> =
-        answers.iter().filter(|(_, ahead)| ahead.abs() >= crate::Thresholds::CLOCK_SKEW_MS).collect();
+        answers.iter().filter(|(_, ahead)| ahead.abs() >= model::Thresholds::CLOCK_SKEW_MS).collect();
     let Some((_, first)) = skewed.first() else { return Ok(()) };
     let agree = answers.iter().all(|(_, ahead)| (ahead - first).abs() <= AGREEMENT_MS);
     if answers.len() > 1 && agree {
@@ -69,7 +69,7 @@ fn report<'f>(
     evidence: Evidence,
     ahead: i64,
     out: &'f mut Findings<'_>,
-) -> &'f mut crate::Finding {
+) -> &'f mut model::Finding {
     let finding = out.report(Subject::Node(node.clone()), summary, evidence);
     if ahead.abs() >= ERROR_MS {
         finding.severity(Severity::Error);

@@ -1,14 +1,15 @@
-use crate::catalogue::{Found, Kind, Place, shows};
-use crate::model::engine::copied_log::{component_error, is_copy, is_locked};
-use crate::model::members::join_failure::{is_about_raft, join_failure};
-use crate::model::members::state_files::damaged_file;
-use crate::phrase::{innermost, minute};
-use crate::{Effect, Evidence, Finding, Findings, Judged, Remedy, Step, View};
+use catalogue::{Found, Kind, Place, shows};
 use facts::engine::Info;
 use facts::join_progress::JoinProgress;
 use facts::log::{Line, Program};
 use facts::swarm::LocalState;
 use facts::{Gap, Host, Seen};
+use model::KnownRemedy as _;
+use model::engine::copied_log::{component_error, is_copy, is_locked};
+use model::members::join_failure::{is_about_raft, join_failure};
+use model::members::state_files::damaged_file;
+use model::phrase::{innermost, minute};
+use model::{Effect, Evidence, Finding, Findings, Judged, Remedy, Step, View};
 use std::net::SocketAddr;
 
 check! {
@@ -119,7 +120,7 @@ fn ended_by_command(host: &Host, info: &Seen<Info>, out: &mut Findings<'_>) -> J
         .remedy(remedy!(
             "swarm/restart-and-force-new-cluster",
             node.clone(),
-            shell_backup = crate::remedies::BACKUP
+            shell_backup = model::remedies::BACKUP
         ));
     Ok(())
 }

@@ -1,8 +1,8 @@
-use crate::model::members::local_addresses::uplink_without_address;
-use crate::remedies::restore_address::restore_address;
-use crate::{Confidence, Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::swarm::LocalState;
+use model::members::local_addresses::uplink_without_address;
+use model::remedies::restore_address::restore_address;
+use model::{Confidence, Evidence, Findings, Judged, View};
 use std::net::{IpAddr, SocketAddr};
 
 check! {

@@ -1,7 +1,7 @@
-use crate::{Evidence, Findings, Judged, Remedy, Subject, Target, View};
 use facts::engine::Info;
 use facts::swarm::RemoteManager;
 use facts::{Gap, Host, Seen};
+use model::{Evidence, Findings, Judged, Remedy, Subject, Target, View};
 use std::collections::BTreeMap;
 
 check! {

@@ -1,6 +1,6 @@
-use crate::phrase::joined;
-use crate::{Evidence, Findings, Judged, Subject, View};
 use facts::swarm::{Node, NodeState};
+use model::phrase::joined;
+use model::{Evidence, Findings, Judged, Subject, View};
 use std::collections::BTreeMap;
 
 check! {

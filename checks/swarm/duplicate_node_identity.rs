@@ -1,8 +1,8 @@
-use crate::catalogue::{Kind, shows};
-use crate::model::engine::copied_log::{agent_id, is_copy};
-use crate::{Confidence, Evidence, Findings, Judged, Target, View};
+use catalogue::{Kind, shows};
 use facts::log::{Line, Log, Program};
 use facts::{Host, Seen, Timestamp};
+use model::engine::copied_log::{agent_id, is_copy};
+use model::{Confidence, Evidence, Findings, Judged, Target, View};
 use std::cell::LazyCell;
 
 /// How far back in seconds lost sessions are counted; one is lost every few seconds.

@@ -1,7 +1,7 @@
-use crate::model::members::node_entries::replacement;
-use crate::phrase::{counted, joined};
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
 use facts::swarm::{Node, NodeState};
+use model::members::node_entries::replacement;
+use model::phrase::{counted, joined};
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 
 check! {
     /// The swarm has an even number of managers.

@@ -1,7 +1,7 @@
-use crate::phrase::counted;
-use crate::{Evidence, Findings, Judged, Subject, View};
 use facts::Host;
 use facts::log::{Line, Program};
+use model::phrase::counted;
+use model::{Evidence, Findings, Judged, Subject, View};
 
 check! {
     /// The external CA of the swarm does not sign certificates.

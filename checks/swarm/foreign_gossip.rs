@@ -1,9 +1,9 @@
-use crate::model::gossip::gossip_keys::undecrypted;
-use crate::model::members::moved_manager::addresses;
-use crate::phrase::joined;
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
 use facts::Host;
 use facts::log::Line;
+use model::links::gossip::gossip_keys::undecrypted;
+use model::members::moved_manager::addresses;
+use model::phrase::joined;
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 

@@ -1,16 +1,17 @@
-use crate::catalogue::{Kind, When, shows};
-use crate::model::links::reachability::{Reach, by_peer};
-use crate::model::members::join_failure::{JoinFailure, is_about_raft, join_failure, unknown_failure};
-use crate::model::members::refused_requests::{request_and_reason, within_minutes};
-use crate::remedies::rejoin::join_target;
-use crate::remedies::retry_join::{join_again, retry_join};
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, View};
+use catalogue::{Kind, When, shows};
 use facts::engine::Info;
 use facts::host::{Address, NeighbourState};
 use facts::link::Outcome;
 use facts::log::{Line, Log, Program};
 use facts::swarm::LocalState;
 use facts::{Host, Seen};
+use model::KnownRemedy as _;
+use model::links::reachability::{Reach, by_peer};
+use model::members::join_failure::{JoinFailure, is_about_raft, join_failure, unknown_failure};
+use model::members::refused_requests::{request_and_reason, within_minutes};
+use model::remedies::rejoin::join_target;
+use model::remedies::retry_join::{join_again, retry_join};
+use model::{Confidence, Evidence, Findings, Judged, Remedy, View};
 use std::net::SocketAddr;
 
 /// The age in minutes up to which a failed join is reported.

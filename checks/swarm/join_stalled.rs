@@ -1,12 +1,12 @@
-use crate::model::engine::copied_log::component_error;
-use crate::model::members::join_evidence::{add_evidence, message, progress};
-use crate::model::members::join_failure::{is_about_raft, join_failure};
-use crate::remedies::rejoin::{join_command, join_target};
-use crate::remedies::retry_join::retry_join;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, View};
 use facts::join_progress::{JoinProgress, Step as JoinStep};
 use facts::swarm::LocalState;
 use facts::{Gap, Host, Why};
+use model::engine::copied_log::component_error;
+use model::members::join_evidence::{add_evidence, message, progress};
+use model::members::join_failure::{is_about_raft, join_failure};
+use model::remedies::rejoin::{join_command, join_target};
+use model::remedies::retry_join::retry_join;
+use model::{Confidence, Evidence, Findings, Judged, Remedy, View};
 
 check! {
     /// The node started to join the swarm and did not complete the join.

@@ -1,8 +1,8 @@
-use crate::catalogue::{Kind, sign};
-use crate::model::engine::copied_log::may_be_manager;
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
+use catalogue::{Kind, sign};
 use facts::Host;
 use facts::log::{Line, Program};
+use model::engine::copied_log::may_be_manager;
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeSet;
 
 check! {

@@ -1,6 +1,6 @@
-use crate::remedies::rejoin::join_target;
-use crate::{Confidence, Evidence, Findings, Judged, View};
 use facts::Host;
+use model::remedies::rejoin::join_target;
+use model::{Confidence, Evidence, Findings, Judged, View};
 use std::net::SocketAddr;
 
 check! {
@@ -60,7 +60,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         join_target(&host.name, view).map_or_else(|| "MANAGER:2377".to_owned(), |addr| addr.to_string());
     let (ip, port) = (advertised.ip(), advertised.port());
     finding.remedy(if only {
-        remedy!("swarm/listen-after-new-cluster", host, shell_backup = crate::remedies::BACKUP, ip, port)
+        remedy!("swarm/listen-after-new-cluster", host, shell_backup = model::remedies::BACKUP, ip, port)
     } else {
         remedy!("swarm/listen-after-rejoin", host, ip, shell_through = through)
     });

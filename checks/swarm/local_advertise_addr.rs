@@ -1,17 +1,17 @@
-use crate::model::gossip::gossip_datagrams::member_without_udp;
-use crate::model::members::local_addresses::{
-    is_beside_own, is_docker_bridge, is_hidden_by_bridge, is_routable, local_holder, routable_address,
-    uplink_address,
-};
-use crate::model::members::moved_manager::supplanted;
-use crate::model::members::moved_worker::moved_workers;
-use crate::model::members::node_entries::{is_former_self, replacement};
-use crate::remedies::rejoin::{rejoin_manager, rejoin_worker};
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
 use facts::host::Interface;
 use facts::log::Line;
 use facts::swarm::LocalState;
 use facts::{Gap, Host, NodeName};
+use model::links::gossip::gossip_datagrams::member_without_udp;
+use model::members::local_addresses::{
+    is_beside_own, is_docker_bridge, is_hidden_by_bridge, is_routable, local_holder, routable_address,
+    uplink_address,
+};
+use model::members::moved_manager::supplanted;
+use model::members::moved_worker::moved_workers;
+use model::members::node_entries::{is_former_self, replacement};
+use model::remedies::rejoin::{rejoin_manager, rejoin_worker};
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
 use std::net::IpAddr;
 
 /// The age in seconds up to which a gossip warning counts; memberlist repeats it every 1 to 5 s.

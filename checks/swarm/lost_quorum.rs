@@ -1,12 +1,12 @@
-use crate::catalogue::{Kind, shows};
-use crate::model::engine::copied_log::is_copy;
-use crate::model::members::managers::{Managers, Standing};
-use crate::remedies::init_flags::init_flags;
-use crate::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Step, Subject, Target, View};
+use catalogue::{Kind, shows};
 use facts::join_progress::since_start;
 use facts::log::{Line, Log};
 use facts::swarm::MANAGER_PORT;
 use facts::{Gap, Host, Timestamp, Why};
+use model::engine::copied_log::is_copy;
+use model::members::managers::{Managers, Standing};
+use model::remedies::init_flags::init_flags;
+use model::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Step, Subject, Target, View};
 
 check! {
     /// The swarm has no leader: no majority of its managers is reachable.

@@ -1,8 +1,8 @@
-use crate::model::members::managers::Managers;
-use crate::model::members::moved_manager::unlisted_caller;
-use crate::model::members::node_entries::replacement;
-use crate::{Effect, Evidence, Findings, Judged, Step, Target, View};
 use facts::swarm::Node;
+use model::members::managers::Managers;
+use model::members::moved_manager::unlisted_caller;
+use model::members::node_entries::replacement;
+use model::{Effect, Evidence, Findings, Judged, Step, Target, View};
 
 check! {
     /// The leader does not reach a manager.

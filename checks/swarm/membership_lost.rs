@@ -1,7 +1,7 @@
-use crate::{Confidence, Evidence, Findings, Judged, Step, Target, View};
 use facts::log::{Line, Log, Program};
 use facts::swarm::LocalState;
 use facts::{Host, Timestamp};
+use model::{Confidence, Evidence, Findings, Judged, Step, Target, View};
 
 check! {
     /// This engine was a node of a swarm before its last start and is in no swarm now, although it did not leave.

@@ -1,5 +1,5 @@
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
 use facts::{Gap, Why};
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 
 check! {
     /// A list of the swarm is too large for one gRPC message.

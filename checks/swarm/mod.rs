@@ -40,7 +40,7 @@ mod stale_manager_entry;
 mod state_damaged;
 mod too_many_managers;
 
-use crate::BuiltIn;
+use model::BuiltIn;
 
 /// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[

@@ -1,11 +1,11 @@
-use crate::model::members::node_entries::{is_promoted, replacement};
-use crate::phrase::joined;
-use crate::remedies::remove_node::remove_node;
-use crate::remedy::shell_quote;
-use crate::{Evidence, Finding, Findings, Judged, Severity, Subject, Target, View};
 use facts::link::{Attempt, Outcome};
 use facts::swarm::{Node, NodeState};
 use facts::{Host, NodeName};
+use model::members::node_entries::{is_promoted, replacement};
+use model::phrase::joined;
+use model::remedies::remove_node::remove_node;
+use model::remedy::shell_quote;
+use model::{Evidence, Finding, Findings, Judged, Severity, Subject, Target, View};
 
 check! {
     /// The managers receive no heartbeat from a node.

@@ -1,8 +1,8 @@
-use crate::catalogue::{Kind, shows};
-use crate::model::members::refused_requests::{refused_requests, within_minutes};
-use crate::{Evidence, Findings, Judged, Target, View};
+use catalogue::{Kind, shows};
 use facts::Host;
 use facts::swarm::LocalState;
+use model::members::refused_requests::{refused_requests, within_minutes};
+use model::{Evidence, Findings, Judged, Target, View};
 
 /// The age in minutes up to which a refused command is reported.
 const RECENT: i64 = 10;

@@ -1,6 +1,6 @@
-use crate::model::members::node_entries::is_promoted;
-use crate::{Confidence, Evidence, Findings, Judged, Severity, Target, View};
 use facts::swarm::{Node, NodeState};
+use model::members::node_entries::is_promoted;
+use model::{Confidence, Evidence, Findings, Judged, Severity, Target, View};
 
 check! {
     /// A node was promoted, and raft has not added it as a manager.

@@ -1,9 +1,9 @@
-use crate::engine_version::EngineVersion;
-use crate::model::engine::copied_log::may_be_manager;
-use crate::phrase::counted;
-use crate::{Evidence, Findings, Judged, View};
+use catalogue::engine_version::EngineVersion;
 use facts::Host;
 use facts::log::{Line, Program, split_at_part};
+use model::engine::copied_log::may_be_manager;
+use model::phrase::counted;
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// The disk of a manager is too slow for the raft log.

@@ -1,6 +1,6 @@
-use crate::phrase::second;
-use crate::{Evidence, Findings, Judged, View};
 use facts::{Host, Timestamp};
+use model::phrase::second;
+use model::{Evidence, Findings, Judged, View};
 
 /// By how many seconds a certificate is valid before it was issued.
 const BACKDATED: i64 = 60 * 60;

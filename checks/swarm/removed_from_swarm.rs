@@ -1,8 +1,8 @@
-use crate::model::engine::copied_log::{agent_id, is_copy};
-use crate::remedies::rejoin::join_target;
-use crate::{Evidence, Findings, Judged, Step, View};
 use facts::Host;
 use facts::log::{Line, Program};
+use model::engine::copied_log::{agent_id, is_copy};
+use model::remedies::rejoin::join_target;
+use model::{Evidence, Findings, Judged, Step, View};
 
 check! {
     /// The managers removed this node from the swarm, and its engine has not noticed.

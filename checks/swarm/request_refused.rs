@@ -1,10 +1,11 @@
-use crate::catalogue::{Found, Kind, Place, shows};
-use crate::model::members::refused_requests::{request_and_reason, within_minutes};
-use crate::{Evidence, Findings, Judged, Severity, View};
+use catalogue::{Found, Kind, Place, shows};
 use facts::join_progress::since_start;
 use facts::log::{Line, Log, Program};
 use facts::swarm::LocalState;
 use facts::{Host, Seen};
+use model::KnownRemedy as _;
+use model::members::refused_requests::{request_and_reason, within_minutes};
+use model::{Evidence, Findings, Judged, Severity, View};
 
 check! {
     /// The engine refused a request about the swarm or its nodes.

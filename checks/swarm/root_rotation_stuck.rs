@@ -1,5 +1,5 @@
-use crate::{Evidence, Findings, Judged, Target, View};
 use facts::swarm::{Node, NodeState};
+use model::{Evidence, Findings, Judged, Target, View};
 
 check! {
     /// The rotation of the swarm's root CA waits for a node.

@@ -1,10 +1,10 @@
-use crate::catalogue::{Kind, first_sign};
-use crate::phrase::innermost;
-use crate::remedies::rejoin::join_target;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Step, Target, View};
+use catalogue::{Kind, first_sign};
 use facts::Host;
 use facts::join_progress::since_start;
 use facts::log::Line;
+use model::phrase::innermost;
+use model::remedies::rejoin::join_target;
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Step, Target, View};
 use std::net::SocketAddr;
 
 check! {
@@ -206,7 +206,7 @@ fn manager(host: &Host, view: &View<'_>) -> Target {
 }
 
 fn rejoin(host: &Host, view: &View<'_>) -> Remedy {
-    let join = crate::remedies::rejoin::join_command(None, join_target(&host.name, view));
+    let join = model::remedies::rejoin::join_command(None, join_target(&host.name, view));
     remedy!("swarm/leave-earlier-swarm", host, shell_join = join, other_site = manager(host, view))
 }
 

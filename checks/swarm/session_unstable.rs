@@ -1,9 +1,9 @@
-use crate::catalogue::{Kind, shows};
-use crate::phrase::joined;
-use crate::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Subject, View};
+use catalogue::{Kind, shows};
 use facts::log::{Line, Log, Program};
 use facts::swarm::Node;
 use facts::{Host, NodeName, Seen, Timestamp};
+use model::phrase::joined;
+use model::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Subject, View};
 
 check! {
     /// A node loses its session with the managers again and again, and gets it back within seconds.

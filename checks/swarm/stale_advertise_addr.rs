@@ -1,19 +1,19 @@
-use crate::model::members::local_addresses::{
-    local_holder, private_side_of, stopped_uplink, uplink_address, uplink_without_address,
-};
-use crate::model::members::managers::Managers;
-use crate::model::members::moved_manager::{displaced_managers, moved_managers, supplanted};
-use crate::model::members::moved_worker::{MovedWorker, moved_workers};
-use crate::phrase::joined;
-use crate::remedies::rejoin::{join_renumbered, join_target, rejoin_manager, rejoin_worker};
-use crate::remedies::restore_address::{
-    give_addresses_back, holder_of, move_address_back, restore_address, restore_network,
-};
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
 use facts::host::Interface;
 use facts::join_progress::since_start;
 use facts::swarm::{LocalState, saved_ip};
 use facts::{Host, Why};
+use model::members::local_addresses::{
+    local_holder, private_side_of, stopped_uplink, uplink_address, uplink_without_address,
+};
+use model::members::managers::Managers;
+use model::members::moved_manager::{displaced_managers, moved_managers, supplanted};
+use model::members::moved_worker::{MovedWorker, moved_workers};
+use model::phrase::joined;
+use model::remedies::rejoin::{join_renumbered, join_target, rejoin_manager, rejoin_worker};
+use model::remedies::restore_address::{
+    give_addresses_back, holder_of, move_address_back, restore_address, restore_network,
+};
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
 use std::net::IpAddr;
 
 check! {

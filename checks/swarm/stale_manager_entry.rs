@@ -1,7 +1,7 @@
-use crate::model::members::node_entries::{is_former_self, replacement};
-use crate::remedies::remove_node::remove_node;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Step, Target, View};
 use facts::Host;
+use model::members::node_entries::{is_former_self, replacement};
+use model::remedies::remove_node::remove_node;
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Step, Target, View};
 
 check! {
     /// A host left the swarm while it was a manager, and its old entry is still a member of raft.

@@ -1,11 +1,11 @@
-use crate::model::engine::copied_log::{component_error, has_served, is_copy};
-use crate::model::members::state_files::{StateFile, crash, damaged_file, start_error};
-use crate::remedies::state_files::replace_state_file;
-use crate::{Confidence, Evidence, Finding, Findings, Judged, View};
 use facts::engine::Info;
 use facts::log::Log;
 use facts::swarm::LocalState;
 use facts::{Gap, Host, Seen, Why};
+use model::engine::copied_log::{component_error, has_served, is_copy};
+use model::members::state_files::{StateFile, crash, damaged_file, start_error};
+use model::remedies::state_files::replace_state_file;
+use model::{Confidence, Evidence, Finding, Findings, Judged, View};
 
 check! {
     /// A state file of the engine is damaged, missing, or older than the other state files.

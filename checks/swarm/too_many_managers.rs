@@ -1,6 +1,6 @@
-use crate::model::members::node_entries::replacement;
-use crate::phrase::joined;
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
+use model::members::node_entries::replacement;
+use model::phrase::joined;
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 
 check! {
     /// The swarm has more than seven managers.

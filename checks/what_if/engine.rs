@@ -1,14 +1,13 @@
 //! What happens to the managers and to an engine that stops and starts again, in the same version or another one.
 
 use super::{Change, Kind, Prediction, meta};
-use crate::Condition::{Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions};
-use crate::engine_version::EngineVersion;
-use crate::model::tasks::task_slots::listed;
-use crate::{
-    Check, Effect, Evidence, Finding, Findings, Judged, Remedy, Severity, Step, Subject, View, built_in,
-};
+use crate::built_in;
+use catalogue::engine_version::EngineVersion;
 use facts::swarm::Node;
 use facts::{Fact, Gap, Host, Need, Snapshot, Why};
+use model::Condition::{Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions};
+use model::tasks::task_slots::listed;
+use model::{Check, Effect, Evidence, Finding, Findings, Judged, Remedy, Severity, Step, Subject, View};
 
 pub(super) static QUORUM: Kind = Kind {
     meta: meta(
@@ -83,7 +82,7 @@ fn quorum(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'_>) 
         ),
     };
     let shown = Evidence::value(nodes, format!("{all} managers, {up} reachable"));
-    let step = Step::manual(&node.name, Effect::Reads, text, [crate::remedies::BACKUP.to_owned()]);
+    let step = Step::manual(&node.name, Effect::Reads, text, [model::remedies::BACKUP.to_owned()]);
     out.report(Subject::Node(node.name.clone()), summary, shown)
         .severity(if all == 1 { Severity::Warning } else { Severity::Error })
         .remedy(Remedy::new("Protect the swarm state first", "Nothing is broken now.", vec![step]));

@@ -1,8 +1,8 @@
 //! Which nodes can start a task from an image, by the tasks that they were given.
 
-use crate::model::tasks::task_slots::lacks_image;
 use facts::NodeId;
 use facts::service::Task;
+use model::tasks::task_slots::lacks_image;
 use std::collections::BTreeMap;
 
 /// For each image and node, the newest task that got a container there or was rejected for its image.

@@ -8,10 +8,10 @@ mod restarts;
 mod schedule;
 mod services;
 
-use crate::engine_version::EngineVersion;
-use crate::{Check, Finding, Findings, Judged, Meta, Role, Severity, Step, Subject, View};
+use catalogue::engine_version::EngineVersion;
 use facts::swarm::Node;
 use facts::{Gap, Need, NodeId, Why};
+use model::{Check, Finding, Findings, Judged, Meta, Role, Severity, Step, Subject, View};
 use std::borrow::Cow;
 
 /// A change that is planned.

@@ -1,12 +1,12 @@
 //! The safe order of the steps of a change.
 
 use super::Change;
-use crate::model::tasks::task_slots::listed;
-use crate::remedies::BACKUP;
-use crate::{Effect, Step, Target, View, shell_quote};
 use facts::service::Task;
 use facts::swarm::Node;
 use facts::{Availability, Gap, TaskState};
+use model::remedies::BACKUP;
+use model::tasks::task_slots::listed;
+use model::{Effect, Step, Target, View, shell_quote};
 
 pub(super) fn steps(change: &Change, view: &View<'_>) -> Result<Vec<Step>, Gap> {
     let mut nodes = change.nodes(view)?;

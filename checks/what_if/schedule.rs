@@ -4,13 +4,13 @@
 
 use super::images::Images;
 use super::restarts;
-use crate::View;
-use crate::model::tasks::task_slots::slots;
-use crate::placement::{fits_platform, is_open, satisfies};
 use facts::host::Protocol;
 use facts::service::{Resources, RestartCondition, Service};
 use facts::swarm::Node;
 use facts::{Gap, NodeId, TaskState};
+use model::View;
+use model::placement::{fits_platform, is_open, satisfies};
+use model::tasks::task_slots::slots;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Why a task gets no other node; of the nodes that fail for different reasons, the one that comes closest counts.

@@ -3,9 +3,9 @@
 use super::local_data::{LocalData, local_data};
 use super::schedule::{Fate, Obstacle, without};
 use super::{Kind, Prediction, meta};
-use crate::model::tasks::task_slots::listed;
-use crate::{Effect, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, View, shell_quote};
 use facts::swarm::Node;
+use model::tasks::task_slots::listed;
+use model::{Effect, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, View, shell_quote};
 
 pub(super) static NO_NODE: Kind = Kind {
     meta: meta(

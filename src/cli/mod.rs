@@ -1,43 +1,14 @@
 //! The command line: its options, and nothing that acts on them.
 
-mod backup;
-mod change;
-mod fixing;
-mod fleet;
-mod gate;
-mod moment;
 mod order;
-mod output;
 mod plugin;
-mod relay;
-mod run;
-mod source;
-mod timeline;
-mod values;
-mod why;
 
-use clap::{Args, Parser, Subcommand, ValueEnum};
+use clap::{Parser, Subcommand, ValueEnum};
 use std::path::{Path, PathBuf};
 
-pub use backup::{Backup, Restore};
-pub use change::Change;
-pub use fixing::{Confirmation, Fix, Fixing, Level, Receipts};
-pub use fleet::{Fleet, SshArguments, Via};
-pub use gate::Gate;
-pub(crate) use moment::local_zone;
-pub use moment::{Day, Moment};
+pub use options::*;
 pub use order::ordered;
-pub use output::{Format, Layout, Output, TableOutput, Wanted, When};
 pub use plugin::{Invocation, invocation};
-pub use relay::Relay;
-pub use run::{Chosen, Collect, Diff, Join, Matrix, Merge, Preflight, Run, Serve, Stack};
-pub use source::{App, Source};
-pub use timeline::Timeline;
-pub(crate) use values::duration;
-pub use why::Why;
-
-/// The path of the configuration file, unless another one is named.
-pub const CONFIGURATION: &str = "/etc/swarm-doctor.toml";
 
 /// Diagnose a Docker Swarm: root cause, evidence, remedy
 ///
@@ -263,16 +234,6 @@ impl Command {
         };
         source.root == Path::new("/")
     }
-}
-
-/// Folders with rules.
-#[derive(Clone, Debug, Default, Args)]
-pub struct RuleFolders {
-    /// Folder with rules of your own (repeatable)
-    ///
-    /// Those in /etc/swarm-doctor/checks.d are always read. See docs/rules.
-    #[arg(long = "checks", id = "rule_folders", value_name = "DIR")]
-    pub rules: Vec<PathBuf>,
 }
 
 /// What is done with rules.

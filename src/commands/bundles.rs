@@ -2,17 +2,17 @@
 
 use super::{interruptible, print};
 use crate::cli::{Collect, Diff, Layout, Matrix};
-use crate::error::{ExpectedError, notice};
-use crate::examine;
-use crate::exit::ExitCode;
-use crate::policy::{Policy, Selection};
 use crate::report::{self, Progress};
-use crate::request::Asked;
-use crate::rules::Catalogue;
-use crate::terminal::Terminal;
-use crate::{bundle, diff as difference, fleet};
+use diagnosis::diff as difference;
+use diagnosis::policy::{Policy, Selection};
+use examine::fleet;
+use examine::request::Asked;
+use rules::Catalogue;
 use std::io;
 use std::path::Path;
+use terminal::Terminal;
+use terminal::error::{ExpectedError, notice};
+use terminal::exit::ExitCode;
 
 pub(super) fn matrix(matrix: &Matrix) -> Result<ExitCode, ExpectedError> {
     let output = &matrix.output;
@@ -29,7 +29,7 @@ pub(super) fn matrix(matrix: &Matrix) -> Result<ExitCode, ExpectedError> {
             (all, Layout::Json) => report::matrices_json(all, out),
             (all, Layout::Table) => report::matrices(all, Terminal::stdout(output.color), out),
         })?;
-        Ok(crate::matrix::exit_code(&paths))
+        Ok(diagnosis::matrix::exit_code(&paths))
     })
 }
 

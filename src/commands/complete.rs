@@ -3,14 +3,14 @@
 
 use super::print;
 use crate::cli::Cli;
-use crate::error::ExpectedError;
-use crate::exit::ExitCode;
 use clap::CommandFactory as _;
 use clap::builder::PossibleValuesParser;
 use clap_complete::Shell;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use terminal::error::ExpectedError;
+use terminal::exit::ExitCode;
 
 /// Where receipts are, unless `--state-dir` names another place.
 const RECEIPTS: &str = "/var/lib/swarm-doctor/receipts";
@@ -67,7 +67,7 @@ fn with_names(shell: Shell, script: String) -> String {
         Shell::Fish => format!(
             "{script}function __swarm_doctor_names; sh -c {}; end\n\
              complete -c swarm-doctor -n '__fish_seen_subcommand_from why' -f -a '(__swarm_doctor_names)'\n",
-            checks::shell_quote(NAMES)
+            model::shell_quote(NAMES)
         ),
         _ => script,
     }

@@ -2,15 +2,15 @@
 
 use super::{info, print};
 use crate::cli::When;
-use crate::error::ExpectedError;
-use crate::exit::ExitCode;
-use crate::explain::{self, Explained};
-use crate::input;
 use crate::report;
-use crate::terminal::Terminal;
-use checks::catalogue::KnownErrors;
+use catalogue::KnownErrors;
+use diagnosis::explain::{self, Explained};
+use os::input;
 use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
+use terminal::Terminal;
+use terminal::error::ExpectedError;
+use terminal::exit::ExitCode;
 
 /// Explains a check, or else a text. With `--log` it is never a check.
 pub(super) fn explain(

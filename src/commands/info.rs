@@ -2,14 +2,16 @@
 
 use super::print;
 use crate::cli::{Cli, When};
-use crate::error::{ExpectedError, notice};
-use crate::exit::ExitCode;
+use crate::pager;
 use crate::report;
-use crate::rules::Catalogue;
-use crate::terminal::{Printable, Terminal};
-use crate::{check_id, pager, policy};
 use clap::CommandFactory as _;
+use diagnosis::policy;
+use rules::Catalogue;
+use rules::check_id;
 use std::path::{Path, PathBuf};
+use terminal::error::{ExpectedError, notice};
+use terminal::exit::ExitCode;
+use terminal::{Printable, Terminal};
 
 pub(super) fn list(
     category: Option<&str>,

@@ -4,7 +4,7 @@ mod bundles;
 mod complete;
 mod explain;
 mod info;
-mod output;
+pub mod output;
 mod report;
 mod rules;
 mod timeline;
@@ -14,16 +14,16 @@ mod why;
 pub use rules::trial::test as test_rules;
 
 use crate::cli::{Command, Document, When};
-use crate::container;
-use crate::error::ExpectedError;
-use crate::exit::ExitCode;
-use crate::fleet;
 use crate::report::{MATRIX_SCHEMA, SCHEMA};
-use crate::rules::{answer_schema, facts_schema};
-use crate::terminal::{Console, Stream, Terminal};
-use crate::watchdog;
+use ::rules::{answer_schema, facts_schema};
+use examine::fleet;
+use os::container;
+use os::watchdog;
 use std::io::{self, Write};
 use std::time::Instant;
+use terminal::error::ExpectedError;
+use terminal::exit::ExitCode;
+use terminal::{Console, Stream, Terminal};
 
 /// Runs a command and returns its exit code. `began` is when the process started.
 pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedError> {
@@ -39,8 +39,8 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
         Command::Undo { receipt, source, receipts, confirmation } => {
             report::undo(receipt.as_deref(), &source, &receipts, &confirmation)
         }
-        Command::Backup(backup) => to_the_end(crate::fix::backup::save(&backup, &console())),
-        Command::Restore(restore) => to_the_end(crate::fix::backup::restore(&restore, &console())),
+        Command::Backup(backup) => to_the_end(fix::backup::save(&backup, &console())),
+        Command::Restore(restore) => to_the_end(fix::backup::restore(&restore, &console())),
         Command::History(receipts) => report::history(&receipts),
         Command::Preflight(preflight) => report::preflight(&preflight, began),
         Command::Demo(output) => report::demo(&output, began),

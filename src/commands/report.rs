@@ -1,20 +1,21 @@
 //! Commands that end in a report: run, fix, preflight, merge, demo, serve.
 
+use super::output;
 use super::{interruptible, interruptible_with, to_the_end};
-use crate::check_id;
 use crate::cli::{Confirmation, Fix, Merge, Output, Preflight, Receipts, Run, Serve, Source, Via, When};
-use crate::error::{ExpectedError, notice};
-use crate::examine;
-use crate::exit::ExitCode;
-use crate::fix::{self as fixes, Level, Plan};
-use crate::judge::Diagnosis;
-use crate::policy::Policy;
 use crate::report::{self, Progress};
-use crate::request::Asked;
-use crate::terminal::{Console, MessageKind, Stream, Terminal};
-use crate::{demo as recorded, preflight as preflights, serve as server, watch};
+use crate::{preflight as preflights, serve as server, watch};
+use diagnosis::demo as recorded;
+use diagnosis::judge::Diagnosis;
+use diagnosis::policy::Policy;
+use examine::request::Asked;
+use fix::{self as fixes, Level, Plan};
+use rules::check_id;
 use std::io;
 use std::time::{Duration, Instant};
+use terminal::error::{ExpectedError, notice};
+use terminal::exit::ExitCode;
+use terminal::{Console, MessageKind, Stream, Terminal};
 use tokio::signal::unix::{SignalKind, signal};
 
 pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCode, ExpectedError> {
@@ -26,7 +27,7 @@ pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCo
         [name] if !name.contains(['/', '!']) && Policy::of(&run.gate, &[]).is_ok() => {
             ExpectedError::usage(format!(
                 "{error}; to ask about a service, stack or node: swarm-doctor why {}",
-                checks::shell_quote(name)
+                model::shell_quote(name)
             ))
         }
         _ => error,
@@ -96,7 +97,7 @@ async fn report_changes(
     watch::watch(examine, first, every, |diagnosis, changes| {
         if output.format.is_prose() {
             changes.iter().for_each(|(kind, change)| console.say(*kind, change));
-            output.save(diagnosis, policy).map_err(ExpectedError::usage)
+            output::save(output, diagnosis, policy).map_err(ExpectedError::usage)
         } else {
             show(diagnosis, policy, output, false, Instant::now()).map(drop)
         }
@@ -164,8 +165,8 @@ fn report_fix(
     };
     if run.fixing.dry_run && run.output.format.is_prose() {
         // The plan was the report.
-        run.output.save(&diagnosis, policy).map_err(ExpectedError::usage)?;
-        return Ok(run.output.exit(&diagnosis, policy));
+        output::save(&run.output, &diagnosis, policy).map_err(ExpectedError::usage)?;
+        return Ok(output::exit_code(&run.output, &diagnosis, policy));
     }
     let code = show(&diagnosis, policy, &run.output, examine::is_live(run), began)?;
     if !summary.is_empty() {
@@ -221,7 +222,7 @@ pub(super) fn preflight(preflight: &Preflight, began: Instant) -> Result<ExitCod
 
 pub(super) fn merge(merge: &Merge, began: Instant) -> Result<ExitCode, ExpectedError> {
     match &merge.file {
-        Some(file) => crate::bundle::merge(&merge.bundles, file, merge.anonymize).map(|()| ExitCode::Healthy),
+        Some(file) => bundle::merge(&merge.bundles, file, merge.anonymize).map(|()| ExitCode::Healthy),
         None => {
             let policy = Policy::of(&merge.gate, &[])?;
             let (_, diagnosis) = examine::offline(&merge.bundles, &policy)?;
@@ -266,6 +267,6 @@ fn show(
     live: bool,
     began: Instant,
 ) -> Result<ExitCode, ExpectedError> {
-    output.write(diagnosis, policy, live, began, &mut io::BufWriter::new(io::stdout().lock()))?;
-    Ok(output.exit(diagnosis, policy))
+    output::write(output, diagnosis, policy, live, began, &mut io::BufWriter::new(io::stdout().lock()))?;
+    Ok(output::exit_code(output, diagnosis, policy))
 }

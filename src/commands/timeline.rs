@@ -2,17 +2,18 @@
 
 use super::{interruptible, print};
 use crate::cli::{self, Layout, Source};
-use crate::error::ExpectedError;
-use crate::exit::ExitCode;
-use crate::judge::Member;
-use crate::policy::Policy;
-use crate::request::Asked;
-use crate::terminal::Terminal;
-use crate::timeline::{self, Hole, Timeline, Window};
-use crate::{examine, fleet, report};
+use crate::report;
+use diagnosis::judge::Member;
+use diagnosis::policy::Policy;
+use diagnosis::timeline::{self, Hole, Timeline, Window};
+use examine::fleet;
+use examine::request::Asked;
 use facts::{SignedDuration, Timestamp};
 use jiff::tz::{Offset, TimeZone};
 use std::path::Path;
+use terminal::Terminal;
+use terminal::error::ExpectedError;
+use terminal::exit::ExitCode;
 
 const DAY: SignedDuration = SignedDuration::from_hours(24);
 /// How much more of the log is read, for the beginning of an episode that reaches into the window.

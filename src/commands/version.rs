@@ -1,9 +1,9 @@
 //! `version`: what this binary was built from.
 
 use super::print;
-use crate::error::ExpectedError;
-use crate::exit::ExitCode;
-use crate::version::{DATE, commit};
+use examine::version::{DATE, commit};
+use terminal::error::ExpectedError;
+use terminal::exit::ExitCode;
 
 pub(super) fn version() -> Result<ExitCode, ExpectedError> {
     let library = if cfg!(target_env = "musl") { "musl" } else { "gnu" };

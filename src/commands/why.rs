@@ -2,10 +2,10 @@
 
 use super::{interruptible, print};
 use crate::cli::{Layout, Why};
-use crate::error::ExpectedError;
-use crate::exit::ExitCode;
 use crate::report;
-use crate::terminal::Terminal;
+use terminal::Terminal;
+use terminal::error::ExpectedError;
+use terminal::exit::ExitCode;
 
 pub(super) fn why(question: &Why) -> Result<ExitCode, ExpectedError> {
     interruptible(async {

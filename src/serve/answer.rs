@@ -1,9 +1,9 @@
 //! The answers of the server.
 
 use super::cache::Cache;
-use crate::judge::Diagnosis;
 use crate::report::{Format, Html, Json, Prometheus};
 use bytes::Bytes;
+use diagnosis::judge::Diagnosis;
 use http_body_util::Full;
 use hyper::header::{self, HeaderMap, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};

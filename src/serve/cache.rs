@@ -1,6 +1,6 @@
 //! One run at a time, and none while the last one is fresh.
 
-use crate::judge::Diagnosis;
+use diagnosis::judge::Diagnosis;
 use std::future::Future;
 use std::rc::Rc;
 use std::time::{Duration, Instant};

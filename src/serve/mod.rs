@@ -4,14 +4,12 @@ mod answer;
 mod cache;
 
 use crate::cli::Serve;
-use crate::error::ExpectedError;
-use crate::examine;
-use crate::fleet::{self, Login, Wanted};
-use crate::judge::Diagnosis;
-use crate::policy::Policy;
-use crate::request::{self, Asked};
 use answer::{Access, answer};
 use cache::Cache;
+use diagnosis::judge::Diagnosis;
+use diagnosis::policy::Policy;
+use examine::fleet::{self, Login, Wanted};
+use examine::request::{self, Asked};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -21,6 +19,7 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
+use terminal::error::ExpectedError;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use tokio::task::LocalSet;
@@ -59,7 +58,7 @@ async fn diagnose(serve: &Serve, policy: &Policy) -> Result<Diagnosis, ExpectedE
         return Ok(examine::all_nodes(gathered, policy)?.1);
     }
     let member = examine::live(&serve.source, None, policy, asked).await?;
-    Ok(examine::judged(&member.snapshot, &member.manifest, policy))
+    Ok(diagnosis::judged(&member.snapshot, &member.manifest, policy))
 }
 
 async fn listen<L, F>(listener: TcpListener, access: Access, cache: Cache<L>) -> Infallible

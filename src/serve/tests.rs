@@ -1,5 +1,5 @@
 use super::*;
-use crate::demo;
+use diagnosis::demo;
 use std::cell::Cell;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

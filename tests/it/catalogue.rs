@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a broken row has to stop the test")]
 
 use crate::support::{fixtures, report_by, scenario};
-use checks::catalogue::{Found, KnownErrors, Place, Row, is_about_member};
+use catalogue::{Found, KnownErrors, Place, Row, is_about_member};
 use facts::parse::log::{Reading, read};
 use regex::Regex;
 use serde_json::Value;
@@ -161,8 +161,10 @@ fn the_example_of_the_manual_is_valid() {
 #[test]
 fn each_remedy_is_used_with_the_values_that_it_names() {
     let root = env!("CARGO_MANIFEST_DIR");
-    let files = |pattern: &str| glob::glob(&format!("{root}/checks/{pattern}")).unwrap().map(Result::unwrap);
-    let code = files("**/*.rs").filter(|path| !path.ends_with("catalogue/remedies.rs"));
+    let files = |pattern: &str| glob::glob(&format!("{root}/{pattern}")).unwrap().map(Result::unwrap);
+    let code = files("checks/**/*.rs")
+        .chain(files("crates/**/*.rs"))
+        .filter(|path| !path.ends_with("remedies/tables.rs"));
     let code: String = code.map(|path| std::fs::read_to_string(path).unwrap()).collect();
     let call =
         Regex::new(r#"(?:remedy|step|edit)!\(\s*"([\w/-]+)",((?:[^()]|\((?:[^()]|\([^()]*\))*\))*)\)"#)
@@ -180,7 +182,7 @@ fn each_remedy_is_used_with_the_values_that_it_names() {
         .map(|it| (it[1].to_owned(), names(&value, &inner.replace_all(&it[2], ""))))
         .collect();
     let mut written = BTreeSet::new();
-    for path in files("catalogue/remedies/*.toml") {
+    for path in files("crates/model/remedies/tables/*.toml") {
         let tables: toml::Table = toml::from_str(&std::fs::read_to_string(&path).unwrap()).unwrap();
         let category = path.file_stem().unwrap().display();
         let entry =

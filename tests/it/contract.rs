@@ -3,8 +3,9 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::support::{fixtures, healthy, hide, report, scenarios};
-use checks::{Check, Findings, Target, View, built_in};
+use checks::built_in;
 use facts::{Need, NodeName, Snapshot};
+use model::{Check, Findings, Target, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use swarm_doctor::bundle::{read, withheld, write};
@@ -14,14 +15,14 @@ use swarm_doctor::policy::{Policy, Selection};
 use swarm_doctor::rules::Catalogue;
 
 /// What one check makes of a snapshot, with the needs that it read.
-fn judge<'c>(check: &'c checks::BuiltIn, snapshot: &facts::Snapshot) -> (Findings<'c>, BTreeSet<Need>) {
+fn judge<'c>(check: &'c model::BuiltIn, snapshot: &facts::Snapshot) -> (Findings<'c>, BTreeSet<Need>) {
     let mut out = Findings::of(&check.meta);
     facts::start_recording_reads();
     check.judge(&View::of(snapshot), &mut out);
     (out, facts::reads())
 }
 
-fn check_named(id: &str) -> &'static checks::BuiltIn {
+fn check_named(id: &str) -> &'static model::BuiltIn {
     built_in().find(|check| check.meta.id == id).unwrap()
 }
 
@@ -101,7 +102,7 @@ fn no_check_fires_on_health() {
     for (name, bundle) in bundles {
         let snapshot = Snapshot::of(&bundle);
         // Advice on a swarm that works is not about its health.
-        let about_health = |check: &&checks::BuiltIn| {
+        let about_health = |check: &&model::BuiltIn| {
             check.meta.id != "host/ipvs-missing" && !check.meta.id.starts_with("posture/")
         };
         for check in built_in().filter(about_health) {

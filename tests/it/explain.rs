@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a text that is refused has to stop the test")]
 
 use crate::isolated::doctor;
-use checks::catalogue::{KnownErrors, Place};
+use catalogue::{KnownErrors, Place};
 use regex::Regex;
 use std::io::Write as _;
 use std::process::Stdio;

@@ -3,9 +3,9 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::support::fixtures;
-use checks::why::State;
-use checks::{Finding, Severity};
+use diagnosis::why::State;
 use facts::Snapshot;
+use model::{Finding, Severity};
 use regex::Regex;
 use swarm_doctor::examine::offline;
 use swarm_doctor::judge::{Cause, Diagnosis};

@@ -1,4 +1,4 @@
-//! The parts of `src`, `checks` and `facts` import each other in one direction, as `docs/design/structure.md` lists them.
+//! The parts of a crate import each other in one direction. Between crates, the manifests enforce that.
 #![expect(clippy::unwrap_used, reason = "a source that cannot be read has to stop the test")]
 
 use regex::Regex;
@@ -36,7 +36,7 @@ fn imports(source: &str) -> Imports {
 
 #[test]
 fn no_parts_import_each_other_in_a_circle() {
-    for source in ["src", "checks", "facts"] {
+    for source in ["src", "checks", "crates/facts", "crates/model", "crates/diagnosis"] {
         let left = in_circles(imports(source));
         assert!(left.is_empty(), "a circle in {source} is among {left:?}");
     }
@@ -54,7 +54,7 @@ fn in_circles(mut imports: Imports) -> Imports {
     }
 }
 
-/// What two checks need belongs into `checks/model`, or into the `mod.rs` of their folder.
+/// What two checks need belongs into `crates/model`, or into the `mod.rs` of their folder.
 #[test]
 fn no_check_imports_another_check() {
     let import = Regex::new(r"\bsuper::([a-z_0-9]+)::").unwrap();

@@ -4,6 +4,7 @@
 mod anonymous;
 mod busy_log;
 mod catalogue;
+mod conditions;
 mod contract;
 mod damaged;
 mod explain;
@@ -17,6 +18,7 @@ mod limits;
 mod live;
 mod merged;
 mod no_engine;
+mod policy;
 mod preflight;
 mod releases;
 mod remedies;

@@ -114,7 +114,7 @@ fn a_record_on_a_worker_is_compared_with_the_tasks_of_the_manager() {
     let summaries = |bundles: &[&Bundle]| -> Vec<String> {
         let members = bundles.iter().map(|bundle| Member::of((*bundle).clone())).collect();
         let checks = checks::built_in().filter(|check| check.meta.id == "network/ghost-endpoint");
-        let checks = checks.map(|check| check as &dyn checks::Check);
+        let checks = checks.map(|check| check as &dyn model::Check);
         let diagnosis = judge_swarm(checks, members, &Policy::default()).unwrap().1;
         diagnosis.findings.iter().map(|cause| cause.finding.summary.clone()).collect()
     };
@@ -132,7 +132,7 @@ fn a_record_on_a_worker_is_compared_with_the_tasks_of_the_manager() {
 fn different_swarms(bundles: &[&Bundle]) -> Vec<String> {
     let members = bundles.iter().map(|bundle| Member::of((*bundle).clone())).collect();
     let checks = checks::built_in().filter(|check| check.meta.id == "swarm/different-swarms");
-    let checks = checks.map(|check| check as &dyn checks::Check);
+    let checks = checks.map(|check| check as &dyn model::Check);
     let diagnosis = judge_swarm(checks, members, &Policy::default()).unwrap().1;
     diagnosis.all_findings().map(|finding| finding.summary.clone()).collect()
 }
@@ -159,7 +159,7 @@ fn a_host_of_another_swarm_is_a_finding() {
     let members =
         vec![member("one-manager/node1"), member("one-manager/node2"), member("three-managers/node2")];
     let checks = checks::built_in().filter(|check| check.meta.id == "swarm/different-swarms");
-    let checks = checks.map(|check| check as &dyn checks::Check);
+    let checks = checks.map(|check| check as &dyn model::Check);
     let diagnosis = judge_swarm(checks, members, &Policy::default()).unwrap().1;
     let found: Vec<_> = diagnosis.all_findings().map(|finding| finding.summary.as_str()).collect();
     assert_eq!(found.len(), 1, "{found:?}");

@@ -11,7 +11,7 @@ mod meanwhile;
 mod unversioned;
 
 use crate::support::scenarios;
-use checks::{Step, Target};
+use model::{Step, Target};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::ErrorKind;

@@ -6,9 +6,9 @@
 #![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark that prints what it measured")]
 
 use crate::support::{fixtures, folder_bundle};
-use checks::{Findings, View};
 use facts::bundle::Bundle;
 use facts::{Snapshot, are_paired};
+use model::{Findings, View};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::net::IpAddr;

@@ -10,11 +10,11 @@
 )]
 
 use crate::support::scenarios;
-use checks::{Finding, ServiceChange, Severity, Step};
 use facts::bundle::Manifest;
 use facts::host::{Address, ModuleState};
 use facts::service::{RestartCondition, Service};
 use facts::{Fact, Need, Snapshot};
+use model::{Finding, ServiceChange, Severity, Step};
 use serde_json::Value;
 use swarm_doctor::judge::judge;
 use swarm_doctor::policy::Policy;
@@ -49,7 +49,7 @@ fn one_hostname_for_three_replicas_is_found_as_a_side_effect() {
             let (snapshot, manifest) =
                 (scaled(&Snapshot::of(&scenario.bundle), Some(3)), &scenario.bundle.manifest);
             let rename = |service: &Service| Step::UpdateService {
-                node: checks::Target::AnyManager,
+                node: model::Target::AnyManager,
                 service: service.name.clone(),
                 text: String::new(),
                 changes: vec![ServiceChange::Hostname("member".into())],

@@ -194,7 +194,7 @@ fn advice(diagnosis: &Diagnosis) -> String {
     let mut all = Vec::new();
     for remedy in diagnosis.all_findings().filter_map(|finding| finding.remedy.as_ref()) {
         all.push(remedy.impact.to_string());
-        all.extend(remedy.steps.iter().flat_map(checks::Step::commands));
+        all.extend(remedy.steps.iter().flat_map(model::Step::commands));
     }
     all.join("\n")
 }

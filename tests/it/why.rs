@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::support::{fixtures, folder_bundle, hide, scenario, scenarios};
-use checks::why::State;
+use diagnosis::why::State;
 use facts::bundle::Bundle;
 use swarm_doctor::bundle::read;
 use swarm_doctor::examine::diagnose_by;
@@ -51,7 +51,7 @@ fn a_host_that_several_settings_name_is_one_hop() {
 }
 
 /// The hops of each question that the facts allow, by question and statement.
-fn all_hops(bundle: &Bundle, questions: &[String]) -> Vec<(String, checks::why::Hop)> {
+fn all_hops(bundle: &Bundle, questions: &[String]) -> Vec<(String, diagnosis::why::Hop)> {
     let (snapshot, diagnosis) = (facts::Snapshot::of(bundle), diagnose_by(bundle, &Policy::default()));
     let mut hops = Vec::new();
     for question in questions {

@@ -147,7 +147,7 @@ fn pseudonyms_cover_values_files_logs_and_the_stack() {
 
 #[test]
 fn withholding_costs_no_live_remedy_its_commands() {
-    let steps = |diagnosis: &Diagnosis| -> Vec<checks::Step> {
+    let steps = |diagnosis: &Diagnosis| -> Vec<model::Step> {
         diagnosis
             .all_findings()
             .flat_map(|finding| &finding.remedy)

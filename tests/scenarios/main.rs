@@ -7,9 +7,9 @@
 #[path = "../it/support/mod.rs"]
 mod support;
 
-use checks::{BuiltIn, Check, Evidence, Finding, Findings, View};
 use facts::Snapshot;
 use libtest_mimic::{Arguments, Failed, Trial};
+use model::{BuiltIn, Check, Evidence, Finding, Findings, View};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,6 +1,6 @@
 //! The page of the known errors, from the rows of the catalogue.
 
-use checks::catalogue::{KnownErrors, Place, Row};
+use catalogue::{KnownErrors, Place, Row};
 
 /// `docs/errors.md`. Each row is shown with the values of its first sample.
 pub(crate) fn page() -> String {
@@ -11,7 +11,7 @@ pub(crate) fn page() -> String {
         })
     };
     let mut page = String::from(
-        "# Known errors\n\nGenerated from `checks/catalogue/errors` by `cargo xtask generate`. A finding names its row in the JSON key \
+        "# Known errors\n\nGenerated from `crates/catalogue/errors` by `cargo xtask generate`. A finding names its row in the JSON key \
          `known_error`. Words in capitals stand for your own values. Rows of your own: [rules](rules/errors.md).\n\n",
     );
     for place in places() {

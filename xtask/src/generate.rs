@@ -43,7 +43,7 @@ fn pages() -> anyhow::Result<BTreeMap<PathBuf, String>> {
         explain.for_each(|line| page.push_str(&format!("{}\n", check_page::linked(line, &meta.id))));
         page.push_str(&check_page::example(&meta.id)?);
         page.push_str(&format!("\nReads: {}.\n", needs.join(", ")));
-        let broken: Vec<&str> = meta.role.broken().map(checks::Condition::text).collect();
+        let broken: Vec<&str> = meta.role.broken().map(model::Condition::text).collect();
         if !broken.is_empty() {
             page.push_str(&format!(
                 "\n[Conditions](../../design/model.md) that it finds broken: {}.\n",

@@ -3,9 +3,9 @@
 use anyhow::Result;
 use bench::Bench;
 use bench::generated::{Generate, Grade, Layer, Trial};
-use checks::Condition;
-use checks::conditions::Layer as Model;
 use clap::Args;
+use model::Condition;
+use model::conditions::Layer as Model;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;

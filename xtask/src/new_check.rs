@@ -5,7 +5,7 @@ use lab::Lab;
 use std::fs;
 use std::process::Command;
 
-const CHECK: &str = r#"use crate::{Evidence, Findings, Judged, Subject, View};
+const CHECK: &str = r#"use model::{Evidence, Findings, Judged, Subject, View};
 
 check! {
     /// TODO: the problem as a sentence.

@@ -1,7 +1,7 @@
 //! `cargo xtask upstream DIR`: where the catalogue differs from a checkout of the engine's source.
 
 use anyhow::{Context, ensure};
-use checks::catalogue::{KnownErrors, Place, Row};
+use catalogue::{KnownErrors, Place, Row};
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -34,7 +34,7 @@ pub(crate) fn upstream(checkout: &Path) -> anyhow::Result<ExitCode> {
     let (lost, keys) = (lost_phrases(&sources)?, missing_keys(&sources)?);
     for (title, list) in [
         ("Rows whose words the engine no longer has", &lost),
-        ("Keys of daemon.json that checks/catalogue/daemon-json.toml lacks", &keys),
+        ("Keys of daemon.json that checks/engine/daemon-json.toml lacks", &keys),
         ("Error lines about the swarm that no row knows", &unknown_lines(&sources)?),
     ] {
         println!("{title}: {}", list.len());

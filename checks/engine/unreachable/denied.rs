@@ -1,14 +1,14 @@
 //! The engine runs, and refuses this user or has a certificate that the doctor rejects.
 
-use crate::{Evidence, Findings, Severity};
 use facts::engine::EngineProcess;
 use facts::{Gap, Host, Seen};
+use model::{Evidence, Findings, Severity};
 
 pub(super) fn denied(host: &Host, gap: &Gap, engine: Option<&Seen<EngineProcess>>, out: &mut Findings<'_>) {
     let summary = "this user may not access the engine, so most checks of the swarm are incomplete";
     let finding = out.report(host, summary, Evidence::gap(gap));
     // The engine may work: what its log shows is no consequence of this.
-    finding.severity(Severity::Warning).role = crate::conditions::Role::NONE;
+    finding.severity(Severity::Warning).role = model::conditions::Role::NONE;
     if let Some(engine) = engine
         && let Some(socket) = &engine.socket
     {

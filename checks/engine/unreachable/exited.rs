@@ -1,15 +1,16 @@
 //! dockerd has exited with an error, or has crashed.
 
-use crate::catalogue::{Kind, Place, shows};
 use crate::engine::exit_cause::{containerd_cause, exit_cause};
 use crate::engine::exit_reason::own_containerd_crash;
 use crate::engine::panic::{frames, is_of_database, package};
-use crate::engine_version::EngineVersion;
-use crate::model::engine::copied_log::is_copy;
-use crate::model::engine::regressions::fixed_panic;
-use crate::{Condition, Confidence, Effect, Evidence, Finding, Findings, Remedy, Step, Subject, View};
+use catalogue::engine_version::EngineVersion;
+use catalogue::{Kind, Place, shows};
 use facts::log::{Level, Line, Log, Program};
 use facts::{Gap, Host, Seen};
+use model::KnownRemedy as _;
+use model::engine::copied_log::is_copy;
+use model::engine::regressions::fixed_panic;
+use model::{Condition, Confidence, Effect, Evidence, Finding, Findings, Remedy, Step, Subject, View};
 
 /// Reports how dockerd ended, with the line that shows it.
 pub(super) fn report_exit<'f>(

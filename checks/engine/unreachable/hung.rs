@@ -1,9 +1,9 @@
 //! dockerd runs, and does not answer.
 
-use crate::{Evidence, Findings};
 use facts::engine::{EngineProcess, Process};
 use facts::log::{Line, Log};
 use facts::{Gap, Host, Seen, SignedDuration, Why};
+use model::{Evidence, Findings};
 
 pub(super) fn hung(
     host: &Host,

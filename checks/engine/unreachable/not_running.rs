@@ -1,12 +1,12 @@
 //! dockerd does not run: it is not installed, was stopped, or its log has the reason.
 
 use super::exited::{failed, gave_up, panicked, report_exit};
-use crate::catalogue::{Kind, shows};
 use crate::engine::exit_reason::{ExitReason, blocking_containerd_exit, containerd_exit, exit_reason};
-use crate::{Effect, Evidence, Findings, Judged, Remedy, Step, Subject, View};
+use catalogue::{Kind, shows};
 use facts::engine::{EngineProcess, EngineService};
 use facts::log::{Line, Log, Program};
 use facts::{Gap, Host, Seen};
+use model::{Effect, Evidence, Findings, Judged, Remedy, Step, Subject, View};
 
 pub(super) fn not_installed(host: &Host, gap: &Gap, engine: &Seen<EngineProcess>, out: &mut Findings<'_>) {
     out.report(host, "this host has no engine", Evidence::gap(gap))

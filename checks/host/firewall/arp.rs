@@ -1,12 +1,12 @@
 //! Reports rules that drop the ARP packets of other nodes. Without ARP a node does not learn the MAC address of another one.
 
-use crate::model::links::reachability::{Reach, by_peer};
-use crate::phrase::joined;
-use crate::remedy::shell_quote;
-use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
 use facts::Host;
 use facts::firewall::{Chain, Expr, Family, Hook, Rule, Table, Verdict};
 use facts::host::NeighbourState;
+use model::links::reachability::{Reach, by_peer};
+use model::phrase::joined;
+use model::remedy::shell_quote;
+use model::{Confidence, Evidence, Findings, Judged, Subject, View};
 use std::net::IpAddr;
 
 /// The rule or policy that drops ARP packets.

@@ -3,21 +3,21 @@
 use super::remedy::{BlockingRule, firewall_remedy, nft_chain};
 use super::required_flow::{FlowKind, Port, RequiredFlow};
 use super::rule_owner::{RuleOwner, render};
-use crate::model::links::open_port::allow;
-use crate::model::links::overlay_echo::{OverlayEcho, by_node};
-use crate::model::links::reachability::{Reach, by_peer};
-use crate::phrase::{counted, joined};
-use crate::remedies::forget_flows::forget_flows;
-use crate::remedy::shell_quote;
-use crate::{
-    Confidence, Evidence, Finding, Findings, FirewallChange, Flow, Judged, Remedy, Severity, Step, Subject,
-    Target, View,
-};
 use facts::firewall::{Direction, Location, Outcome, Ruleset, conditions, evaluate};
 use facts::host::{NeighbourState, Protocol};
 use facts::link::{self, Peer};
 use facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
 use facts::{Gap, Host, NodeName, Seen};
+use model::links::open_port::allow;
+use model::links::overlay_echo::{OverlayEcho, by_node};
+use model::links::reachability::{Reach, by_peer};
+use model::phrase::{counted, joined};
+use model::remedies::forget_flows::forget_flows;
+use model::remedy::shell_quote;
+use model::{
+    Confidence, Evidence, Finding, Findings, FirewallChange, Flow, Judged, Remedy, Severity, Step, Subject,
+    Target, View,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What rules do with a flow.

@@ -1,11 +1,11 @@
 //! The packets that a node forwards between its containers on overlay networks and the outside.
 
-use crate::model::members::local_addresses::OUTSIDE;
-use crate::model::networks::gateway_bridge::GATEWAY;
 use facts::firewall::{Direction, Expr, Flow, Link, Packet, Ruleset, Xt};
 use facts::host::{Address, Interface, Protocol};
 use facts::network::MeshPort;
 use facts::{Gap, Host};
+use model::members::local_addresses::OUTSIDE;
+use model::networks::gateway_bridge::GATEWAY;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 

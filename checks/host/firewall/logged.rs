@@ -1,13 +1,13 @@
 //! Packets of the swarm that the firewall of a node blocked and logged.
 
-use crate::catalogue::{Kind, shows};
-use crate::model::gossip::gossip_members::joined_addr;
-use crate::model::links::open_port::{Direction, open_port};
-use crate::model::members::local_addresses::is_private;
-use crate::{Confidence, Evidence, Findings, Flow, Subject, View};
+use catalogue::{Kind, shows};
 use facts::host::{Address, Protocol};
 use facts::log::{Line, Log, Program};
 use facts::{Host, Seen};
+use model::links::gossip::gossip_members::joined_addr;
+use model::links::open_port::{Direction, open_port};
+use model::members::local_addresses::is_private;
+use model::{Confidence, Evidence, Findings, Flow, Subject, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 

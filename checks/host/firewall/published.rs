@@ -3,13 +3,13 @@
 use super::engine_rules::has_chain;
 use super::forwarding::{Forwarding, on_bridge, published};
 use super::rule_owner::render;
-use crate::View;
-use crate::model::networks::gateway_bridge::working;
 use facts::firewall::{
     Direction, Expr, Link, Load, Location, Outcome, Packet, Ruleset, Xt, evaluate, evaluate_before_routing,
 };
 use facts::host::{Interface, Protocol};
 use facts::{Gap, Host};
+use model::View;
+use model::networks::gateway_bridge::working;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 

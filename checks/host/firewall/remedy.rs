@@ -2,11 +2,11 @@
 
 use super::required_flow::{FlowKind, Port};
 use super::rule_owner::{BanProgram, RuleOwner};
-use crate::remedy::shell_quote;
-use crate::{Effect, FirewallChange, Step};
 use facts::NodeName;
 use facts::firewall::{Condition, Direction, Field, Location, Rule, Ruleset, conditions};
 use facts::host::Protocol;
+use model::remedy::shell_quote;
+use model::{Effect, FirewallChange, Step};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 

@@ -1,12 +1,12 @@
-use crate::catalogue::{Kind, shows};
-use crate::engine_version::EngineVersion;
-use crate::model::networks::address_demand::Demand;
-use crate::model::tasks::task_slots::{seconds_since, slots};
-use crate::placement::satisfies;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Subject, View};
+use catalogue::engine_version::EngineVersion;
+use catalogue::{Kind, shows};
 use facts::Host;
 use facts::service::{Service, Task};
 use facts::swarm::Node;
+use model::networks::address_demand::Demand;
+use model::placement::satisfies;
+use model::tasks::task_slots::{seconds_since, slots};
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Subject, View};
 
 check! {
     /// A task is rejected without a network attachment, although the network has free addresses.

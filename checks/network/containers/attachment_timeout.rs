@@ -1,6 +1,6 @@
-use crate::model::members::refused_requests::{refused_requests, within_minutes};
-use crate::{Confidence, Evidence, Findings, Judged, Target, View};
 use facts::{Availability, Host};
+use model::members::refused_requests::{refused_requests, within_minutes};
+use model::{Confidence, Evidence, Findings, Judged, Target, View};
 
 check! {
     /// A container outside of a service got no address on an overlay network in time.

@@ -1,6 +1,6 @@
-use crate::model::networks::gateway_bridge::{GATEWAY, ensure_set_up};
-use crate::{Evidence, Findings, Judged, Severity, View};
 use facts::Host;
+use model::networks::gateway_bridge::{GATEWAY, ensure_set_up};
+use model::{Evidence, Findings, Judged, Severity, View};
 
 check! {
     /// A bridge that the engine created for a network is missing or down.

@@ -1,8 +1,8 @@
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
 use facts::Host;
 use facts::container::{Container, Netns};
 use facts::host::{Interface, Route};
 use facts::network::Network;
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 use std::net::IpAddr;
 
 check! {

@@ -1,12 +1,12 @@
 use crate::host::firewall::rule_owner::{removal, render};
-use crate::model::members::local_addresses::OUTSIDE;
-use crate::paths::listening::deaf;
-use crate::paths::{Caller, Server, callers};
-use crate::{Evidence, Findings, Judged, Subject, View};
 use facts::Host;
 use facts::container::{Answer, Container, Netns, dns_query};
 use facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
 use facts::host::{Protocol, Route};
+use model::members::local_addresses::OUTSIDE;
+use model::paths::listening::deaf;
+use model::paths::{Caller, Server, callers};
+use model::{Evidence, Findings, Judged, Subject, View};
 use std::net::IpAddr;
 
 check! {

@@ -1,9 +1,9 @@
-use crate::model::members::local_addresses::OUTSIDE;
-use crate::model::networks::gateway_bridge::{GATEWAY, working};
-use crate::{Confidence, Evidence, Findings, Judged, Severity, View};
 use facts::Host;
 use facts::firewall::{Expr, Ruleset};
 use facts::host::Route;
+use model::members::local_addresses::OUTSIDE;
+use model::networks::gateway_bridge::{GATEWAY, working};
+use model::{Confidence, Evidence, Findings, Judged, Severity, View};
 
 check! {
     /// Tasks use a larger MTU than docker_gwbridge, or than the interface of the default route.

@@ -1,8 +1,8 @@
-use crate::model::members::refused_requests::{refused_requests, within_minutes};
-use crate::remedies::remove_network::{about_services, create_again_in_use};
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
 use facts::network::Network;
 use facts::{Host, Timestamp};
+use model::members::refused_requests::{refused_requests, within_minutes};
+use model::remedies::remove_network::{about_services, create_again_in_use};
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeSet;
 
 check! {

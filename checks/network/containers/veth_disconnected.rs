@@ -1,8 +1,8 @@
-use crate::model::networks::gateway_bridge::{GATEWAY, working};
-use crate::remedies::unmanage::unmanage;
-use crate::{Evidence, Findings, Judged, Subject, View, shell_quote};
 use facts::Host;
 use facts::host::Interface;
+use model::networks::gateway_bridge::{GATEWAY, working};
+use model::remedies::unmanage::unmanage;
+use model::{Evidence, Findings, Judged, Subject, View, shell_quote};
 
 check! {
     /// The veth interface of a task, or of the ingress load balancer, is down on the node or no port of docker_gwbridge.

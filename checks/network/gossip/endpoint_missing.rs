@@ -1,11 +1,11 @@
-use crate::model::gossip::service_discovery::{
-    Expected, addresses, by_service, forgets_failed_nodes, has_record, lasted, settled_overlays,
-};
-use crate::phrase::joined;
-use crate::{Evidence, Findings, Judged, Subject, Target, View};
 use facts::network::Network;
 use facts::service::Task;
 use facts::{Host, NodeName, Seen, TaskState};
+use model::links::gossip::service_discovery::{
+    Expected, addresses, by_service, forgets_failed_nodes, has_record, lasted, settled_overlays,
+};
+use model::phrase::joined;
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::{BTreeMap, BTreeSet};
 
 check! {

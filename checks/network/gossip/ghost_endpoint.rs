@@ -1,8 +1,8 @@
-use crate::model::gossip::service_discovery::{Expected, SETTLED_SECONDS, is_live, lasted, settled_overlays};
-use crate::phrase::joined;
-use crate::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
 use facts::network::{EndpointRecord, Network};
 use facts::{Gap, Host, NodeName, Seen, TaskState};
+use model::links::gossip::service_discovery::{Expected, SETTLED_SECONDS, is_live, lasted, settled_overlays};
+use model::phrase::joined;
+use model::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 

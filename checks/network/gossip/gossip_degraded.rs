@@ -1,7 +1,7 @@
-use crate::catalogue::{Kind, sign};
-use crate::{Confidence, Evidence, Findings, Judged, View};
+use catalogue::{Kind, sign};
 use facts::Host;
 use facts::log::{Line, Program};
+use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
     /// Gossip of a node has reported connectivity issues for several minutes.

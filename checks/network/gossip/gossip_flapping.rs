@@ -1,7 +1,7 @@
-use crate::model::gossip::gossip_members::addresses;
-use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
 use facts::Host;
 use facts::log::{Line, Program};
+use model::links::gossip::gossip_members::addresses;
+use model::{Confidence, Evidence, Findings, Judged, Subject, View};
 use std::collections::BTreeMap;
 
 check! {

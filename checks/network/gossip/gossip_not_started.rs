@@ -1,7 +1,7 @@
-use crate::{Evidence, Findings, Judged, Remedy, View};
 use facts::Host;
 use facts::join_progress::JoinProgress;
 use facts::swarm::{GOSSIP_PORT, LocalState};
+use model::{Evidence, Findings, Judged, Remedy, View};
 
 check! {
     /// The node is an active member of its swarm, and its engine has not started gossip.

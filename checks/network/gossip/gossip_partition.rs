@@ -1,12 +1,12 @@
-use crate::model::gossip::service_discovery::{
-    Expected, addresses, forgets_failed_nodes, has_record, settled_overlays,
-};
-use crate::phrase::joined;
-use crate::{Evidence, Findings, Judged, Subject, View};
 use facts::network::Network;
 use facts::service::Task;
 use facts::swarm::Node;
 use facts::{Host, Seen};
+use model::links::gossip::service_discovery::{
+    Expected, addresses, forgets_failed_nodes, has_record, settled_overlays,
+};
+use model::phrase::joined;
+use model::{Evidence, Findings, Judged, Subject, View};
 use std::collections::BTreeMap;
 
 check! {

@@ -1,10 +1,10 @@
-use crate::model::gossip::gossip_datagrams;
-use crate::model::links::blocked_port::report;
-use crate::model::links::reachability::{by_peer, engine_runs, note_untested};
-use crate::{Findings, Judged, View};
 use facts::link::{Outcome, Probe};
 use facts::swarm::{GOSSIP_PORT, LocalState};
 use facts::{Host, Seen, Why};
+use model::links::blocked_port::report;
+use model::links::gossip::gossip_datagrams;
+use model::links::reachability::{by_peer, engine_runs, note_untested};
+use model::{Findings, Judged, View};
 
 check! {
     /// The gossip port of another node is not reachable from this node, by TCP or by UDP.

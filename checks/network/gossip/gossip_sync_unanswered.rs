@@ -1,10 +1,10 @@
-use crate::engine_version::EngineVersion;
-use crate::model::gossip::gossip_members::addresses;
-use crate::model::links::open_port::{Direction, open_port, run_on_peer};
-use crate::{Confidence, Evidence, Findings, Flow, Judged, Step, Subject, View};
+use catalogue::engine_version::EngineVersion;
 use facts::join_progress::since_start;
 use facts::log::{BULK_SYNC, Line, Program};
 use facts::{Host, NodeName, Timestamp};
+use model::links::gossip::gossip_members::addresses;
+use model::links::open_port::{Direction, open_port, run_on_peer};
+use model::{Confidence, Evidence, Findings, Flow, Judged, Step, Subject, View};
 use std::collections::BTreeMap;
 
 check! {

@@ -1,8 +1,8 @@
-use crate::{Evidence, Findings, Judged, Target, View};
 use facts::Host;
 use facts::join_progress::since_start;
 use facts::log::{Line, Log};
 use facts::network::Network;
+use model::{Evidence, Findings, Judged, Target, View};
 
 check! {
     /// The ingress network was removed from the swarm, and this node still has it.

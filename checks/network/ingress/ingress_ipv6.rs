@@ -1,6 +1,6 @@
-use crate::{Confidence, Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::host::Owner;
+use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
     /// Connections to a published port ended at dockerd instead of the routing mesh, as those over IPv6 do.

@@ -1,12 +1,12 @@
-use crate::catalogue::{Kind, first_sign};
-use crate::model::members::join_evidence::{message, progress};
-use crate::phrase::joined;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, View};
+use catalogue::{Kind, first_sign};
 use facts::join_progress::JoinProgress;
 use facts::log::Line;
 use facts::network::Network;
 use facts::swarm::LocalState;
 use facts::{Host, Seen, Why};
+use model::members::join_evidence::{message, progress};
+use model::phrase::joined;
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, View};
 
 check! {
     /// The ingress network is missing, so that no port is published through the ingress routing mesh.

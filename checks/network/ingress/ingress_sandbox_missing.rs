@@ -1,8 +1,8 @@
-use crate::{Confidence, Evidence, Findings, Judged, View};
 use facts::join_progress::since_start;
 use facts::log::{Line, Log, has_part};
 use facts::network::Network;
 use facts::{Host, Seen};
+use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
     /// This node has an endpoint on the ingress network, and the namespace of the ingress load balancer is missing.
@@ -81,7 +81,7 @@ fn report<'f>(
     networks: &Seen<Vec<Network>>,
     first: Evidence,
     out: &'f mut Findings<'_>,
-) -> &'f mut crate::Finding {
+) -> &'f mut model::Finding {
     let summary = format!(
         "the namespace {SANDBOX} of the ingress load balancer is missing on {}: published ports do not answer there",
         host.name

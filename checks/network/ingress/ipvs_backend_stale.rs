@@ -1,8 +1,8 @@
 use super::{at_rest, inside};
-use crate::model::tasks::task_slots::listed;
-use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::balancer::{Difference, Sandbox};
+use model::tasks::task_slots::listed;
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// The IPVS table of a load balancer on a node has a backend without a task, or lacks a running task.

@@ -1,7 +1,7 @@
-use crate::model::apps::workload::holds_idle_connections;
-use crate::{Confidence, Evidence, Findings, Judged, Target, View};
 use facts::TaskState;
 use facts::service::Service;
+use model::apps::workload::holds_idle_connections;
+use model::{Confidence, Evidence, Findings, Judged, Target, View};
 
 check! {
     /// Idle connections to a database through its VIP end after 15 minutes.

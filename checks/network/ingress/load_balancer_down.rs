@@ -1,10 +1,10 @@
 use super::inside;
-use crate::model::networks::gateway_bridge::{ensure_set_up, working};
-use crate::{Evidence, Findings, Judged, Remedy, View, shell_quote};
 use facts::Host;
 use facts::balancer::Sandbox;
 use facts::host::Interface;
 use facts::network::Network;
+use model::networks::gateway_bridge::{ensure_set_up, working};
+use model::{Evidence, Findings, Judged, Remedy, View, shell_quote};
 
 check! {
     /// An interface in the network namespace of a load balancer is down or has no address, or its default route is missing.

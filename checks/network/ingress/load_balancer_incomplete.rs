@@ -1,9 +1,9 @@
 use super::{at_rest, inside};
-use crate::{Evidence, Findings, Judged, View, shell_quote};
 use facts::Host;
 use facts::balancer::{Rules, Sandbox};
 use facts::host::{Listener, Protocol};
 use facts::network::{Network, VirtualServer};
+use model::{Evidence, Findings, Judged, View, shell_quote};
 
 check! {
     /// A load balancer lacks an address, a firewall rule or a setting that the engine made for a service.

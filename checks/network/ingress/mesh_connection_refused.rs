@@ -1,11 +1,11 @@
-use crate::model::gossip::service_discovery::lasted;
-use crate::paths::listening::{Deaf, deaf};
-use crate::{Confidence, Evidence, Findings, Judged, Severity, Subject, Target, View};
 use facts::balancer::Sandbox;
 use facts::container::Connect;
 use facts::link::Outcome;
 use facts::network::{MeshPort, Network};
 use facts::{Host, TaskState};
+use model::links::gossip::service_discovery::lasted;
+use model::paths::listening::{Deaf, deaf};
+use model::{Confidence, Evidence, Findings, Judged, Severity, Subject, Target, View};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 

@@ -1,10 +1,10 @@
-use crate::phrase::joined;
-use crate::remedy::shell_quote;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Target, View};
 use facts::container::{Connect, Container, Netns};
 use facts::host::ModuleState;
 use facts::link::Outcome;
 use facts::{Host, Seen};
+use model::phrase::joined;
+use model::remedy::shell_quote;
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Target, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 

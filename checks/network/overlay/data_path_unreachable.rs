@@ -1,9 +1,7 @@
-use crate::model::links::overlay_echo::{
-    NodeEchoes, by_node, data_path_addr, is_on_underlay, is_up, without_entry,
-};
-use crate::model::links::reachability::by_peer;
-use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
 use facts::Host;
+use model::links::overlay_echo::{NodeEchoes, by_node, data_path_addr, is_on_underlay, is_up, without_entry};
+use model::links::reachability::by_peer;
+use model::{Confidence, Evidence, Findings, Judged, Subject, View};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 

@@ -1,11 +1,11 @@
-use crate::catalogue::{Kind, shows};
-use crate::phrase::joined;
-use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
+use catalogue::{Kind, shows};
 use facts::firewall::{Expr, Hook, Ruleset};
 use facts::join_progress::since_start;
 use facts::log::{Line, Log};
 use facts::overlay::Overlay;
 use facts::{Host, Seen};
+use model::phrase::joined;
+use model::{Confidence, Evidence, Findings, Judged, Subject, View};
 
 check! {
     /// The packets of an encrypted overlay leave this node without encryption.

@@ -1,14 +1,14 @@
-use crate::catalogue::{Kind, shows};
-use crate::model::links::extent::{ends, grouped};
-use crate::model::links::open_port::{open_on_the_way, run_on_peer};
-use crate::model::links::overlay_echo::{
-    Joins, NodeEchoes, OverlayEcho, SETTLE_SECONDS, by_node, is_up, probed_overlays,
-};
-use crate::model::links::reachability::by_peer;
-use crate::{Confidence, Evidence, Findings, Flow, Judged, Remedy, Subject, View};
+use catalogue::{Kind, shows};
 use facts::log::{Line, Log};
 use facts::overlay::EchoPath;
 use facts::{Host, NodeName};
+use model::links::extent::{ends, grouped};
+use model::links::open_port::{open_on_the_way, run_on_peer};
+use model::links::overlay_echo::{
+    Joins, NodeEchoes, OverlayEcho, SETTLE_SECONDS, by_node, is_up, probed_overlays,
+};
+use model::links::reachability::by_peer;
+use model::{Confidence, Evidence, Findings, Flow, Judged, Remedy, Subject, View};
 
 check! {
     /// Packets of an encrypted overlay do not pass between two nodes, while packets of other overlays do.

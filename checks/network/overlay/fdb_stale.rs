@@ -1,16 +1,16 @@
-use crate::catalogue::{Kind, sign};
-use crate::model::links::overlay_echo::{
-    Joins, OverlayEcho, data_path_addr, is_on_underlay, is_up, probed_overlays, without_entry,
-};
-use crate::model::links::reachability::by_peer;
-use crate::phrase::joined;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Subject, Target, View};
+use catalogue::{Kind, sign};
 use facts::host::mac_bytes;
 use facts::join_progress::since_start;
 use facts::log::Line;
 use facts::network::Network;
 use facts::overlay::{DataPlane, Overlay};
 use facts::{Host, NodeName, Seen};
+use model::links::overlay_echo::{
+    Joins, OverlayEcho, data_path_addr, is_on_underlay, is_up, probed_overlays, without_entry,
+};
+use model::links::reachability::by_peer;
+use model::phrase::joined;
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Subject, Target, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 

@@ -1,10 +1,10 @@
 use crate::host::firewall::rule_owner::{removal, render};
-use crate::{Evidence, Findings, Judged, Remedy, Subject, View};
 use facts::Host;
 use facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
 use facts::host::Protocol;
 use facts::network::Network;
 use facts::overlay::{EngineNamespaces, IdleInterface};
+use model::{Evidence, Findings, Judged, Remedy, Subject, View};
 
 check! {
     /// In the namespace of an overlay network an interface is down, off the bridge or has a small MTU, or a rule drops packets.

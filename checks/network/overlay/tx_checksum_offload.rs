@@ -1,7 +1,7 @@
-use crate::model::links::overlay_echo::{NodeEchoes, OverlayEcho, by_node, underlay};
-use crate::phrase::joined;
-use crate::{Confidence, Evidence, Findings, Judged, View};
 use facts::Host;
+use model::links::overlay_echo::{NodeEchoes, OverlayEcho, by_node, underlay};
+use model::phrase::joined;
+use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
     /// ICMP passes over the overlays of this node and TCP does not: the network interface computes wrong TCP checksums.

@@ -1,14 +1,14 @@
-use crate::model::links::open_port::{Direction, open_on_the_way, open_port};
-use crate::model::links::overlay_echo::{
-    Joins, NodeEchoes, OverlayEcho, SETTLE_SECONDS, by_node, data_path_addr, is_on_underlay, is_up,
-    probed_overlays, underlay,
-};
-use crate::model::links::reachability::{Reach, by_peer};
-use crate::remedies::forget_flows::forget_flows;
-use crate::{Confidence, Evidence, Finding, Findings, Flow, Judged, Remedy, Step, Subject, Target, View};
 use facts::overlay::EchoPath;
 use facts::swarm::DATA_PATH_PORT;
 use facts::{Host, NodeName};
+use model::links::open_port::{Direction, open_on_the_way, open_port};
+use model::links::overlay_echo::{
+    Joins, NodeEchoes, OverlayEcho, SETTLE_SECONDS, by_node, data_path_addr, is_on_underlay, is_up,
+    probed_overlays, underlay,
+};
+use model::links::reachability::{Reach, by_peer};
+use model::remedies::forget_flows::forget_flows;
+use model::{Confidence, Evidence, Finding, Findings, Flow, Judged, Remedy, Step, Subject, Target, View};
 use std::collections::BTreeSet;
 
 check! {

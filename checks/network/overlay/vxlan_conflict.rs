@@ -1,10 +1,10 @@
-use crate::remedy::shell_quote;
-use crate::{Confidence, Effect, Evidence, Finding, Findings, Judged, Remedy, Severity, Step, View};
 use facts::join_progress::since_start;
 use facts::log::{Line, Log};
 use facts::network::Network;
 use facts::overlay::{EngineNamespaces, VxlanDevice};
 use facts::{Host, Seen};
+use model::remedy::shell_quote;
+use model::{Confidence, Effect, Evidence, Finding, Findings, Judged, Remedy, Severity, Step, View};
 
 check! {
     /// A VXLAN device that does not belong to the overlay has its VNI, so that the engine cannot create the overlay.

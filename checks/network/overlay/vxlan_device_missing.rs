@@ -1,7 +1,7 @@
-use crate::model::tasks::task_slots::seconds_since;
-use crate::{Evidence, Findings, Judged, Remedy, Subject, View};
 use facts::Host;
 use facts::network::Network;
+use model::tasks::task_slots::seconds_since;
+use model::{Evidence, Findings, Judged, Remedy, Subject, View};
 
 check! {
     /// An overlay network has tasks on this node, and its namespace has no VXLAN device that is up.

@@ -1,11 +1,11 @@
-use crate::model::links::overlay_echo::probed_overlays;
-use crate::model::links::overlay_echo::{NodeEchoes, accepted_source, by_node, data_path_addr};
-use crate::remedies::rejoin::rejoin_worker;
-use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
 use facts::host::{Address, Interface, Route};
 use facts::overlay::{Echo, Overlay};
 use facts::swarm::{Node, NodeState};
 use facts::{Gap, Host, Seen};
+use model::links::overlay_echo::probed_overlays;
+use model::links::overlay_echo::{NodeEchoes, accepted_source, by_node, data_path_addr};
+use model::remedies::rejoin::rejoin_worker;
+use model::{Confidence, Evidence, Findings, Judged, Subject, View};
 use std::net::IpAddr;
 
 check! {

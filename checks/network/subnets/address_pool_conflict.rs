@@ -1,13 +1,13 @@
-use crate::catalogue::{Kind, shows};
-use crate::model::networks::free_subnet::free_subnet;
-use crate::model::tasks::present::{got_to_its_image, starts_tasks_again};
-use crate::remedies::larger_subnet::with_subnet;
-use crate::remedies::remove_network::{create_again_in_use, save_and_remove};
-use crate::{Confidence, Effect, Evidence, Finding, Findings, Judged, Remedy, Step, Target, View};
+use catalogue::{Kind, shows};
 use facts::host::{Address, Route};
 use facts::log::{Line, Program};
 use facts::network::Network;
 use facts::{Gap, Host, Seen};
+use model::networks::free_subnet::free_subnet;
+use model::remedies::larger_subnet::with_subnet;
+use model::remedies::remove_network::{create_again_in_use, save_and_remove};
+use model::tasks::present::{got_to_its_image, starts_tasks_again};
+use model::{Confidence, Effect, Evidence, Finding, Findings, Judged, Remedy, Step, Target, View};
 use std::net::Ipv4Addr;
 
 check! {

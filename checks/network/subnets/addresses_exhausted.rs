@@ -1,10 +1,10 @@
-use crate::catalogue::{Kind, shows};
-use crate::model::networks::address_demand::{Demand, uses};
-use crate::phrase::joined;
-use crate::remedies::larger_subnet::larger_subnet;
-use crate::{Evidence, Findings, Judged, View};
+use catalogue::{Kind, shows};
 use facts::service::{Service, Task};
 use facts::{Host, TaskState};
+use model::networks::address_demand::{Demand, uses};
+use model::phrase::joined;
+use model::remedies::larger_subnet::larger_subnet;
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// An overlay has fewer addresses than its tasks, services and nodes need.

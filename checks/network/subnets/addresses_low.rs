@@ -1,8 +1,8 @@
-use crate::model::networks::address_demand::Demand;
-use crate::phrase::joined;
-use crate::remedies::larger_subnet::larger_subnet;
-use crate::{Evidence, Findings, Judged, View};
 use facts::Host;
+use model::networks::address_demand::Demand;
+use model::phrase::joined;
+use model::remedies::larger_subnet::larger_subnet;
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// An overlay has only a few free addresses.

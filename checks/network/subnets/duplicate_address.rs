@@ -1,11 +1,11 @@
-use crate::model::gossip::service_discovery::is_live;
-use crate::model::networks::network_names::network_name;
-use crate::remedies::rejoin::{rejoin_manager, rejoin_worker};
-use crate::remedies::remove_network::save_and_remove;
-use crate::{Evidence, Findings, Judged, Remedy, Subject, Target, View};
 use facts::network::Network;
 use facts::service::{Service, Task};
 use facts::{NetworkId, NodeName, Seen};
+use model::links::gossip::service_discovery::is_live;
+use model::networks::network_names::network_name;
+use model::remedies::rejoin::{rejoin_manager, rejoin_worker};
+use model::remedies::remove_network::save_and_remove;
+use model::{Evidence, Findings, Judged, Remedy, Subject, Target, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 

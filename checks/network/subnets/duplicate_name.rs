@@ -1,8 +1,8 @@
-use crate::remedies::remove_network::save_and_remove;
-use crate::remedy::shell_quote;
-use crate::{Evidence, Findings, Judged, Severity, Subject, View};
 use facts::Host;
 use facts::network::Network;
+use model::remedies::remove_network::save_and_remove;
+use model::remedy::shell_quote;
+use model::{Evidence, Findings, Judged, Severity, Subject, View};
 use std::collections::BTreeMap;
 
 check! {

@@ -1,7 +1,7 @@
-use crate::remedies::remove_network::{about_services, create_again_in_use};
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Target, View};
 use facts::host::Address;
 use facts::network::Network;
+use model::remedies::remove_network::{about_services, create_again_in_use};
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Target, View};
 use std::collections::BTreeSet;
 
 check! {

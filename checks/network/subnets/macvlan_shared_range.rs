@@ -1,8 +1,8 @@
-use crate::remedies::remove_network::save_and_remove;
-use crate::{Confidence, Evidence, Findings, Judged, View};
 use facts::TaskState;
 use facts::network::Network;
 use facts::service::{Service, Task};
+use model::remedies::remove_network::save_and_remove;
+use model::{Confidence, Evidence, Findings, Judged, View};
 use std::collections::BTreeSet;
 
 check! {

@@ -1,9 +1,9 @@
-use crate::engine_version::EngineVersion;
-use crate::model::networks::free_subnet::free_subnet;
-use crate::remedies::remove_network::create_again_in_use;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Subject, Target, View};
+use catalogue::engine_version::EngineVersion;
 use facts::Host;
 use facts::network::Network;
+use model::networks::free_subnet::free_subnet;
+use model::remedies::remove_network::create_again_in_use;
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Subject, Target, View};
 
 check! {
     /// The swarm assigned no subnet to a network, so that no task on the network ever starts.

@@ -1,11 +1,11 @@
-use crate::engine_version::EngineVersion;
-use crate::model::networks::free_subnet::free_subnet;
-use crate::remedies::remove_network::{about_services, create_again_in_use, save_and_remove};
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, View};
+use catalogue::engine_version::EngineVersion;
 use facts::host::{Address, Interface};
 use facts::network::Network;
 use facts::service::Service;
 use facts::{Host, Seen};
+use model::networks::free_subnet::free_subnet;
+use model::remedies::remove_network::{about_services, create_again_in_use, save_and_remove};
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, View};
 use std::net::IpAddr;
 
 check! {

@@ -1,11 +1,11 @@
-use crate::model::links::open_port::run_on_peer;
-use crate::model::links::overlay_echo::{NodeEchoes, by_node};
-use crate::model::links::reachability::{Reach, by_peer};
-use crate::{Evidence, Finding, Findings, Judged, Subject, View};
 use facts::gossip_capture::{Gossip, GossipCapture, PeerCapture};
 use facts::overlay::EchoPath;
 use facts::swarm::GOSSIP_PORT;
 use facts::{Host, Seen, Why};
+use model::links::open_port::run_on_peer;
+use model::links::overlay_echo::{NodeEchoes, by_node};
+use model::links::reachability::{Reach, by_peer};
+use model::{Evidence, Finding, Findings, Judged, Subject, View};
 use std::net::IpAddr;
 
 check! {

@@ -1,8 +1,8 @@
-use crate::model::members::local_addresses::{is_beside_own, is_hidden_by_bridge};
-use crate::remedies::rejoin::rejoin_worker;
-use crate::{Evidence, Findings, Judged, Remedy, Subject, View};
 use facts::Host;
 use facts::host::Address;
+use model::members::local_addresses::{is_beside_own, is_hidden_by_bridge};
+use model::remedies::rejoin::rejoin_worker;
+use model::{Evidence, Findings, Judged, Remedy, Subject, View};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 

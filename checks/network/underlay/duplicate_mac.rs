@@ -1,7 +1,7 @@
-use crate::model::links::reachability::by_peer;
-use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
 use facts::Host;
 use facts::host::Neighbour;
+use model::links::reachability::by_peer;
+use model::{Confidence, Evidence, Findings, Judged, Subject, View};
 use std::collections::BTreeMap;
 
 check! {

@@ -1,7 +1,7 @@
-use crate::catalogue::{Kind, first_sign};
-use crate::{Evidence, Findings, Judged, Severity, View};
+use catalogue::{Kind, first_sign};
 use facts::log::{Line, Program};
 use facts::{Host, SignedDuration};
+use model::{Evidence, Findings, Judged, Severity, View};
 use std::collections::BTreeMap;
 
 check! {

@@ -1,11 +1,11 @@
-use crate::model::links::blocked_port::report;
-use crate::model::links::reachability::{Reach, by_peer, note_untested};
-use crate::model::members::node_entries::replacement;
-use crate::remedies::retry_join::join_again;
-use crate::{Findings, Judged, Remedy, View};
 use facts::Host;
 use facts::link::{Outcome, Peer};
 use facts::swarm::{LocalState, Node};
+use model::links::blocked_port::report;
+use model::links::reachability::{Reach, by_peer, note_untested};
+use model::members::node_entries::replacement;
+use model::remedies::retry_join::join_again;
+use model::{Findings, Judged, Remedy, View};
 use std::collections::BTreeMap;
 
 check! {

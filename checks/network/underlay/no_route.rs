@@ -1,10 +1,10 @@
-use crate::model::links::reachability::{Reach, by_peer};
-use crate::phrase::joined;
-use crate::{Confidence, Evidence, Findings, Judged, Remedy, Subject, View};
 use facts::errno::{EINVAL, ENETUNREACH};
 use facts::host::{Address, Interface, PolicyRule, Route, RouteKind};
 use facts::link::Outcome;
 use facts::{Host, NodeName};
+use model::links::reachability::{Reach, by_peer};
+use model::phrase::joined;
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Subject, View};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 

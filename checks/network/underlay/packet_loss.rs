@@ -1,6 +1,6 @@
-use crate::model::links::bursts::{Affected, report};
-use crate::{Findings, Judged, Severity, View, paths};
 use facts::Host;
+use model::links::bursts::{Affected, report};
+use model::{Findings, Judged, Severity, View, paths};
 
 check! {
     /// Packets between this node and another node are lost.

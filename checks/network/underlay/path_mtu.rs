@@ -1,12 +1,12 @@
-use crate::model::links::extent::{ends, grouped};
-use crate::model::links::open_port::run_on_peer;
-use crate::model::links::overlay_echo::{NodeEchoes, OverlayEcho, by_node, probed_overlays, underlay};
-use crate::remedies::remove_network::{about_services, create_again_in_use};
-use crate::{Evidence, Findings, Judged, Remedy, Severity, Step, Target, View};
 use facts::Host;
 use facts::host::Interface;
 use facts::network::Network;
 use facts::overlay::{Limit, Overlay};
+use model::links::extent::{ends, grouped};
+use model::links::open_port::run_on_peer;
+use model::links::overlay_echo::{NodeEchoes, OverlayEcho, by_node, probed_overlays, underlay};
+use model::remedies::remove_network::{about_services, create_again_in_use};
+use model::{Evidence, Findings, Judged, Remedy, Severity, Step, Target, View};
 
 check! {
     /// Small overlay packets pass between two nodes, and packets of the overlay's MTU do not.

@@ -1,7 +1,3 @@
-use crate::model::links::reachability::{Reach, by_peer, engine_runs, is_in_gossip, note_untested};
-use crate::model::members::managers::Managers;
-use crate::remedies::rejoin::join_command;
-use crate::{Confidence, Evidence, Findings, Flow, Judged, Subject, View};
 use facts::errno::EHOSTUNREACH;
 use facts::host::{Neighbour, NeighbourState};
 use facts::join_progress::since_start;
@@ -9,6 +5,10 @@ use facts::link::Outcome;
 use facts::log::Line;
 use facts::swarm::GOSSIP_PORT;
 use facts::{Host, Why};
+use model::links::reachability::{Reach, by_peer, engine_runs, is_in_gossip, note_untested};
+use model::members::managers::Managers;
+use model::remedies::rejoin::join_command;
+use model::{Confidence, Evidence, Findings, Flow, Judged, Subject, View};
 use std::net::SocketAddr;
 
 check! {

@@ -1,7 +1,7 @@
-use crate::model::links::reachability::by_peer;
-use crate::{Confidence, Evidence, Findings, Judged, Subject, View};
 use facts::Host;
 use facts::host::NeighbourState;
+use model::links::reachability::by_peer;
+use model::{Confidence, Evidence, Findings, Judged, Subject, View};
 
 check! {
     /// The kernel has a permanent neighbour entry for another node, and no host answers at that MAC address.

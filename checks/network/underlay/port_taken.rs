@@ -1,10 +1,10 @@
-use crate::model::engine::copied_log::is_copy;
-use crate::{Confidence, Evidence, Findings, Flow, Judged, Severity, View};
 use facts::host::{Listener, Owner, Protocol};
 use facts::join_progress::since_gossip_start;
 use facts::log::Line;
 use facts::swarm::{GOSSIP_PORT, LocalState};
 use facts::{Gap, Host};
+use model::engine::copied_log::is_copy;
+use model::{Confidence, Evidence, Findings, Flow, Judged, Severity, View};
 
 check! {
     /// Another program listens on a port that swarm needs.

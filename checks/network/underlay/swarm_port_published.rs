@@ -1,9 +1,9 @@
-use crate::model::links::swarm_ports::is_swarm_port;
-use crate::{Evidence, Findings, Judged, Subject, Target, View, port_option};
 use facts::Gap;
 use facts::host::Protocol;
 use facts::service::PublishedPort;
 use facts::swarm::GOSSIP_PORT;
+use model::links::swarm_ports::is_swarm_port;
+use model::{Evidence, Findings, Judged, Subject, Target, View, port_option};
 
 check! {
     /// A service publishes a port that the swarm itself uses.

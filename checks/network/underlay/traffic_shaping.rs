@@ -1,7 +1,7 @@
-use crate::model::links::table::{Path, paths};
-use crate::{Confidence, Evidence, Findings, Judged, View};
 use facts::Host;
 use facts::host::{Interface, NeighbourState};
+use model::links::table::{Path, paths};
+use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
     /// A queueing discipline of the interface drops or delays the packets to all other nodes.
@@ -58,7 +58,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             format!("the queueing discipline {qdisc} of {name} drops or delays packets to every other node"),
             Evidence::value(interfaces, format!("{name} has the queueing discipline {qdisc}")),
         );
-        through.iter().flat_map(|path| path.evidence(host)).fold(&mut *finding, crate::Finding::with);
+        through.iter().flat_map(|path| path.evidence(host)).fold(&mut *finding, model::Finding::with);
         finding.confidence(Confidence::Medium).remedy(remedy!("network/remove-traffic-limit", host, name));
     }
     Ok(())

@@ -1,9 +1,9 @@
 //! A path that the user of a program may not use: a config, or one of the image.
 
 use super::Reason;
-use crate::service_edit::mounted;
-use crate::{Claim, Target, shell_quote};
 use facts::service::{ConfigFile, Service};
+use model::service_edit::mounted;
+use model::{Claim, Target, shell_quote};
 use std::path::Path;
 
 /// Folders that the engine fills, and not the image.

@@ -1,9 +1,9 @@
 //! The mounted file or config that an unknown error of a program names.
 
-use crate::model::tasks::last_words::is_error;
-use crate::remedy::shell_quote;
-use crate::{Claim, Effect, Remedy, Step, Target};
 use facts::service::Service;
+use model::remedy::shell_quote;
+use model::tasks::last_words::is_error;
+use model::{Claim, Effect, Remedy, Step, Target};
 
 /// Sends the operator to the place that the last errors name, where the file comes from the node or from the swarm.
 pub(in crate::service) fn correct_file(lines: &[String], service: &Service, node: &Target) -> Option<Remedy> {

@@ -1,10 +1,10 @@
 //! Errors that name what the last update of their service changed.
 
 use super::Reason;
-use crate::View;
-use crate::model::tasks::last_update::SuspectUpdate;
-use crate::remedies::roll_back::roll_back;
 use facts::service::{Changed, Service};
+use model::View;
+use model::remedies::roll_back::roll_back;
+use model::tasks::last_update::SuspectUpdate;
 
 /// The update that took away the file or the variable which the program misses.
 pub(super) fn removed(missing: &str, service: &Service) -> Option<Reason> {

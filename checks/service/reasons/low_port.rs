@@ -1,9 +1,9 @@
 //! Why a program may not listen on a port below 1024. From 20.10 on the engine allows that to each user of a container.
 
 use super::Reason;
-use crate::model::networks::network_names::network_name;
-use crate::{Target, View};
 use facts::service::Service;
+use model::networks::network_names::network_name;
+use model::{Target, View};
 
 pub(super) fn reason(service: &Service, view: &View<'_>) -> Reason {
     let name = &service.name;

@@ -1,12 +1,12 @@
 //! Why a file is not in a container: it is at another path, or a mount covers it.
 
 use super::Reason;
-use crate::claim::{Claim, Writer};
-use crate::quote::field;
-use crate::remedy::shell_quote;
-use crate::service_edit::rights;
-use crate::{Effect, Remedy, Step};
+use catalogue::claim::{Claim, Writer};
+use catalogue::quote::field;
 use facts::service::Service;
+use model::remedy::shell_quote;
+use model::service_edit::rights;
+use model::{Effect, Remedy, Step};
 use std::path::Path;
 
 /// A single file that the swarm puts into the containers.

@@ -1,10 +1,10 @@
 //! Why a program lacks a variable: it has another name, it is in a file, or another service of the stack has it.
 
 use super::Reason;
-use crate::claim::{Claim, Writer};
-use crate::remedies::spec_value;
-use crate::{Effect, Remedy, Step, View};
+use catalogue::claim::{Claim, Writer};
 use facts::service::Service;
+use model::remedies::spec_value;
+use model::{Effect, Remedy, Step, View};
 
 /// `None` where the service sets it, or where its value is empty, which `service/value-lost` reports.
 pub(super) fn reason(claim: Claim<'_>, writer: Writer, service: &Service, view: &View<'_>) -> Option<Reason> {

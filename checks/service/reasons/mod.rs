@@ -14,12 +14,12 @@ mod underscore;
 pub(super) use given_file::correct_file;
 pub(super) use needed_service::{Needed, needed};
 
-use crate::catalogue::Kind;
-use crate::claim::Writer;
-use crate::model::tasks::last_words::Explained;
-use crate::paths::Caller;
-use crate::{Remedy, View};
+use catalogue::Kind;
+use catalogue::claim::Writer;
 use facts::service::Service;
+use model::paths::Caller;
+use model::tasks::last_words::Explained;
+use model::{Remedy, View};
 
 /// The reason for an error.
 pub(super) struct Reason {

@@ -1,11 +1,11 @@
 //! The service behind a host that a program reports as unreachable.
 
-use crate::catalogue::Kind;
-use crate::model::apps::configured_hosts::configured_hosts;
-use crate::model::tasks::last_words::Explained;
-use crate::{Evidence, Remedy, Target, View};
+use catalogue::Kind;
 use facts::service::{Service, Task};
 use facts::{Seen, TaskState, Timestamp};
+use model::apps::configured_hosts::configured_hosts;
+use model::tasks::last_words::Explained;
+use model::{Evidence, Remedy, Target, View};
 use std::net::IpAddr;
 
 /// A service that another one needs.

@@ -1,15 +1,15 @@
 //! Why a server refuses the password or the token of a service.
 
 use super::Reason;
-use crate::model::apps::workload::{base_name, is_stateful};
-use crate::model::tasks::last_words::Explained;
-use crate::paths::{Caller, Server};
-use crate::remedies::spec_value;
-use crate::remedy::shell_quote;
-use crate::{Effect, Remedy, Step, Target, View};
 use facts::connection::Origin;
 use facts::hidden::is_password;
 use facts::service::Service;
+use model::apps::workload::{base_name, is_stateful};
+use model::paths::{Caller, Server};
+use model::remedies::spec_value;
+use model::remedy::shell_quote;
+use model::tasks::last_words::Explained;
+use model::{Effect, Remedy, Step, Target, View};
 
 /// The database that refuses the login. `None` also where its name leads to several services.
 pub(super) fn server<'a>(cause: &Explained<'_>, caller: &Caller<'a>, view: &View<'a>) -> Option<Server<'a>> {

@@ -1,9 +1,9 @@
 //! The service through which a program without the engine's socket asks the engine.
 
 use super::Reason;
-use crate::{Target, View};
 use facts::TaskState;
 use facts::service::{Service, Task};
+use model::{Target, View};
 
 pub(super) fn reason(client: &Service, view: &View<'_>) -> Option<Reason> {
     let has_socket = Service::mounts_engine_socket;

@@ -1,9 +1,9 @@
 //! Which client calls a server by a name with an underscore, which is no valid host name.
 
 use super::Reason;
-use crate::View;
-use crate::paths::{Trace, callers, readdress};
 use facts::service::Service;
+use model::View;
+use model::paths::{Trace, callers, readdress};
 
 pub(super) fn reason<'a>(server: &'a Service, view: &View<'a>) -> Option<Reason> {
     callers(view, |_, _| ()).iter().find_map(|caller| {

@@ -1,16 +1,16 @@
 //! Which requirement of a service no node meets, and the commands that change that.
 
-use crate::catalogue::{Kind, first_sign};
-use crate::model::tasks::task_slots::listed;
-use crate::placement::{Constraint, closed_because, fits_platform, is_open, satisfies};
-use crate::port_option::{free_port, published};
-use crate::remedies::host_mode::publish_in_host_mode;
-use crate::remedies::remove_service::save_and_remove;
-use crate::remedy::shell_quote;
-use crate::{Effect, Remedy, Risk, ServiceChange, Step, Target};
+use catalogue::{Kind, first_sign};
 use facts::service::{PublishedPort, Service, Task};
 use facts::swarm::Node;
 use facts::{Availability, NodeName, TaskState};
+use model::placement::{Constraint, closed_because, fits_platform, is_open, satisfies};
+use model::port_option::{free_port, published};
+use model::remedies::host_mode::publish_in_host_mode;
+use model::remedies::remove_service::save_and_remove;
+use model::remedy::shell_quote;
+use model::tasks::task_slots::listed;
+use model::{Effect, Remedy, Risk, ServiceChange, Step, Target};
 
 /// Why the scheduler finds no node, and what to do about it.
 pub(super) struct Diagnosis {

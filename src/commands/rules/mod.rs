@@ -4,12 +4,12 @@ pub(super) mod trial;
 
 use super::print;
 use crate::cli::Rules;
-use crate::error::ExpectedError;
-use crate::exit::ExitCode;
-use crate::rules::{Catalogue, TEMPLATE};
-use crate::terminal::Printable;
+use rules::{Catalogue, TEMPLATE};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
+use terminal::Printable;
+use terminal::error::ExpectedError;
+use terminal::exit::ExitCode;
 
 pub(super) fn execute(command: &Rules) -> Result<ExitCode, ExpectedError> {
     match command {

@@ -1,11 +1,10 @@
 //! Tests of rules: each is run on bundles on which it has to find something, and on others on which it has not.
 
-use crate::error::ExpectedError;
-use crate::examine;
-use crate::policy::{Policy, Selection};
-use crate::rules::{Catalogue, files_in};
+use diagnosis::policy::{Policy, Selection};
+use rules::{Catalogue, files_in};
 use std::fmt;
 use std::path::{Path, PathBuf};
+use terminal::error::ExpectedError;
 
 /// What became of a rule on one bundle.
 #[derive(Debug)]

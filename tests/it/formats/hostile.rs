@@ -1,9 +1,9 @@
 //! A report in which everything that comes from the swarm wants to be something else.
 
-use checks::{
+use facts::{Gap, Need, Source, Why};
+use model::{
     Check, Confidence, Effect, Evidence, Finding, Findings, Meta, Remedy, Severity, Step, Subject, View,
 };
-use facts::{Gap, Need, Source, Why};
 use swarm_doctor::judge::{Diagnosis, Link, PeerAnswers, Role, Spot};
 use swarm_doctor::matrix::{Layer, Path, State};
 
@@ -59,7 +59,7 @@ impl Check for Hostile {
             found.with(Evidence::Absent { source: source(&format!("/{nasty}")), what: (*nasty).into() });
             found.severity([Severity::Error, Severity::Warning, Severity::Info][at % 3]);
             found.confidence(Confidence::Low);
-            let node = || checks::Target::Node((*nasty).into());
+            let node = || model::Target::Node((*nasty).into());
             let steps = vec![
                 Step::manual(node(), Effect::LosesData, all(), [(*nasty).into(), all()]),
                 Step::LoadModule { node: node(), module: (*nasty).into() },
@@ -74,7 +74,7 @@ impl Check for Hostile {
 
 /// The report.
 pub(crate) fn diagnosis() -> Diagnosis {
-    let hostile = |id: &'static str, caused_by: &'static [checks::Str]| {
+    let hostile = |id: &'static str, caused_by: &'static [model::Str]| {
         Hostile(Meta {
             id: id.into(),
             title: all().into(),
@@ -83,11 +83,11 @@ pub(crate) fn diagnosis() -> Diagnosis {
             explain: "".into(),
             needs: vec![Need::EngineLog].into(),
             caused_by: caused_by.into(),
-            role: checks::Role::NONE,
+            role: model::Role::NONE,
             remaining: false,
         })
     };
-    static CAUSE: [checks::Str; 1] = [std::borrow::Cow::Borrowed("swarm/one")];
+    static CAUSE: [model::Str; 1] = [std::borrow::Cow::Borrowed("swarm/one")];
     let (one, two) = (hostile("swarm/one", &[]), hostile("host/two", &CAUSE));
     let mut diagnosis = super::judged(&[&one, &two], NASTY[1]);
     let header = &mut diagnosis.header;

@@ -1,8 +1,8 @@
 //! What each format costs on a swarm of 500 nodes, each looked at from inside.
 
-use checks::{Check, Evidence, Findings, Meta, Severity, Subject, View};
 use clap::ValueEnum;
 use facts::{Need, Source};
+use model::{Check, Evidence, Findings, Meta, Severity, Subject, View};
 use std::time::Instant;
 use swarm_doctor::cli::Format;
 use swarm_doctor::judge::{Diagnosis, Link, Role, Spot};
@@ -86,8 +86,8 @@ fn link(from: usize, to: usize) -> Link {
 
 /// A swarm of 500 nodes, of which three are unreachable.
 pub(crate) fn diagnosis() -> Diagnosis {
-    static CAUSE: [checks::Str; 1] = [std::borrow::Cow::Borrowed("network/cause")];
-    let blocked = |id: &'static str, severity, caused_by: &'static [checks::Str]| {
+    static CAUSE: [model::Str; 1] = [std::borrow::Cow::Borrowed("network/cause")];
+    let blocked = |id: &'static str, severity, caused_by: &'static [model::Str]| {
         Blocked(Meta {
             id: id.into(),
             title: "the overlay does not reach a node".into(),
@@ -96,7 +96,7 @@ pub(crate) fn diagnosis() -> Diagnosis {
             explain: "".into(),
             needs: vec![Need::Overlays].into(),
             caused_by: caused_by.into(),
-            role: checks::Role::NONE,
+            role: model::Role::NONE,
             remaining: false,
         })
     };

@@ -8,13 +8,14 @@ pub(crate) mod consumers;
 mod hostile;
 mod large;
 use self::consumers::Consumer;
-use checks::Check;
 use clap::{Parser, ValueEnum};
 use facts::bundle::{Bundle, Manifest};
+use model::Check;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Instant;
 use swarm_doctor::cli::{Cli, Command, Format, Output};
+use swarm_doctor::commands::output::{write, writer};
 use swarm_doctor::judge::{Diagnosis, judge};
 use swarm_doctor::policy::Policy;
 use swarm_doctor::report::Page;
@@ -31,7 +32,7 @@ fn output(flags: &[&str]) -> Output {
 fn rendered(diagnosis: &Diagnosis, format: Format) -> String {
     let mut out = Vec::new();
     let page = Page { verbose: true, ..Page::PLAIN };
-    output(&[]).writer(format, page, &Policy::default()).render(diagnosis, &mut out).unwrap();
+    writer(format, page, &Policy::default()).render(diagnosis, &mut out).unwrap();
     String::from_utf8(out).unwrap()
 }
 
@@ -218,7 +219,7 @@ fn one_run_feeds_every_file_and_one_that_fails_stops_no_other() {
     let demo = swarm_doctor::examine::diagnose(&swarm_doctor::demo::bundle().unwrap());
     let mut shown = Vec::new();
     let error =
-        output(&flags).write(&demo, &Policy::default(), false, Instant::now(), &mut shown).unwrap_err();
+        write(&output(&flags), &demo, &Policy::default(), false, Instant::now(), &mut shown).unwrap_err();
     assert!(error.to_string().contains("none/page.html: No such file or directory"), "{error}");
     assert!(String::from_utf8(shown).unwrap().contains(" passed"));
     for name in names {

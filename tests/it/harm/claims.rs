@@ -1,11 +1,11 @@
 //! What a log line says cannot steer a remedy.
 
 use super::{commands, findings, seen, snapshot, steps};
-use checks::catalogue::{Found, Place, Row};
-use checks::{Confidence, Finding, Step};
+use catalogue::{Found, Place, Row};
 use facts::Snapshot;
 use facts::connection::{Dependency, Line, Origin, Probe, add_failures};
 use facts::service::{ConfigFile, Mount, Service};
+use model::{Confidence, Finding, Step};
 use regex::Regex;
 
 /// Values that try to be more than one name. Each has the word `canary`, or names the neighbour `ledger` or its network `back`.

@@ -1,9 +1,9 @@
 //! A printed command changes what its step says, and nothing else.
 
 use super::{commands, findings, seen, snapshot};
-use checks::shell_quote;
 use facts::network::MeshPort;
 use facts::service::PublishedPort;
+use model::shell_quote;
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "only a real shell shows how it reads a word")]

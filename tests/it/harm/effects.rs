@@ -2,9 +2,9 @@
 
 use super::{findings, loses_state};
 use crate::support::scenarios;
-use checks::catalogue::Place;
-use checks::{Command, Effect};
+use catalogue::Place;
 use facts::Snapshot;
+use model::{Command, Effect};
 use regex::Regex;
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -52,7 +52,8 @@ fn each_table_and_row_declares_the_effect_of_its_commands() {
         wrong.extend(understated(&row.id, row.effect, row.commands.iter().map(Command::line)));
         assert_eq!(row.harmless.is_some(), row.effect.needs_two_facts(), "{}", row.id);
     }
-    for path in glob::glob(concat!(env!("CARGO_MANIFEST_DIR"), "/checks/catalogue/remedies/*.toml")).unwrap()
+    for path in
+        glob::glob(concat!(env!("CARGO_MANIFEST_DIR"), "/crates/model/remedies/tables/*.toml")).unwrap()
     {
         let text = std::fs::read_to_string(path.unwrap()).unwrap();
         for (name, table) in toml::from_str::<std::collections::BTreeMap<String, Table>>(&text).unwrap() {

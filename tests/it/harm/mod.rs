@@ -6,8 +6,8 @@ mod claims;
 mod commands;
 mod effects;
 
-use checks::{Check as _, Finding, Findings, Step, View};
 use facts::{Fact, Snapshot};
+use model::{Check as _, Finding, Findings, Step, View};
 use regex::Regex;
 use std::sync::LazyLock;
 
@@ -44,7 +44,7 @@ fn findings(snapshot: &Snapshot, prefix: &str) -> Vec<Finding> {
         check.judge(&view, &mut out);
         found.extend(out.found);
     }
-    checks::fit_remedies(&mut found, snapshot);
+    model::fit_remedies(&mut found, snapshot);
     found
 }
 

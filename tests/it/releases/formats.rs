@@ -18,7 +18,7 @@ fn the_page_lists_each_format_that_the_code_names() {
     let named = Regex::new(r"swarm-doctor\.[a-z-]+/v\d+").unwrap();
     let numbered = Regex::new(r"const FORMAT: u\d+ = (\d+);").unwrap();
     let root = glob::Pattern::escape(env!("CARGO_MANIFEST_DIR"));
-    let sources = ["src", "facts"].map(|folder| glob::glob(&format!("{root}/{folder}/**/*.rs")).unwrap());
+    let sources = ["src", "crates"].map(|folder| glob::glob(&format!("{root}/{folder}/**/*.rs")).unwrap());
     let mut rows = Vec::new();
     for path in sources.into_iter().flatten().flatten().filter(|path| !path.ends_with("tests.rs")) {
         let code = fs::read_to_string(&path).unwrap();

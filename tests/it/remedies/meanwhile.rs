@@ -1,7 +1,7 @@
 //! Fixes and undos while others change the swarm, or while the engine is slow.
 
 use super::{Case, RECEIPTS, block_on, extra, trial};
-use checks::{ServiceChange, Step, Target};
+use model::{ServiceChange, Step, Target};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::time::Duration;

@@ -43,7 +43,7 @@ pub(super) fn entries(source: &Source) -> anyhow::Result<Vec<(PathBuf, Entry)>> 
     entries.push((documents.join("README.md"), read(crate::root().join("README.md"))?));
     entries.push((
         documents.join("swarm-doctor.toml"),
-        read(crate::root().join("src/policy/swarm-doctor.toml"))?,
+        read(crate::root().join("crates/diagnosis/policy/swarm-doctor.toml"))?,
     ));
     let changes = std::fs::read(crate::root().join("CHANGELOG.md"))?;
     entries.push((documents.join("changelog.gz"), Entry::File(0o644, gzip(&changes)?)));

@@ -32,7 +32,7 @@ pub(crate) fn run(
     copy(faults, &payload.join("faults"))?;
 
     // A later option overrides an earlier one.
-    let given = env::args().skip(2).filter(|word| word != "--guest").map(|word| checks::shell_quote(&word));
+    let given = env::args().skip(2).filter(|word| word != "--guest").map(|word| model::shell_quote(&word));
     let mut words: Vec<String> = given.collect();
     words.push("--doctor /payload/swarm-doctor --folder /payload/faults".to_owned());
     let results: Vec<_> = results.into_iter().filter_map(|(option, path)| Some((option, path?))).collect();

@@ -1,8 +1,0 @@
-//! The errors with which an engine says that it lacks the image of a task.
-
-use crate::catalogue::{Kind, shows};
-
-/// Whether the error of a task says that the node lacks its image and could not pull it.
-pub(crate) fn is_missing_image(error: &str) -> bool {
-    !error.is_empty() && shows(Kind::MissingImage, error)
-}

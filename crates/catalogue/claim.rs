@@ -1,0 +1,125 @@
+//! Values that were read from a message, and what it takes to put one into a command.
+//!
+//! Anyone who can send a request to a program can write into its log. A value from there is a [`Claim`], which cannot be
+//! formatted or quoted for a shell. Each method that turns it into a [`Logged`] value asks for a fact that confirms it.
+
+use facts::service::{Mount, Service};
+use serde::Serialize;
+use std::path::Path;
+
+/// A host, path or name in the output of a program.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Claim<'a>(&'a str);
+
+/// A value from a message that may stand in a command.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Logged {
+    value: String,
+    origin: ValueOrigin,
+}
+
+/// Why a value from a message is trusted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ValueOrigin {
+    /// The engine or the host wrote the message.
+    EngineMessage,
+    /// A program wrote it, and the settings of its service have the same value.
+    Settings,
+    /// A program wrote it, and the path lies in a folder that its service mounts.
+    Mount,
+    /// A program wrote it in its last lines, and the engine saw the program exit.
+    Exit,
+    /// A program wrote it, and a rule of the user puts it into the command.
+    OwnRule,
+}
+
+/// Whether the program that wrote an error went on. Only the engine knows, so this is a fact beside the claim.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Writer {
+    Running,
+    Exited,
+}
+
+impl Logged {
+    /// `None` for a value that a command could take for more than one name: an option, a further field of one of docker's comma
+    /// lists, a template, or a path that climbs out of its folder. Quotes for the shell prevent none of these.
+    pub fn new(value: &str, origin: ValueOrigin) -> Option<Self> {
+        let is_one_name = !value.is_empty()
+            && !value.starts_with('-')
+            && !value.contains(|char: char| char.is_control() || [',', '=', '"'].contains(&char))
+            && !value.contains("{{")
+            && value.split('/').all(|part| part != "..");
+        is_one_name.then(|| Self { value: value.to_owned(), origin })
+    }
+
+    /// The value. It still needs quotes for the shell.
+    pub fn as_str(&self) -> &str {
+        &self.value
+    }
+}
+
+/// A path of a container that lies in one of its mounts.
+pub struct Mounted<'s> {
+    pub mount: &'s Mount,
+    pub path: Logged,
+}
+
+impl<'s> Mounted<'s> {
+    /// The innermost mount above the path.
+    pub fn find(path: Logged, service: &'s Service) -> Option<Self> {
+        let above = service.mounts.iter().filter(|mount| Path::new(&path.value).starts_with(&mount.target));
+        Some(Self { mount: above.max_by_key(|mount| mount.target.len())?, path })
+    }
+
+    /// The part of the path below the mount point; empty for the mount point itself.
+    pub fn below(&self) -> &Path {
+        Path::new(&self.path.value).strip_prefix(&self.mount.target).unwrap_or(Path::new(""))
+    }
+
+    /// The same file where the mount is at `root`.
+    pub fn under(&self, root: &str) -> String {
+        match self.below().as_os_str().is_empty() {
+            true => root.to_owned(),
+            false => Path::new(root).join(self.below()).display().to_string(),
+        }
+    }
+}
+
+impl<'a> Claim<'a> {
+    pub fn new(text: &'a str) -> Self {
+        Self(text)
+    }
+
+    /// The text, for a sentence or for a comparison with facts. It must not go into a command.
+    pub fn unconfirmed(self) -> &'a str {
+        self.0
+    }
+
+    /// The value, if the service has a variable with this name, or names it in a variable or in its command.
+    pub fn in_settings(self, service: &Service) -> Option<Logged> {
+        let texts = service.env.values().chain(&service.command).chain(&service.args);
+        let mut words =
+            texts.flat_map(|text| text.split([' ', '\n', '=', ',', ';', '@', '"', '\'', '(', ')']));
+        let is_named = service.env.contains_key(self.0) || words.any(|word| word == self.0);
+        Logged::new(self.0, ValueOrigin::Settings).filter(|_| is_named)
+    }
+
+    /// The path, if it lies inside a mount of the service. A relative one is taken from the root of the container.
+    pub fn in_mount(self, service: &Service) -> Option<Mounted<'_>> {
+        let absolute = format!("/{}", self.0.trim_start_matches('/'));
+        Mounted::find(Logged::new(&absolute, ValueOrigin::Mount)?, service)
+    }
+
+    /// The path, if it is in the folder of a file that the service mounts.
+    pub fn beside(self, mounted_file: &str) -> Option<Logged> {
+        let is_beside = Path::new(self.0).parent() == Path::new(mounted_file).parent();
+        Logged::new(self.0, ValueOrigin::Mount).filter(|_| is_beside)
+    }
+
+    /// The name of a variable or a version, if the program exited after it wrote it.
+    pub fn at_exit(self, writer: Writer) -> Option<Logged> {
+        let is_word = self.0.chars().all(|char| char.is_ascii_alphanumeric() || ['_', '.'].contains(&char));
+        Logged::new(self.0, ValueOrigin::Exit).filter(|_| is_word && writer == Writer::Exited)
+    }
+}

@@ -1,0 +1,57 @@
+//! A command in a row or in a remedy.
+
+use facts::engine::{EngineAction, EngineService};
+use serde::Deserialize;
+
+/// One command. In a table it is a string, or `{ engine = "restart" }`.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(untagged, expecting = "a command line, or a table such as { engine = \"restart\" }")]
+pub enum Command {
+    /// A line for a shell.
+    Shell(String),
+    /// A request to whatever runs dockerd on the node.
+    Engine {
+        /// What it is asked to do.
+        #[serde(rename = "engine")]
+        action: EngineAction,
+        /// systemd, unless the node is seen to have another service manager.
+        #[serde(skip)]
+        service: EngineService,
+    },
+}
+
+impl Command {
+    /// As it is typed.
+    pub fn line(&self) -> String {
+        match self {
+            Self::Shell(line) => line.clone(),
+            Self::Engine { action, service } => service.command(*action),
+        }
+    }
+
+    /// The command of a table, after `fill` has put the values into its line.
+    pub fn filled(&self, fill: impl FnOnce(&str) -> String) -> Self {
+        match self {
+            Self::Shell(template) => Self::Shell(fill(template)),
+            Self::Engine { .. } => self.clone(),
+        }
+    }
+}
+
+impl From<String> for Command {
+    fn from(line: String) -> Self {
+        Self::Shell(line)
+    }
+}
+
+impl From<&str> for Command {
+    fn from(line: &str) -> Self {
+        Self::Shell(line.to_owned())
+    }
+}
+
+impl From<EngineAction> for Command {
+    fn from(action: EngineAction) -> Self {
+        Self::Engine { action, service: EngineService::default() }
+    }
+}

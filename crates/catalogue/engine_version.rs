@@ -1,0 +1,54 @@
+//! The version of an engine.
+
+use facts::Host;
+use facts::log::{Line, Log};
+use std::fmt;
+
+/// The version of an engine: `29.2.1`, `20.10.24+dfsg1`, `17.03.2-ce`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
+#[serde(try_from = "String")]
+pub struct EngineVersion(pub u16, pub u16, pub u16);
+
+impl EngineVersion {
+    /// Parses a version; `None` for one that does not begin with two numbers.
+    pub fn parse(text: &str) -> Option<Self> {
+        let mut numbers = text.split(|char: char| !char.is_ascii_digit()).map(|part| part.parse().ok());
+        Some(Self(numbers.next()??, numbers.next()??, numbers.next().flatten().unwrap_or(0)))
+    }
+
+    /// The version that the engine of a host answers with; where it does not answer, the one that it logged last.
+    pub fn of_host(host: &Host) -> Option<Self> {
+        match host.version.get() {
+            Ok(version) => Self::parse(&version.engine),
+            Err(_) => Self::of_log(host.log.get().ok()?),
+        }
+    }
+
+    /// The version that the engine logged when it last started.
+    pub fn of_log(log: &Log) -> Option<Self> {
+        let version = |line: &Line| {
+            let field = line.fields.get("version").filter(|_| line.message == "Docker daemon")?;
+            Self::parse(field)
+        };
+        log.lines.iter().rev().find_map(version)
+    }
+}
+
+impl TryFrom<String> for EngineVersion {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        Self::parse(&text).ok_or_else(|| format!("{text:?} is not the version of an engine"))
+    }
+}
+
+impl fmt::Display for EngineVersion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // Engines from 17.03 to 20.10 have a month of two digits.
+        if (17..=22).contains(&self.0) {
+            write!(f, "{}.{:02}.{}", self.0, self.1, self.2)
+        } else {
+            write!(f, "{}.{}.{}", self.0, self.1, self.2)
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Values as words of a command. Names come from the cluster, and operators paste what we print.
+
+use std::fmt::Write as _;
+
+/// One argument for a POSIX shell, in printable ASCII on one line, so that no terminal or report has to change it.
+pub fn shell_quote(text: &str) -> String {
+    let is_printable = |byte: u8| matches!(byte, b' '..=b'~');
+    if text.bytes().all(is_printable) {
+        return quote_word(text);
+    }
+    // A command substitution drops line breaks at the end. Only `$'\n'` can write those, which an old dash lacks.
+    let body = text.trim_end_matches('\n');
+    if body.len() < text.len() {
+        return format!("{}$'{}'", shell_quote(body), r"\n".repeat(text.len() - body.len()));
+    }
+    let mut escaped = String::new();
+    for byte in text.bytes() {
+        match byte {
+            b'\n' => escaped.push_str(r"\n"),
+            b'\\' => escaped.push_str(r"\\"),
+            // Between double quotes, an interactive bash may take `!` for its history.
+            _ if is_printable(byte) && byte != b'!' => escaped.push(byte.into()),
+            _ => _ = write!(escaped, r"\0{byte:03o}"),
+        }
+    }
+    format!("\"$(printf %b {})\"", quote_word(&escaped))
+}
+
+/// One word of a value that docker splits by itself, such as that of `--args`. It knows quotes and nothing else.
+pub fn quote_word(text: &str) -> String {
+    let is_plain = |char: char| char.is_ascii_alphanumeric() || "._-:/@%+=,".contains(char);
+    if !text.is_empty() && text.chars().all(is_plain) {
+        return text.to_owned();
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
+/// Words as one such value.
+pub fn shell_line<'a>(words: impl IntoIterator<Item = &'a String>) -> String {
+    words.into_iter().map(|word| quote_word(word)).collect::<Vec<_>>().join(" ")
+}
+
+/// One `key=value` of a comma list of docker, such as that of `--mount-add`. The list is a line of CSV.
+pub fn field(key: &str, value: &str) -> String {
+    match value.contains([',', '"', '\n']) {
+        true => format!("\"{key}={}\"", value.replace('"', "\"\"")),
+        false => format!("{key}={value}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{field, shell_quote};
+
+    #[test]
+    fn an_argument_with_shell_characters_is_quoted() {
+        assert_eq!(shell_quote("node-1.example.net"), "node-1.example.net");
+        assert_eq!(shell_quote("x; reboot"), "'x; reboot'");
+        assert_eq!(shell_quote("it's"), r"'it'\''s'");
+        assert_eq!(shell_quote("$(reboot)"), "'$(reboot)'");
+        assert_eq!(shell_quote(""), "''");
+    }
+
+    #[test]
+    fn a_comma_starts_no_further_field() {
+        assert_eq!(field("target", "/a,source=/\"b"), r#""target=/a,source=/""b""#);
+    }
+}

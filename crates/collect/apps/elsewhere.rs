@@ -1,0 +1,57 @@
+//! Tasks that crashed on other nodes. A manager gets their output from there through the swarm.
+
+use super::log;
+use crate::Session;
+use crate::engine_api::is_container_gone;
+use facts::TaskState;
+use facts::app::Exited;
+use facts::artifact;
+use facts::service::Task;
+use futures_util::future::join_all;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The most tasks whose output is read.
+const MOST: usize = 4;
+/// How often a service has to crash before the output of a task is read.
+const TIMES: usize = 2;
+/// The age of a crash in seconds up to which it counts.
+const RECENT_SECONDS: i64 = 900;
+/// A node that does not answer leaves the lines out.
+const LIMIT: Duration = Duration::from_millis(1500);
+
+/// The newest crashed task of each service that crashes again and again on other nodes; none on a worker.
+pub(super) async fn exited(session: &Session, here: &[Exited]) -> Vec<Exited> {
+    let tasks = session.fact::<artifact::Tasks>().await;
+    let (Ok(tasks), Ok(engine)) = (tasks.get(), session.engine().await) else { return Vec::new() };
+    let now = facts::Timestamp::now().as_second();
+    let is_recent = |task: &&Task| task.since.is_some_and(|since| now - since.as_second() < RECENT_SECONDS);
+    let mut crashed: BTreeMap<_, Vec<&Task>> = BTreeMap::new();
+    for task in tasks
+        .iter()
+        .filter(|task| task.state == TaskState::Failed && task.container.is_some())
+        .filter(is_recent)
+    {
+        if here.iter().all(|exited| exited.service != task.service) {
+            crashed.entry(&task.service).or_default().push(task);
+        }
+    }
+    let often = crashed.into_values().filter(|tasks| tasks.len() >= TIMES);
+    let newest = often.filter_map(|tasks| tasks.into_iter().max_by_key(|task| task.since));
+    let read = newest.take(MOST).map(|task| async move {
+        if is_container_gone(session, task).await {
+            return None;
+        }
+        let text = engine.task_log(task.id.as_str(), Some(log::LAST_READ), LIMIT).await.ok()?;
+        let text = session.mask_output_of(task, &text).await?;
+        Some(Exited {
+            name: format!("task {}", task.id),
+            task: task.id.clone(),
+            service: task.service.clone(),
+            exit_code: task.exit_code.unwrap_or_default(),
+            lines: log::last_of(&text),
+            ..Exited::default()
+        })
+    });
+    join_all(read).await.into_iter().flatten().collect()
+}

@@ -1,0 +1,153 @@
+//! Services without a running container on this node. A manager gets their output and their configs through the swarm.
+
+use super::directory::Directory;
+use super::files::{self, MAX_BYTES};
+use super::inspected::Mount;
+use super::loopback_ports;
+use super::output::{LAST_LINES, failures, is_readable};
+use crate::engine_api::is_container_gone;
+use crate::swarm_config::config;
+use crate::{Session, apart};
+use facts::connection::{
+    self, Client, Line, Proxy, add_failures, announced, errors, loopback_line, of_files,
+};
+use facts::service::{Service, Task};
+use facts::swarm::NodeState;
+use facts::{NodeId, TaskState, Timestamp, artifact};
+use futures_util::future::join_all;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::time::Duration;
+
+/// The most services that are read; those whose task is the newest come first.
+const MOST: usize = 32;
+
+/// The most configs of a service that are read.
+const MAX_CONFIGS: usize = 8;
+
+/// A node that takes longer leaves its task out.
+const LIMIT: Duration = Duration::from_millis(600);
+
+/// After how many seconds a running task stands for its service, and not the one that failed before it.
+const RECOVERED: i64 = 60;
+
+/// One task of each service that `here` does not name; none on a worker.
+pub(super) async fn clients(
+    session: &Session,
+    directory: &Directory,
+    here: &BTreeSet<String>,
+) -> Vec<Client> {
+    let others = directory.services().iter().filter(|it| !it.job && !here.contains(&it.name));
+    let others: BTreeMap<_, _> = others.map(|service| (&service.id, service)).collect();
+    if others.is_empty() {
+        return Vec::new();
+    }
+    let (tasks, nodes, info) = tokio::join!(
+        session.fact::<artifact::Tasks>(),
+        session.fact::<artifact::Nodes>(),
+        session.fact::<artifact::Info>()
+    );
+    let (Ok(tasks), Ok(nodes), Ok(info)) = (tasks.get(), nodes.get(), info.get()) else { return Vec::new() };
+    let ready: BTreeSet<&NodeId> =
+        nodes.iter().filter(|it| it.state == NodeState::Ready).map(|node| &node.id).collect();
+    let mut chosen: Vec<&Task> =
+        tasks.iter().filter(|task| task.node.as_ref().is_some_and(|node| ready.contains(node))).collect();
+    chosen.retain(|task| others.contains_key(&task.service) && rank(task, session.taken).is_some());
+    chosen.sort_by_key(|task| (&task.service, Reverse((rank(task, session.taken), task.since))));
+    chosen.dedup_by_key(|task| task.service.clone());
+    chosen.sort_by_key(|task| Reverse(task.since));
+    let read = chosen.into_iter().take(MOST).filter_map(|task| {
+        let is_here = task.node.as_ref() == Some(&info.swarm.node_id);
+        Some(client(session, directory, tasks, others.get(&task.service)?, task, is_here))
+    });
+    join_all(read).await.into_iter().flatten().collect()
+}
+
+/// How well the output of a task shows the state of its service; `None` where it does not.
+fn rank(task: &Task, now: Timestamp) -> Option<u8> {
+    let age = now.duration_since(task.since?).as_secs();
+    match task.state {
+        TaskState::Running if task.desired == TaskState::Running => Some(if age > RECOVERED { 2 } else { 0 }),
+        TaskState::Failed if age <= RECOVERED && task.container.is_some() => Some(1),
+        _ => None,
+    }
+}
+
+async fn client(
+    session: &Session,
+    directory: &Directory,
+    tasks: &[Task],
+    service: &Service,
+    task: &Task,
+    is_here: bool,
+) -> Option<Client> {
+    if !service.log_driver.as_deref().is_none_or(is_readable) || is_container_gone(session, task).await {
+        return None;
+    }
+    let output =
+        session.engine().await.ok()?.timed_task_log(task.id.as_str(), LAST_LINES, LIMIT).await.ok()?;
+    let output = session.mask_output_of(task, &output).await?;
+    let env = service.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    let mut client = Client {
+        container: task.container.clone()?,
+        name: format!("task {}", task.id),
+        service: service.name.clone(),
+        elsewhere: Some(task.id.clone()),
+        dependencies: connection::of_settings(env, service.command.iter().chain(&service.args)),
+        announced: announced(Line::all(&output)),
+        ..Client::default()
+    };
+    if task.state == TaskState::Running {
+        (client.repeated, client.errors) = errors(Line::all(&output), session.taken);
+    }
+    let local = loopback_ports(&client.announced);
+    let fails = failures(&output, session.taken).next().is_some();
+    let is_wanted =
+        |path: &str| fails || !local.is_empty() || Proxy::of_path(path).is_some() || path.contains("traefik");
+    let configs = service.configs.iter().filter(|it| is_wanted(&it.path)).take(MAX_CONFIGS);
+    let mut texts: Vec<_> =
+        join_all(configs.map(|it| config(session, it))).await.into_iter().flatten().collect();
+    let binds = service.mounts.iter().filter(|it| is_here && it.kind == "bind" && is_wanted(&it.target));
+    let binds: Vec<_> = binds
+        .map(|it| Mount {
+            r#type: it.kind.clone(),
+            source: it.source.clone(),
+            destination: it.target.clone(),
+        })
+        .collect();
+    let paths: Vec<_> = binds.iter().map(|it| (it.source.clone(), it.destination.clone())).collect();
+    if !paths.is_empty() {
+        texts.extend(apart(move || Ok(paths.into_iter().filter_map(bound).collect::<Vec<_>>())).await.ok()?);
+    }
+    let read = |path: &str| texts.iter().find(|(own, _)| own == path).map(|(_, text)| text.clone());
+    client.traefik =
+        files::traefik(&service.image, &service.args, |name| service.env.get(name).cloned(), read);
+    let proxy = texts.iter().find_map(|(path, _)| Proxy::of_path(path));
+    client
+        .dependencies
+        .extend(proxy.map_or_else(|| of_files(&texts), |it| connection::upstreams(it, &texts)));
+    client.loopback = loopback_line(&texts, &local).filter(|_| !local.is_empty());
+    files::add_sources(&mut client, &binds);
+    add_failures(&mut client.dependencies, failures(&output, session.taken), |host| {
+        let called = directory.services().iter().filter(|it| it.is_called(host.trim_start_matches("tasks.")));
+        let of_tasks = |service: &Service| {
+            let own = tasks
+                .iter()
+                .filter(|it| it.service == service.id)
+                .flat_map(|it| it.addresses.iter().copied());
+            own.chain(service.vips.iter().map(|(_, vip)| *vip)).collect::<Vec<_>>()
+        };
+        called.flat_map(of_tasks).collect()
+    });
+    // What only looks like a host may be a secret.
+    client.dependencies.retain(|it| it.failure.is_some() || it.is_polled() || directory.knows(&it.host, &[]));
+    Some(client)
+}
+
+/// The path and the text of a file of this node that a container had mounted.
+fn bound((source, target): (String, String)) -> Option<(String, String)> {
+    let is_small = |it: &std::fs::Metadata| it.is_file() && it.len() <= MAX_BYTES as u64;
+    Path::new(&source).metadata().ok().filter(is_small)?;
+    Some((target, std::fs::read_to_string(source).ok()?))
+}

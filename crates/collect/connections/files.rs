@@ -1,0 +1,137 @@
+//! The files of a container that may name what it connects to.
+
+use super::inspected::{Inspected, Mount};
+use crate::netns::Process;
+use facts::connection::{
+    AnonymousVolume, Client, Dependency, Origin, PROXY_FILES, Proxy, includes, is_settings_file,
+    traefik_files, traefik_options, traefik_routes,
+};
+use std::collections::BTreeSet;
+use std::path::Path;
+
+/// The most files of a container that are read, and the most names in a folder.
+const MAX_FILES: usize = 128;
+
+/// The largest file of settings, in bytes.
+pub(super) const MAX_BYTES: usize = 128 << 10;
+
+/// The files by which PostgreSQL, MySQL and MongoDB know their folders.
+const OF_DATABASES: [&str; 3] = ["PG_VERSION", "ibdata1", "WiredTiger"];
+
+/// An anonymous volume with files that were meant to be kept: it covers a part of a mount, or a database has its data in it
+/// although the specification asks for a volume.
+pub(super) fn anonymous_volume(process: &Process, inspected: &Inspected) -> Option<AnonymousVolume> {
+    let asked = || inspected.host_config.mounts.iter().flatten();
+    let asking = |mount: &Mount| asked().find(|it| Path::new(&it.target) == Path::new(&mount.destination));
+    let is_named = |mount: &&Mount| asking(mount).is_some_and(|it| !it.source.is_empty());
+    let mounts = || inspected.mounts.iter().flatten();
+    let volumes = || mounts().filter(|it| it.r#type == "volume");
+    volumes().filter(|it| !is_named(it)).find_map(|volume| {
+        let path = Path::new(&volume.destination);
+        let above = mounts()
+            .filter(is_named)
+            .find(|it| path.starts_with(&it.destination) && asking(volume).is_none());
+        let is_wanted = asking(volume).is_some() || volumes().any(|it| is_named(&it));
+        let files = process.list(path, MAX_FILES);
+        let is_database = is_wanted && files.iter().any(|it| OF_DATABASES.contains(&it.as_str()));
+        (is_database || above.is_some() && !files.is_empty()).then(|| AnonymousVolume {
+            path: volume.destination.clone(),
+            source: volume.source.clone(),
+            inside: above.map(|it| it.destination.clone()),
+        })
+    })
+}
+
+/// The upstream servers of the proxy in the container.
+pub(super) fn upstreams(process: &Process) -> Vec<Dependency> {
+    let mut found = Vec::new();
+    for (proxy, main) in PROXY_FILES {
+        let folder = Path::new(main).parent().unwrap_or(Path::new("/"));
+        let (mut files, mut waiting) = (Vec::new(), vec![main.to_owned()]);
+        let mut seen = BTreeSet::new();
+        while let Some(path) = waiting.pop().filter(|_| seen.len() < MAX_FILES) {
+            let content = seen.insert(path.clone()).then(|| process.file(path.trim_start_matches('/')));
+            let Some(Ok(Some(content))) = content else { continue };
+            let text = String::from_utf8_lossy(&content).into_owned();
+            waiting.extend(
+                includes(proxy, &text).into_iter().flat_map(|it| matching(process, &folder.join(it))),
+            );
+            files.push((path, text));
+        }
+        found.extend(facts::connection::upstreams(proxy, &files));
+    }
+    found
+}
+
+/// The servers in the files of a Traefik with these options.
+pub(super) fn traefik_upstreams(process: &Process, options: &[String]) -> Vec<Dependency> {
+    let paths =
+        traefik_routes(options).map(|it| matching(process, &Path::new("/").join(it))).unwrap_or_default();
+    let files: Vec<_> =
+        paths.into_iter().filter_map(|path| text(process, &path).map(|it| (path, it))).collect();
+    facts::connection::upstreams(Proxy::Traefik, &files)
+}
+
+/// The files of the container that a path with wildcards in its last part stands for.
+fn matching(process: &Process, pattern: &Path) -> Vec<String> {
+    let name = pattern.file_name().and_then(|name| glob::Pattern::new(name.to_str()?).ok());
+    let Some((folder, name)) = pattern.parent().zip(name) else { return Vec::new() };
+    let names = process.list(folder, MAX_FILES).into_iter().filter(|it| name.matches(it));
+    names.map(|name| folder.join(name).display().to_string()).collect()
+}
+
+/// The static configuration of a Traefik in a file. `read` gives the text at a path.
+pub(super) fn traefik(
+    image: &str,
+    args: &[String],
+    variable: impl Fn(&str) -> Option<String>,
+    read: impl Fn(&str) -> Option<String>,
+) -> Option<(String, Vec<String>)> {
+    let paths = (facts::service::base_name(image) == "traefik").then(|| traefik_files(args, variable))?;
+    paths.into_iter().find_map(|path| read(&path).map(|text| (path.clone(), traefik_options(&path, &text))))
+}
+
+/// The names of its secrets that are one line and a line break.
+pub(super) fn with_line_break(process: &Process) -> Vec<String> {
+    let has_break = |name: &String| {
+        text(process, &format!("/run/secrets/{name}"))
+            .is_some_and(|it| it.ends_with('\n') && it.lines().count() == 1)
+    };
+    process.list(Path::new("/run/secrets"), MAX_FILES).into_iter().filter(has_break).collect()
+}
+
+/// A small text file of the container.
+pub(super) fn text(process: &Process, path: &str) -> Option<String> {
+    let content = process.file(path.trim_start_matches('/')).ok()??;
+    String::from_utf8(content).ok().filter(|text| text.len() <= MAX_BYTES)
+}
+
+/// The paths and texts of the files that the command names, that are mounted, or that are in a mounted folder.
+pub(super) fn settings(process: &Process, args: &[String], working_dir: &str) -> Vec<(String, String)> {
+    let words = args.iter().flat_map(|arg| arg.split([' ', '='])).filter(|word| is_settings_file(word));
+    let named = words.map(|word| Path::new("/").join(working_dir).join(word).display().to_string());
+    let mounted = process.local_mounts().into_iter().flat_map(|(point, _)| {
+        let inside =
+            process.list(Path::new(&point), MAX_FILES).into_iter().filter(|name| is_settings_file(name));
+        inside.map(|name| format!("{point}/{name}")).chain([point.clone()]).collect::<Vec<_>>()
+    });
+    let mut seen = BTreeSet::new();
+    let read = |path: String| text(process, &path).map(|text| (path, text));
+    named.chain(mounted).filter(|path| seen.insert(path.clone())).take(MAX_FILES).filter_map(read).collect()
+}
+
+/// Notes for each line of a file where the node has that file.
+pub(super) fn add_sources(client: &mut Client, mounts: &[Mount]) {
+    let of_dependencies =
+        client.dependencies.iter_mut().filter_map(|dependency| match &mut dependency.origin {
+            Origin::File { at, .. } => Some(at),
+            _ => None,
+        });
+    for at in of_dependencies.chain(&mut client.loopback) {
+        let above = mounts.iter().filter(|mount| Path::new(&at.path).starts_with(&mount.destination));
+        let mount = above.max_by_key(|mount| mount.destination.len());
+        let on_node =
+            |mount: &Mount| Some(format!("{}{}", mount.source, at.path.strip_prefix(&mount.destination)?));
+        at.source = mount.filter(|it| ["bind", "volume"].contains(&it.r#type.as_str())).and_then(on_node);
+    }
+}

@@ -1,0 +1,70 @@
+//! One GET to one address. It asks no DNS server, follows no redirect, carries no credentials and keeps no body.
+
+use crate::{millis, tls};
+use facts::Why;
+use facts::connection::request::{Exchange, Reply, Url};
+use reqwest::header::HOST;
+use reqwest::{Client, Response};
+use std::error::Error;
+use std::io::{self, ErrorKind};
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
+
+/// The most bytes of a body that are read. That many have shown that full-size packets pass.
+const MAX_BODY_BYTES: usize = 1 << 20;
+
+/// Sends the request for `url` to `addr`, over TLS if `tls` says so.
+pub(super) async fn get(url: &Url, addr: SocketAddr, tls: bool, limit: Duration) -> Result<Exchange, Why> {
+    let not_sent = |error: &dyn Error| Why::Unreachable { what: format!("set up the request: {error}") };
+    let (config, chain) = tls::recording().map_err(|error| not_sent(&error))?;
+    let client = Client::builder()
+        .tls_backend_preconfigured(config)
+        .no_proxy()
+        .redirect(reqwest::redirect::Policy::none())
+        .user_agent(concat!("swarm-doctor/", env!("CARGO_PKG_VERSION")))
+        .resolve(&url.host, addr)
+        .connect_timeout(limit / 2)
+        .timeout(limit)
+        .build()
+        .map_err(|error| not_sent(&error))?;
+    // Only a name is looked up in the table above. An address in the URL need not be one of this swarm.
+    let host = if url.host.parse::<IpAddr>().is_ok() { addr.ip().to_string() } else { url.host.clone() };
+    let dialled = Url { tls, host, port: addr.port(), path: url.path.clone() };
+    let request = client.get(dialled.to_string()).header(HOST, url.authority()).build();
+    let request = request.map_err(|error| not_sent(&error.without_url()))?;
+    let began = Instant::now();
+    let reply = match client.execute(request).await {
+        Ok(response) => read_to_end(response).await,
+        Err(error) => failure(&error, tls),
+    };
+    let took_ms = millis(began.elapsed());
+    Ok(Exchange { addr, certificate: chain.judged(&url.host), reply, took_ms })
+}
+
+async fn read_to_end(mut response: Response) -> Reply {
+    let (status, has_length) = (response.status().as_u16(), response.content_length().is_some());
+    let mut read = 0;
+    // The page that explains an error adds nothing to its status.
+    while status < 400 && read < MAX_BODY_BYTES {
+        match response.chunk().await {
+            Ok(Some(chunk)) => read += chunk.len(),
+            Ok(None) => break,
+            Err(error) if error.is_timeout() && !has_length => return Reply::Unfinished(status),
+            Err(_) => return Reply::Cut(status),
+        }
+    }
+    Reply::Status(status)
+}
+
+fn failure(error: &reqwest::Error, tls: bool) -> Reply {
+    if !error.is_connect() {
+        return if error.is_timeout() { Reply::Silent } else { Reply::NotHttp };
+    }
+    let causes = std::iter::successors(error.source(), |cause| (*cause).source());
+    let mut of_system = causes.filter_map(|cause| cause.downcast_ref::<io::Error>());
+    match of_system.find(|cause| cause.raw_os_error().is_some()).map(io::Error::kind) {
+        Some(ErrorKind::ConnectionRefused) => Reply::Refused,
+        None | Some(ErrorKind::ConnectionReset) if tls && !error.is_timeout() => Reply::NoHandshake,
+        _ => Reply::Unreachable,
+    }
+}

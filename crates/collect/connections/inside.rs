@@ -1,0 +1,145 @@
+//! Reads and probes inside one container. The thread that does this must end afterwards: it stays in the namespace.
+
+use super::directory::Directory;
+use crate::netns::{Process, ask};
+use crate::probe::tcp;
+use crate::{sockets, why};
+use facts::Why;
+use facts::connection::{Client, Dependency, Error, Failure, Origin, Probe};
+use facts::container::{Attachment, Connect, HostsFile};
+use facts::host::Listener;
+use futures_util::future::join_all;
+use std::collections::BTreeSet;
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::time::{Duration, Instant};
+
+/// The most dependencies of a container that are probed, those with a failure first.
+const MAX_PROBES: usize = 32;
+/// The most addresses of a name, and the most tasks behind it, that are probed.
+const MAX_ADDRESSES: usize = 4;
+/// Timeout of one connection.
+const TIMEOUT: Duration = Duration::from_millis(600);
+
+/// The addresses that did not answer a SYN of the container for a second or more, from `/proc/PID/net/tcp`.
+fn unanswered(table: &str) -> BTreeSet<SocketAddr> {
+    const SYN_SENT: &str = "02";
+    let waits = |line: &str| {
+        let [_, _, remote, SYN_SENT, _, _, repeated, ..] = line.split_whitespace().collect::<Vec<_>>()[..]
+        else {
+            return None;
+        };
+        let (addr, port) = remote.split_once(':').filter(|_| repeated != "00000000")?;
+        let addr = Ipv4Addr::from(u32::from_str_radix(addr, 16).ok()?.to_ne_bytes());
+        Some(SocketAddr::from((addr, u16::from_str_radix(port, 16).ok()?)))
+    };
+    table.lines().filter_map(waits).collect()
+}
+
+/// A file of the container; empty where it cannot be read.
+pub(super) fn text(process: &Process, path: &str) -> String {
+    String::from_utf8_lossy(&process.file(path).ok().flatten().unwrap_or_default()).into_owned()
+}
+
+/// The listening sockets of the container.
+pub(super) fn listeners(process: &Process) -> Result<Vec<Listener>, Why> {
+    process.enter()?;
+    sockets::listeners_of(process.pid()).map_err(|error| why(&error, "list the sockets of the container"))
+}
+
+/// The addresses at which a program of the container may have tried a host.
+pub(super) fn addresses(
+    host: &str,
+    hosts: &HostsFile,
+    directory: &Directory,
+    own: &[Attachment],
+) -> Vec<IpAddr> {
+    let fixed = hosts.lines_for(host).map(|line| line.addr).filter(|addr| !addr.is_loopback());
+    fixed.chain(directory.addresses(host, own)).collect()
+}
+
+/// Resolves the dependencies of the client and connects to them, as its program would.
+pub(super) fn probe(
+    process: &Process,
+    client: &mut Client,
+    hosts: &HostsFile,
+    directory: &Directory,
+) -> Result<(), Why> {
+    let Client { dependencies, attachments, .. } = client;
+    let addresses = |host: &str| addresses(host, hosts, directory, attachments);
+    for addr in unanswered(&process.tcp_table()).into_iter().take(MAX_ADDRESSES) {
+        let failure = Failure::new(Error::Unanswered, format!("a socket in SYN_SENT to {addr}"));
+        let is_it = |it: &&mut Dependency| {
+            it.port == Some(addr.port())
+                && (it.host == addr.ip().to_string() || addresses(&it.host).contains(&addr.ip()))
+        };
+        match dependencies.iter_mut().find(is_it) {
+            Some(known) => drop(known.failure.get_or_insert(failure)),
+            None => dependencies.push(Dependency {
+                failure: Some(failure),
+                ..Dependency::new(&addr.ip().to_string(), Some(addr.port()), Origin::Socket)
+            }),
+        }
+    }
+    let is_tried = |it: &Dependency| it.failure.is_some() || it.origin == Origin::Asked || it.is_polled();
+    dependencies.sort_by_key(|it| (it.origin != Origin::Asked, !is_tried(it)));
+    // What only looks like a host may be a secret, such as `admin:1234`.
+    dependencies.retain(|it| is_tried(it) || directory.knows(&it.host, attachments));
+    let is_probed = |it: &&mut Dependency| is_tried(it) || !directory.tasks(&it.host, attachments).is_empty();
+    let mut probed: Vec<&mut Dependency> =
+        dependencies.iter_mut().filter(is_probed).take(MAX_PROBES).collect();
+    if probed.is_empty() {
+        return Ok(());
+    }
+    let has_embedded_dns = text(process, "etc/resolv.conf").contains("127.0.0.11");
+    process.enter()?;
+    let failed = |error: io::Error| why(&error, "probe from the network namespace");
+    let fixed = |host: &str| match host.parse() {
+        Ok(addr) => vec![addr],
+        Err(_) => hosts.lines_for(host).map(|line| line.addr).collect::<Vec<IpAddr>>(),
+    };
+    let names: BTreeSet<String> =
+        probed.iter().map(|it| it.host.clone()).filter(|host| fixed(host).is_empty()).collect();
+    let answers = if has_embedded_dns { ask(&Vec::from_iter(names)).map_err(failed)? } else { Vec::new() };
+    let one = async |dependency: &mut &mut Dependency| {
+        let answer =
+            answers.iter().find(|answer| answer.name == dependency.host).map(|answer| answer.result.clone());
+        // Other DNS servers are not asked, and know no service.
+        let Some(resolved) = Some(fixed(&dependency.host)).filter(|it| !it.is_empty()).map(Ok).or(answer)
+        else {
+            return;
+        };
+        let own = resolved.iter().flatten().copied().take(MAX_ADDRESSES);
+        let tasks = directory.tasks(&dependency.host, attachments).into_iter().take(MAX_ADDRESSES);
+        let addrs: BTreeSet<IpAddr> = own.chain(tasks).collect();
+        let targets = addrs.into_iter().filter_map(|addr| Some(SocketAddr::new(addr, dependency.port?)));
+        let from_hosts_file = hosts.lines_for(&dependency.host).next().is_some();
+        dependency.probe =
+            Some(Probe { connects: join_all(targets.map(connect)).await, resolved, from_hosts_file });
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
+    runtime.block_on(join_all(probed.iter_mut().map(one)));
+    // A socket may have been opened during the probes.
+    client.listeners = listeners(process)?;
+    Ok(())
+}
+
+async fn connect(target: SocketAddr) -> Connect {
+    let began = Instant::now();
+    let outcome = tcp::connect_despite_loss(target, TIMEOUT).await;
+    let took_us = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
+    Connect { addr: target.ip(), port: target.port(), outcome, took_us }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    #[cfg(target_endian = "little")]
+    fn only_a_syn_that_was_repeated_counts() {
+        let table = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt\n\
+            0: 0501000A:A001 0201000A:1538 02 00000001:00000000 01:00000120 00000002 0\n\
+            1: 0501000A:A002 0301000A:0050 02 00000001:00000000 01:00000020 00000000 0\n\
+            2: 0501000A:A003 0401000A:0050 01 00000001:00000000 01:00000020 00000003 0\n";
+        assert_eq!(super::unanswered(table), ["10.0.1.2:5432".parse().unwrap()].into());
+    }
+}

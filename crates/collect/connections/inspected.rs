@@ -1,0 +1,110 @@
+//! What the engine says about a container and its image.
+
+use crate::Session;
+use facts::connection::Client;
+use facts::{Need, Timestamp, Why, artifact};
+use serde::Deserialize;
+use std::collections::BTreeMap;
+
+/// A container as the engine inspects it.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct Inspected {
+    pub(super) args: Option<Vec<String>>,
+    pub(super) state: State,
+    pub(super) config: Config,
+    pub(super) host_config: HostConfig,
+    pub(super) mounts: Option<Vec<Mount>>,
+    pub(super) network_settings: NetworkSettings,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct State {
+    pub(super) pid: u32,
+    pub(super) started_at: Option<Timestamp>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct Config {
+    pub(super) image: String,
+    pub(super) env: Option<Vec<String>>,
+    pub(super) working_dir: String,
+}
+
+impl Config {
+    pub(super) fn variable(&self, name: &str) -> Option<String> {
+        self.env
+            .iter()
+            .flatten()
+            .find_map(|entry| Some(entry.strip_prefix(name)?.strip_prefix('=')?.to_owned()))
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct HostConfig {
+    pub(super) log_config: LogConfig,
+    pub(super) mounts: Option<Vec<AskedMount>>,
+}
+
+/// A mount of the specification.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct AskedMount {
+    pub(super) source: String,
+    pub(super) target: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct LogConfig {
+    pub(super) r#type: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct NetworkSettings {
+    pub(super) networks: Option<BTreeMap<String, Endpoint>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Endpoint {
+    #[serde(rename = "NetworkID")]
+    pub(super) network: String,
+    #[serde(rename = "IPAddress")]
+    pub(super) addr: String,
+}
+
+/// A mount as the engine inspects it.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct Mount {
+    pub(super) r#type: String,
+    pub(super) source: String,
+    pub(super) destination: String,
+}
+
+/// What the run knows of a task's container already, else the engine's answer. That of a plain container is not stored.
+pub(super) async fn inspected(session: &Session, client: &Client) -> Result<Inspected, Why> {
+    use artifact::Artifact as _;
+    let path = artifact::member(artifact::Containers::PATH, client.container.as_str());
+    let known = session.artifacts(Need::Containers).await.iter().find(|it| it.entry.artifact == path);
+    match known.and_then(|it| serde_json::from_slice(it.content.as_deref()?).ok()) {
+        Some(inspected) => Ok(inspected),
+        None => session.inspect_as(client.container.as_str()).await,
+    }
+}
+
+pub(super) fn is_image_id(image: &str) -> bool {
+    let digits = image.trim_start_matches("sha256:");
+    digits.len() >= 12 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// The name, if it has no digest and this node has an image with it.
+pub(super) async fn existing_tag(session: &Session, image: &str) -> Option<String> {
+    let path = (!image.contains('@') && !is_image_id(image)).then(|| format!("/images/{image}/json"))?;
+    session.engine().await.ok()?.read::<serde::de::IgnoredAny>(&path).await.ok().map(|_| image.to_owned())
+}

@@ -1,0 +1,53 @@
+//! What the containers wrote.
+
+use super::inspected::Inspected;
+use crate::Session;
+use facts::Timestamp;
+use facts::connection::{Client, FAILED_WITHIN, Line, errors};
+use std::time::Duration;
+
+/// How many of the last lines of a container are read.
+pub(super) const LAST_LINES: u32 = 60;
+
+/// For how many seconds a container counts as starting.
+pub(super) const START_SECONDS: i64 = 20;
+
+/// After how many seconds without a line a program no longer counts as busy with its start.
+const SILENT: i64 = 20;
+
+/// What a container wrote at its start, and its last lines. The start is read only where it repeats an error, which may have begun
+/// there.
+pub(super) async fn output(
+    session: &Session,
+    client: &Client,
+    inspected: &Inspected,
+) -> Option<(String, String)> {
+    const LIMIT: Duration = Duration::from_secs(1);
+    let engine =
+        session.engine().await.ok().filter(|_| is_readable(&inspected.host_config.log_config.r#type))?;
+    let last = engine.timed_log(client.container.as_str(), LAST_LINES, LIMIT).await.ok()?;
+    let (repeated, _) = errors(Line::all(&last), session.taken);
+    let end =
+        inspected.state.started_at.filter(|_| !repeated.is_empty()).map(|at| at.as_second() + START_SECONDS);
+    let Some(end) =
+        end.map(|end| Line::all(&last).find_map(|line| line.at).map_or(end, |at| at.as_second().min(end)))
+    else {
+        return Some((String::new(), last));
+    };
+    Some((engine.timed_log_until(client.container.as_str(), end, LIMIT).await.unwrap_or_default(), last))
+}
+
+/// Whether the engine reads the output back from this log driver. A request to another one would leave an error in its log.
+pub(super) fn is_readable(driver: &str) -> bool {
+    ["json-file", "local", "journald"].contains(&driver)
+}
+
+/// When the last line was written, unless that was a moment ago.
+pub(super) fn ended(output: &str, now: Timestamp) -> Option<Timestamp> {
+    Line::all(output).next_back().filter(|line| !line.is_within(SILENT, now))?.at
+}
+
+/// The recent lines about failed connections, the newest first.
+pub(super) fn failures(output: &str, now: Timestamp) -> impl Iterator<Item = Line<'_>> {
+    Line::all(output).rev().filter(move |line| line.is_within(FAILED_WITHIN, now) && line.is_failure())
+}

@@ -1,0 +1,225 @@
+//! Sends the request of `why URL` to the published port and, if it fails there, to each backend from inside the proxy.
+//!
+//! Each address is that of a node or a task of this swarm. The host in the URL is never resolved.
+
+use super::directory::Directory;
+use super::files;
+use super::get::get;
+use super::inspected::inspected;
+use crate::netns::Process;
+use crate::{Artifact, Place, Session, apart, why};
+use facts::connection::request::{Backend, Request, Url};
+use facts::connection::{Client, Dependency, Origin, Proxy};
+use facts::container::Container;
+use facts::host::Protocol;
+use facts::service::PublishedPort;
+use facts::swarm::{Node, NodeState};
+use facts::{Need, NodeName, Snapshot, TaskState, Why, artifact};
+use futures_util::future::join_all;
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+/// How long the published port may take to answer.
+const FRONT_LIMIT: Duration = Duration::from_secs(10);
+/// How long a backend may take.
+const BACKEND_LIMIT: Duration = Duration::from_secs(4);
+/// How much longer the collection takes at most because of a request.
+pub(crate) const LIMIT: Duration = FRONT_LIMIT.saturating_add(BACKEND_LIMIT);
+const MAX_BACKENDS: usize = 8;
+const MAX_TASKS: usize = 4;
+/// In a larger swarm, a worker sends the request only if it runs the service. Otherwise `--all-nodes` would flood the site.
+const MAX_SENDING_PEERS: usize = 4;
+/// A proxy may pass plain TCP to these ports of databases and brokers, which log a GET as an attack.
+const NOT_HTTP_PORTS: [u16; 8] = [22, 1883, 3306, 5432, 5672, 6379, 11211, 27017];
+const TLS_PORTS: [u16; 3] = [443, 8443, 9443];
+
+pub(crate) async fn request(session: &Session) -> Vec<Artifact> {
+    let place = Place::of::<artifact::Request>("the request that was sent");
+    match sent(session).await {
+        None => Vec::new(),
+        Some(Ok(request)) => vec![place.kept_as_json(request)],
+        Some(Err(why)) => vec![place.missed(why.clone())],
+    }
+}
+
+/// The request, which is sent at the first call; `None` where the user asks for none.
+pub(super) async fn sent(session: &Session) -> Option<&Result<Request, Why>> {
+    let url = session.options.request.as_ref()?;
+    Some(session.request.get_or_init(|| send(session, url)).await)
+}
+
+async fn send(session: &Session, url: &Url) -> Result<Request, Why> {
+    if let Some(why) = session.elsewhere() {
+        return Err(why);
+    }
+    let needs = [
+        Need::Info,
+        Need::Nodes,
+        Need::Services,
+        Need::Tasks,
+        Need::Networks,
+        Need::Containers,
+        Need::Interfaces,
+        Need::Sockets,
+    ];
+    let snapshot = Snapshot::of(&session.partial(&needs).await);
+    let entrance = Entrance::find(url, &snapshot, session.peers().await)?;
+    let front = get(url, SocketAddr::new(entrance.addr, url.port), url.tls, FRONT_LIMIT).await?;
+    let mut backends = Vec::new();
+    if let Some(proxy) = entrance.container.filter(|_| !front.succeeded() || front.is_slow()) {
+        // Without root the proxy cannot be entered, and the answer of the published port still counts.
+        backends = ask_backends(session, url, proxy).await.unwrap_or_default();
+    }
+    let Entrance { other_node, service, .. } = entrance;
+    Ok(Request { digest: os::sha256::of(url.to_string()), other_node, service, front, backends })
+}
+
+/// Where the request enters the swarm.
+struct Entrance<'a> {
+    addr: IpAddr,
+    other_node: Option<NodeName>,
+    service: Option<String>,
+    /// A container of that service on this node.
+    container: Option<&'a Container>,
+}
+
+impl<'a> Entrance<'a> {
+    fn find(url: &Url, snapshot: &'a Snapshot, peers: &[facts::link::Peer]) -> Result<Self, Why> {
+        let not_here = |reason: &str| Why::NotApplicable { reason: reason.to_owned() };
+        let host = snapshot.hosts.first().ok_or_else(|| not_here("no node was examined"))?;
+        let own = &host.info.get().map_err(|gap| gap.why)?.swarm;
+        let is_asked =
+            |port: &&PublishedPort| port.published == url.port && port.protocol == Some(Protocol::Tcp);
+        let mut services = snapshot.services.items().iter();
+        let listed = services.find_map(|service| Some((service, service.ports.iter().find(is_asked)?)));
+        // A worker knows the ports of the routing mesh, and those of its own tasks.
+        let containers = host.containers.items();
+        let mut of_mesh = host.networks.items().iter().flat_map(|network| &network.ports);
+        let in_mesh = of_mesh.find(|port| port.published == url.port).map(|port| &port.service);
+        let of_task = containers.iter().find(|container| container.ports.iter().any(|port| is_asked(&port)));
+        let service =
+            listed.map(|(service, _)| &service.name).or(in_mesh).or(of_task.map(|task| &task.service_name));
+        let container = containers.iter().find(|container| Some(&container.service_name) == service);
+        if !own.control_available && container.is_none() && peers.len() > MAX_SENDING_PEERS {
+            return Err(not_here("this worker runs no task behind that port"));
+        }
+        let at = |addr, other_node| Ok(Self { addr, other_node, service: service.cloned(), container });
+
+        // The user may ask about one node.
+        let named = if url.host == "localhost" {
+            Some([127, 0, 0, 1].into())
+        } else {
+            url.host.parse::<IpAddr>().ok()
+        };
+        if let Some(addr) = named {
+            if addr.is_loopback() || host.interfaces.items().iter().any(|interface| interface.holds(addr)) {
+                return at(addr, None);
+            }
+            let listed = snapshot
+                .nodes
+                .items()
+                .iter()
+                .find(|node| node.addr == Some(addr))
+                .map(|node| node.name.clone());
+            let known = || peers.iter().find(|peer| peer.addr == addr).map(|peer| NodeName(peer.label()));
+            if let Some(name) = listed.or_else(known) {
+                return at(addr, Some(name));
+            }
+        }
+        // Only a request to another node passes a firewall and the address translation, as that of a client does.
+        if let Some((service, port)) = listed {
+            let running = snapshot
+                .tasks
+                .items()
+                .iter()
+                .filter(|task| task.service == service.id && task.state == TaskState::Running);
+            let with_task: BTreeSet<_> = running.filter_map(|task| task.node.as_ref()).collect();
+            let serves = |node: &&Node| {
+                node.id != own.node_id
+                    && node.state == NodeState::Ready
+                    && (port.ingress || with_task.contains(&node.id))
+            };
+            for node in snapshot.nodes.items().iter().filter(serves) {
+                if let Some(addr) = node.addr.filter(|addr| !addr.is_unspecified() && !addr.is_loopback()) {
+                    return at(addr, Some(node.name.clone()));
+                }
+            }
+        }
+        let is_held = host
+            .listeners
+            .items()
+            .iter()
+            .any(|socket| socket.port == url.port && socket.protocol == Protocol::Tcp);
+        match own.node_addr.filter(|_| service.is_some() || is_held) {
+            Some(addr) => at(addr, None),
+            None => Err(not_here("this node knows of nothing that has that port")),
+        }
+    }
+}
+
+async fn ask_backends(session: &Session, url: &Url, proxy: &Container) -> Result<Vec<Backend>, Why> {
+    let client =
+        Client { container: proxy.id.clone(), service: proxy.service_name.clone(), ..Client::default() };
+    let inspected = inspected(session, &client).await?;
+    let (directory, url, proxy) = (Directory::of(session).await, url.clone(), proxy.clone());
+    apart(move || {
+        let process = Process::open(&proxy)?;
+        let mut upstreams = directory.routes_of(&inspected.config.image, &client);
+        upstreams.extend(files::upstreams(&process));
+        let (args, variable) =
+            (inspected.args.as_deref().unwrap_or_default(), |name: &str| inspected.config.variable(name));
+        let traefik =
+            files::traefik(&inspected.config.image, args, variable, |path| files::text(&process, path));
+        upstreams.extend(files::traefik_upstreams(
+            &process,
+            traefik.as_ref().map_or(args, |(_, options)| options),
+        ));
+        process.enter()?;
+        let ask = async |(host, port): (&str, u16)| {
+            let addrs = directory.tasks(host, &proxy.attachments).into_iter().take(MAX_TASKS);
+            let asked = addrs
+                .map(|addr| get(&url, SocketAddr::new(addr, port), TLS_PORTS.contains(&port), BACKEND_LIMIT));
+            Backend {
+                host: host.to_owned(),
+                port,
+                tasks: join_all(asked).await.into_iter().flatten().collect(),
+            }
+        };
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.map_err(|error| why(&error, "ask the backends"))?;
+        Ok(runtime.block_on(join_all(
+            candidates(&upstreams, &url, &directory).into_iter().take(MAX_BACKENDS).map(ask),
+        )))
+    })
+    .await
+}
+
+/// The upstream servers that may serve the host: those whose settings name it, or else those that name no host.
+fn candidates<'a>(upstreams: &'a [Dependency], url: &Url, directory: &Directory) -> BTreeSet<(&'a str, u16)> {
+    let is_host = |site: &str| {
+        site.eq_ignore_ascii_case(&url.host)
+            || site.strip_prefix('*').is_some_and(|domain| url.host.ends_with(domain))
+    };
+    let (mut of_host, mut of_any) = (BTreeSet::new(), BTreeSet::new());
+    for upstream in upstreams {
+        let Some(port) = upstream.port.filter(|port| !NOT_HTTP_PORTS.contains(port)) else { continue };
+        let sites: Vec<&str> = match &upstream.origin {
+            Origin::File { proxy: Some(Proxy::Prometheus), .. } => continue,
+            Origin::File { sites, .. } => sites.iter().map(String::as_str).collect(),
+            // The words of its rules for Traefik, in whatever quotes: a wrong quote may be the very fault.
+            _ => {
+                let routed = directory.services().iter().filter(|service| service.name == upstream.host);
+                let rules =
+                    routed.flat_map(|service| service.labels.values()).filter(|rule| rule.contains("Host("));
+                rules.flat_map(|rule| rule.split(['`', '\'', '"', '(', ')'])).collect()
+            }
+        };
+        if sites.iter().any(|site| is_host(site)) {
+            of_host.insert((upstream.host.as_str(), port));
+        } else if sites.is_empty() {
+            of_any.insert((upstream.host.as_str(), port));
+        }
+    }
+    if of_host.is_empty() { of_any } else { of_host }
+}

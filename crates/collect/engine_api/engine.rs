@@ -1,0 +1,365 @@
+//! An engine that answers, and requests to it.
+
+use super::transport::{Answer, Transport};
+use crate::engine_process::awaits_activation;
+use crate::{Options, apart, millis};
+use bollard::container::LogOutput;
+use bollard::errors::Error;
+use bollard::query_parameters::{DownloadFromContainerOptionsBuilder, LogsOptions, LogsOptionsBuilder};
+use bollard::{API_DEFAULT_VERSION, BollardRequest, Docker};
+use bytes::Bytes;
+use facts::Why;
+use futures_util::{Stream, StreamExt, TryStreamExt};
+use hyper::Method;
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use std::future::{Future, ready};
+use std::io::{self, Read};
+use std::path::Path;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Timeout of the first request on a host with free CPU time.
+const CONNECT_DEADLINE: Duration = Duration::from_secs(1);
+/// Maximum factor by which CPU load extends the timeout: a working engine needed 2 s on a loaded host, and reporting it as
+/// hung would hide the real problem.
+const MAX_LOAD_FACTOR: f64 = 3.0;
+/// Timeout of the client in seconds. Each request has a shorter one.
+const CLIENT_TIMEOUT: u64 = 24 * 60 * 60;
+/// Maximum size of an answer in bytes. A task takes 1 to 2 KiB, so tens of thousands fit.
+const MAX_ANSWER: usize = 128 << 20;
+/// Maximum size of a file read from a container, in bytes.
+const MAX_FILE: usize = 1 << 20;
+/// Size of a tar archive without its file, in bytes: headers, long names and the zeros at the end.
+const ARCHIVE_FRAME: usize = 64 << 10;
+
+/// A version of the API, such as 1.41.
+type ApiVersion = (usize, usize);
+
+/// An engine that answered.
+///
+/// Typed requests go through the client. Facts are read from the answer as it was sent, and specifications are sent back that
+/// way: the models of the client drop unknown fields and reject values of newer engines.
+pub struct Engine {
+    transport: Arc<Transport>,
+    client: Docker,
+    deadline: Duration,
+    version: Option<ApiVersion>,
+    ping: Answer,
+}
+
+impl Engine {
+    /// Pings the engine and negotiates the API version as the docker CLI does: the newest that both sides support. Any
+    /// answer to the ping, also an error, counts as a running engine.
+    pub async fn connect(options: &Options) -> Result<Self, Why> {
+        let deadline = options.request_deadline.min(CONNECT_DEADLINE.mul_f64(load_factor()));
+        within(deadline, ensure_no_activation(options)).await?;
+        let transport = Arc::new(within(deadline, Transport::to(options.endpoint.clone())).await?);
+        let ping = within(deadline, get(&transport, "", "/_ping")).await?;
+        let newest = match ping.header("Api-Version") {
+            Some(version) => Some(version),
+            None => version_of_old_engine(&transport, deadline).await,
+        };
+        let ours = (API_DEFAULT_VERSION.major_version, API_DEFAULT_VERSION.minor_version);
+        let version = newest.as_deref().and_then(api_version).map(|theirs| theirs.min(ours));
+        let client = client(transport.clone(), prefix(version))?;
+        Ok(Self { transport, client, deadline: options.request_deadline, version, ping })
+    }
+
+    /// The answer to the ping.
+    pub(super) fn ping(&self) -> Result<Answer, Why> {
+        self.ping.clone().good()?;
+        Ok(self.ping.clone())
+    }
+
+    /// Whether the negotiated API version is at least this one.
+    pub(super) fn supports(&self, version: ApiVersion) -> bool {
+        self.version.is_some_and(|spoken| spoken >= version)
+    }
+
+    /// The JSON answer to a GET, unchanged.
+    pub(crate) async fn json(&self, path: &str) -> Result<Vec<u8>, Why> {
+        let body = self.body(path).await?;
+        serde_json::from_slice::<IgnoredAny>(&body).map_err(|error| malformed(&error))?;
+        Ok(body)
+    }
+
+    /// The answer to a GET, whatever it is.
+    pub(super) async fn body(&self, path: &str) -> Result<Vec<u8>, Why> {
+        let answer = within(self.deadline, get(&self.transport, &prefix(self.version), path)).await?;
+        Ok(answer.good()?.to_vec())
+    }
+
+    /// The answer to a GET, read with a type that has only the fields in use.
+    pub async fn read<T: DeserializeOwned>(&self, path: &str) -> Result<T, Why> {
+        let body = self.json(path).await?;
+        serde_json::from_slice(&body)
+            .map_err(|error| Why::Malformed { line: 0, what: format!("GET {path}: {error}") })
+    }
+
+    /// A typed request, within a time limit.
+    pub async fn call<'a, T, R>(
+        &'a self,
+        limit: Duration,
+        request: impl FnOnce(&'a Docker) -> R,
+    ) -> Result<T, Why>
+    where
+        R: Future<Output = Result<T, Error>>,
+    {
+        within(limit, async { request(&self.client).await.map_err(reason) }).await
+    }
+
+    /// The content of a file in a container.
+    pub(crate) async fn archive(&self, container: &str, path: &str) -> Result<Vec<u8>, Why> {
+        let options = DownloadFromContainerOptionsBuilder::new().path(path).build();
+        let most = MAX_FILE + ARCHIVE_FRAME;
+        let download = self.call(self.deadline, |client| {
+            whole(client.download_from_container(container, Some(options)), most)
+        });
+        let archive = download.await?;
+        only_file(&archive).map_err(|what| Why::Malformed { line: 0, what: format!("{path}: {what}") })
+    }
+
+    /// The last lines that a container wrote, or all.
+    pub async fn container_log(&self, container: &str, last: Option<u32>) -> Result<String, Why> {
+        self.call(self.deadline, |client| text(client.logs(container, Some(log_options(last))))).await
+    }
+
+    /// The last lines that a container wrote, each after its time.
+    pub(crate) async fn timed_log(&self, container: &str, last: u32, limit: Duration) -> Result<String, Why> {
+        self.call(limit, |client| text(client.logs(container, Some(timed(last))))).await
+    }
+
+    /// The same up to a time, in seconds since 1970.
+    pub(crate) async fn timed_log_until(
+        &self,
+        container: &str,
+        until: i64,
+        limit: Duration,
+    ) -> Result<String, Why> {
+        let until = i32::try_from(until).unwrap_or(i32::MAX);
+        let options = || LogsOptions { until, timestamps: true, ..log_options(None) };
+        self.call(limit, |client| text(client.logs(container, Some(options())))).await
+    }
+
+    /// The last lines of a task on any node, each after its time.
+    pub(crate) async fn timed_task_log(&self, task: &str, last: u32, limit: Duration) -> Result<String, Why> {
+        self.call(limit, |client| text(client.task_logs(task, Some(timed(last))))).await
+    }
+
+    /// The last lines that the container of a task wrote on any node, or all.
+    pub async fn task_log(&self, task: &str, last: Option<u32>, limit: Duration) -> Result<String, Why> {
+        self.call(limit, |client| text(client.task_logs(task, Some(log_options(last))))).await
+    }
+
+    /// A request of a fix, with the body as it stands in the journal.
+    pub async fn change(
+        &self,
+        method: Method,
+        path: &str,
+        body: &serde_json::Value,
+        deadline: Duration,
+    ) -> Result<Vec<u8>, Why> {
+        let text = if body.is_null() { String::new() } else { body.to_string() };
+        let prefix = prefix(self.version);
+        let answer = ask(&self.transport, &prefix, method, path, text);
+        Ok(within(deadline, answer).await?.good()?.to_vec())
+    }
+}
+
+/// Fails where a connection would start a stopped engine.
+async fn ensure_no_activation(options: &Options) -> Result<(), Why> {
+    let Some(socket) = options.endpoint.local_socket().map(Path::to_owned) else { return Ok(()) };
+    if !apart(move || Ok(awaits_activation(Path::new("/"), &socket))).await? {
+        return Ok(());
+    }
+    let what = "dockerd is not running, and a connection to docker.socket would start it".into();
+    Err(Why::Unreachable { what })
+}
+
+/// Runnable tasks per CPU, from the load average of the last minute; at least 1.
+fn load_factor() -> f64 {
+    let load = std::fs::read_to_string("/proc/loadavg").ok();
+    let load: Option<f64> = load.and_then(|load| load.split_whitespace().next()?.parse().ok());
+    let processors = std::thread::available_parallelism().map_or(1, usize::from);
+    load.map_or(1.0, |load| load / processors as f64).clamp(1.0, MAX_LOAD_FACTOR)
+}
+
+async fn version_of_old_engine(transport: &Transport, deadline: Duration) -> Option<String> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "PascalCase")]
+    struct Version {
+        api_version: String,
+    }
+    let answer = within(deadline, get(transport, "", "/version")).await.ok()?;
+    serde_json::from_slice(&answer.good().ok()?).ok().map(|Version { api_version }| api_version)
+}
+
+/// The beginning of each path. Without a version in the path, an engine uses its own.
+fn prefix(version: Option<ApiVersion>) -> String {
+    version.map(|(major, minor)| format!("/v{major}.{minor}")).unwrap_or_default()
+}
+
+async fn get(transport: &Transport, prefix: &str, path: &str) -> Result<Answer, Why> {
+    ask(transport, prefix, Method::GET, path, String::new()).await
+}
+
+async fn ask(
+    transport: &Transport,
+    prefix: &str,
+    method: Method,
+    path: &str,
+    body: String,
+) -> Result<Answer, Why> {
+    let asked = format!("{method} {path}");
+    let request = hyper::Request::builder()
+        .method(method)
+        .uri(path)
+        .header("Content-Type", "application/json")
+        .body(bollard::body_full(body.into()))
+        .map_err(|error| Why::Malformed { line: 0, what: format!("{path}: {error}") })?;
+    Answer::read(asked, transport.send(request, prefix).await?, MAX_ANSWER).await
+}
+
+/// A gap on its way through the client.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Unanswered(Why);
+
+/// A client that sends its requests through the transport. It leaves the version out of the path.
+fn client(transport: Arc<Transport>, prefix: String) -> Result<Docker, Why> {
+    let send = move |request: BollardRequest| {
+        let (transport, prefix) = (transport.clone(), prefix.clone());
+        async move {
+            let answer = transport.send(request, &prefix).await;
+            answer.map_err(|why| io::Error::other(Unanswered(why)).into())
+        }
+    };
+    Docker::connect_with_custom_transport(send, Some("http://docker"), CLIENT_TIMEOUT, API_DEFAULT_VERSION)
+        .map_err(reason)
+}
+
+/// The gap that an error of the client leaves.
+fn reason(error: Error) -> Why {
+    match error {
+        Error::DockerResponseServerError { status_code: 401 | 403, message } => Why::Denied { what: message },
+        Error::DockerResponseServerError { status_code, message } => {
+            Why::Refused { status: status_code, what: message }
+        }
+        Error::IOError { err } => match err.downcast::<Unanswered>() {
+            Ok(Unanswered(why)) => why,
+            Err(error) => Why::Unreachable { what: error.to_string() },
+        },
+        Error::JsonDataError { message, .. } => Why::Malformed { line: 0, what: message },
+        error => Why::Unreachable { what: error.to_string() },
+    }
+}
+
+fn log_options(last: Option<u32>) -> LogsOptions {
+    let options = LogsOptionsBuilder::new().stdout(true).stderr(true);
+    match last {
+        Some(lines) => options.tail(&lines.to_string()).build(),
+        None => options.build(),
+    }
+}
+
+fn timed(last: u32) -> LogsOptions {
+    LogsOptions { timestamps: true, ..log_options(Some(last)) }
+}
+
+/// What a program wrote, up to an error of the engine.
+async fn text(log: impl Stream<Item = Result<LogOutput, Error>>) -> Result<String, Error> {
+    let output = log.try_take_while(|piece| ready(Ok(!is_engine_error(piece))));
+    let log = whole(output.map_ok(LogOutput::into_bytes), MAX_ANSWER).await?;
+    Ok(facts::parse::log::without_colours(&String::from_utf8_lossy(&log)).into_owned())
+}
+
+/// Whether the piece is the frame with which the engine ends a log that it cannot read (`Error grabbing logs`). It has the
+/// stream type 3 (moby `pkg/stdcopy`, `Systemerr`), which bollard passes on with its header as output of a terminal.
+fn is_engine_error(piece: &LogOutput) -> bool {
+    matches!(piece, LogOutput::Console { message } if message.starts_with(&[3, 0, 0, 0]))
+}
+
+/// The bytes of a stream. Beyond `most` bytes the rest is left out.
+async fn whole(pieces: impl Stream<Item = Result<Bytes, Error>>, most: usize) -> Result<Vec<u8>, Error> {
+    let mut pieces = pin!(pieces);
+    let mut all = Vec::new();
+    while all.len() < most
+        && let Some(piece) = pieces.next().await
+    {
+        all.extend_from_slice(&piece?);
+    }
+    Ok(all)
+}
+
+async fn within<T>(deadline: Duration, work: impl Future<Output = Result<T, Why>>) -> Result<T, Why> {
+    let timed_out = |_| Err(Why::TimedOut { after_ms: millis(deadline) });
+    tokio::time::timeout(deadline, work).await.unwrap_or_else(timed_out)
+}
+
+fn malformed(error: &serde_json::Error) -> Why {
+    Why::Malformed { line: u32::try_from(error.line()).unwrap_or(0), what: error.to_string() }
+}
+
+fn api_version(text: &str) -> Option<ApiVersion> {
+    let (major, minor) = text.trim().split_once('.')?;
+    Some((major.parse().ok()?, minor.parse().ok()?))
+}
+
+/// The content of the only file in a tar archive.
+fn only_file(archive: &[u8]) -> Result<Vec<u8>, String> {
+    let mut archive = tar::Archive::new(archive);
+    let mut entries = archive.entries().map_err(|error| error.to_string())?;
+    let mut file = entries.next().ok_or("the archive is empty")?.map_err(|error| error.to_string())?;
+    if !file.header().entry_type().is_file() {
+        return Err("it is not a regular file".into());
+    }
+    let mut content = Vec::new();
+    file.by_ref().take(MAX_FILE as u64 + 1).read_to_end(&mut content).map_err(|error| error.to_string())?;
+    match content.len() > MAX_FILE {
+        true => Err("it is larger than 1 MiB".into()),
+        false => Ok(content),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn archive(size: usize, kind: tar::EntryType) -> Vec<u8> {
+        let mut header = tar::Header::new_gnu();
+        header.set_entry_type(kind);
+        header.set_size(size as u64);
+        let mut builder = tar::Builder::new(Vec::new());
+        builder.append_data(&mut header, "hosts", vec![b'a'; size].as_slice()).unwrap();
+        builder.into_inner().unwrap()
+    }
+
+    #[test]
+    fn unpacks_one_file() {
+        assert_eq!(only_file(&archive(5, tar::EntryType::Regular)), Ok(b"aaaaa".to_vec()));
+        assert_eq!(only_file(&archive(0, tar::EntryType::Directory)), Err("it is not a regular file".into()));
+        let large = archive(MAX_FILE + 1, tar::EntryType::Regular);
+        assert_eq!(only_file(&large), Err("it is larger than 1 MiB".into()));
+        assert!(only_file(&[7; 512]).is_err());
+    }
+
+    #[test]
+    fn reads_versions() {
+        assert_eq!(api_version("1.41"), Some((1, 41)));
+        assert_eq!(api_version("1"), None);
+        assert!(api_version("1.9") < api_version("1.41"));
+    }
+
+    #[tokio::test]
+    async fn an_error_of_the_engine_is_no_output_of_the_program() {
+        let log = [
+            LogOutput::StdErr { message: "starting\n".into() },
+            LogOutput::Console { message: "on a terminal\n".into() },
+            LogOutput::Console { message: "\x03\0\0\0\0\0\0\x24Error grabbing logs: not available\n".into() },
+        ];
+        let text = text(futures_util::stream::iter(log.map(Ok))).await.unwrap();
+        assert_eq!(text, "starting\non a terminal\n");
+    }
+}

@@ -1,0 +1,320 @@
+//! Answers of the Docker Engine API, saved unchanged.
+
+mod engine;
+mod events;
+mod transport;
+
+#[cfg(test)]
+mod tests;
+
+use super::{Artifact, Place, Session};
+use facts::bundle::ArtifactStatus;
+use facts::engine::Ping;
+use facts::service::{Service, Task};
+use facts::{Fact, Need, Why, artifact};
+use futures_util::{StreamExt, stream};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::Future;
+
+pub use engine::Engine;
+pub(super) use events::events;
+
+/// Maximum number of inspected networks.
+const MAX_NETWORKS: usize = 64;
+/// Maximum number of inspected containers.
+const MAX_CONTAINERS: usize = 200;
+/// Number of concurrent inspections.
+const AT_ONCE: usize = 16;
+
+/// Status and headers of the answer to `GET /_ping`.
+pub(super) async fn ping(session: &Session) -> Vec<Artifact> {
+    let place = Place::of::<artifact::Ping>("GET /_ping");
+    let answer = session.engine().await.and_then(Engine::ping);
+    vec![match answer {
+        Ok(answer) => {
+            let (api_version, swarm) = (answer.header("Api-Version"), answer.header("Swarm"));
+            place.kept_as_json(&Ping { api_version, swarm })
+        }
+        Err(why) => place.missed(why),
+    }]
+}
+
+/// `docker info`.
+pub(super) async fn info(session: &Session) -> Vec<Artifact> {
+    vec![get::<artifact::Info>(session, "/info").await]
+}
+
+/// The versions of the engine and of its API.
+///
+/// For `GET /version` the engine starts runc and docker-init, which takes a quarter of a run. The answer to the ping has all that
+/// checks read but the oldest API version, and that matters only to services that use the API.
+pub(super) async fn version(session: &Session) -> Vec<Artifact> {
+    let pinged = session.engine().await.and_then(Engine::ping).ok().and_then(|ping| {
+        let engine = ping.header("Server")?.strip_prefix("Docker/")?.split(' ').next()?.to_owned();
+        Some(serde_json::json!({ "Version": engine, "ApiVersion": ping.header("Api-Version")? }))
+    });
+    vec![match pinged {
+        Some(version) if !may_refuse_a_service(session).await => {
+            Place::of::<artifact::Version>("GET /_ping").kept_as_json(&version)
+        }
+        _ => get::<artifact::Version>(session, "/version").await,
+    }]
+}
+
+/// Whether a service may use an API version that the engine refuses. Engines before 25 (API 1.44) accept all.
+async fn may_refuse_a_service(session: &Session) -> bool {
+    if !session.engine().await.is_ok_and(|engine| engine.supports((1, 44))) {
+        return false;
+    }
+    let services = tokio::time::timeout(session.options.deadline / 4, session.fact::<artifact::Services>());
+    match services.await {
+        Ok(Fact::Seen(services)) => services.iter().any(Service::mounts_engine_socket),
+        Ok(Fact::Unseen(gap)) => gap.why.leaves_open(),
+        Err(_) => true,
+    }
+}
+
+/// `GET /swarm`: the specification of the swarm.
+pub(super) async fn swarm(session: &Session) -> Vec<Artifact> {
+    vec![get_from_manager::<artifact::Swarm>(session, "/swarm", "managers know its settings").await]
+}
+
+/// `docker node ls`.
+pub(super) async fn nodes(session: &Session) -> Vec<Artifact> {
+    vec![get_from_manager::<artifact::Nodes>(session, "/nodes", "managers list nodes").await]
+}
+
+/// The services, with the number of their tasks if the engine reports it.
+pub(super) async fn services(session: &Session) -> Vec<Artifact> {
+    let counted = session.engine().await.is_ok_and(|engine| engine.supports((1, 41)));
+    let list = |path| get_from_manager::<artifact::Services>(session, path, "managers list services");
+    if !counted {
+        return vec![list("/services").await];
+    }
+    let listed = list("/services?status=true").await;
+    // A leader before 20.10 does not count them for a newer manager.
+    let uncounted = matches!(
+        &listed.entry.status,
+        ArtifactStatus::Failed { why: Why::Refused { what, .. } } if what.contains("ListServiceStatuses")
+    );
+    vec![if uncounted { list("/services").await } else { listed }]
+}
+
+/// All tasks, including those that ended.
+pub(super) async fn tasks(session: &Session) -> Vec<Artifact> {
+    vec![get_from_manager::<artifact::Tasks>(session, "/tasks", "managers list tasks").await]
+}
+
+/// The names of secrets, and the names and contents of configs; `None` if they could not be listed.
+pub(super) async fn secrets_and_configs(
+    session: &Session,
+) -> (Option<Vec<String>>, Option<BTreeMap<String, String>>) {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "PascalCase")]
+    struct Listed {
+        spec: Spec,
+    }
+    #[derive(Deserialize)]
+    #[serde(rename_all = "PascalCase")]
+    struct Spec {
+        name: String,
+        #[serde(default)]
+        data: String,
+    }
+    let list = async |path: &str| -> Option<BTreeMap<String, String>> {
+        manages(session, "managers list secrets and configs").await.ok()?;
+        let listed: Vec<Listed> = session.engine().await.ok()?.read(path).await.ok()?;
+        Some(listed.into_iter().map(|one| (one.spec.name, one.spec.data)).collect())
+    };
+    let (secrets, configs) = tokio::join!(list("/secrets"), list("/configs"));
+    (secrets.map(|secrets| secrets.into_keys().collect()), configs)
+}
+
+/// All networks, and details of the ingress network and of the swarm networks to which a local container is attached.
+pub(super) async fn networks(session: &Session) -> Vec<Artifact> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "PascalCase")]
+    struct Listed {
+        id: String,
+        #[serde(default)]
+        driver: String,
+        #[serde(default)]
+        ingress: bool,
+    }
+    let (list, attached) = tokio::join!(get::<artifact::Networks>(session, "/networks"), attached(session));
+    let mut listed: Vec<Listed> = read(&list).unwrap_or_default();
+    // The engine's order is arbitrary; the ingress network comes first, so the limit never cuts it off.
+    listed.sort_by(|a, b| (b.ingress, &a.id).cmp(&(a.ingress, &b.id)));
+    let mut artifacts = vec![list];
+    let is_attached = |network: &Listed| match &attached {
+        Ok(ids) => ids.contains(&network.id),
+        Err(_) => false,
+    };
+    // A manager lists a macvlan network without the range of this node, and engine 29 lists its config-only network without one, too.
+    let has_details = |network: &Listed| matches!(network.driver.as_str(), "overlay" | "macvlan" | "ipvlan");
+    let wanted = listed.into_iter().filter(|it| has_details(it) && (it.ingress || is_attached(it)));
+    let inspect = async |id: String| {
+        let path = format!("/networks/{id}?verbose=true");
+        answer(session, Place::member::<artifact::Networks>(&id, format!("GET {path}")), &path).await
+    };
+    let rest = Place::member::<artifact::Networks>("rest", "GET /networks/ID?verbose=true");
+    artifacts.extend(each(wanted.map(|network| network.id), MAX_NETWORKS, rest.clone(), inspect).await);
+    // If the list failed as well, its artifact already has the reason.
+    if let (Err(why), ArtifactStatus::Collected) = (attached, &artifacts[0].entry.status) {
+        artifacts.push(rest.missed(why));
+    }
+    artifacts
+}
+
+/// The containers of tasks, with details of each.
+pub(super) async fn containers(session: &Session) -> Vec<Artifact> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "PascalCase")]
+    struct Listed {
+        id: String,
+    }
+    let place = Place::of::<artifact::Containers>("GET /containers/json");
+    let of_tasks = filters(&[("label", &["com.docker.swarm.task.id"])]);
+    let list = answer(session, place, &format!("/containers/json?{of_tasks}")).await;
+    let mut listed: Vec<Listed> = read(&list).unwrap_or_default();
+    listed.sort_by(|a, b| a.id.cmp(&b.id));
+    let inspect = async |id: String| {
+        let place = Place::member::<artifact::Containers>(&id, format!("GET /containers/{id}/json"));
+        match session.inspect(&id).await {
+            Ok(body) => place.kept(body),
+            Err(why) => place.missed(why),
+        }
+    };
+    let rest = Place::member::<artifact::Containers>("rest", "GET /containers/ID/json");
+    let mut artifacts = vec![list];
+    artifacts.extend(each(listed.into_iter().map(|it| it.id), MAX_CONTAINERS, rest, inspect).await);
+    artifacts
+}
+
+/// Whether a task ran on this node and its container was removed. A request for its output would leave an error in the engine's log.
+pub(super) async fn is_container_gone(session: &Session, task: &Task) -> bool {
+    let info = session.fact::<artifact::Info>().await;
+    let is_here = info.get().is_ok_and(|info| task.node.as_ref() == Some(&info.swarm.node_id));
+    let Some(container) = task.container.as_ref().filter(|_| is_here) else { return false };
+    matches!(session.inspect(container.as_str()).await, Err(Why::Refused { status: 404, .. }))
+}
+
+/// The ids of the networks to which local running containers are attached.
+async fn attached(session: &Session) -> Result<BTreeSet<String>, Why> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "PascalCase")]
+    struct Running {
+        network_settings: Option<Settings>,
+    }
+    #[derive(Deserialize)]
+    #[serde(rename_all = "PascalCase")]
+    struct Settings {
+        networks: Option<BTreeMap<String, Option<Attachment>>>,
+    }
+    #[derive(Deserialize)]
+    struct Attachment {
+        #[serde(rename = "NetworkID", default)]
+        network: String,
+    }
+    let running: Vec<Running> = session.engine().await?.read("/containers/json").await?;
+    let networks = running.into_iter().filter_map(|it| it.network_settings?.networks).flatten();
+    Ok(networks.filter_map(|(_, attachment)| Some(attachment?.network)).collect())
+}
+
+/// Inspects up to `most` objects; the rest becomes one gap.
+async fn each<F: Future<Output = Artifact>>(
+    ids: impl Iterator<Item = String>,
+    most: usize,
+    rest: Place,
+    inspect: impl Fn(String) -> F,
+) -> Vec<Artifact> {
+    // An id becomes part of a path in the bundle and must not traverse directories.
+    let ids: Vec<_> =
+        ids.filter(|id| !id.is_empty() && id.bytes().all(|b| b.is_ascii_alphanumeric())).collect();
+    let left = ids.len().saturating_sub(most);
+    let mut artifacts: Vec<_> =
+        stream::iter(ids.into_iter().take(most)).map(inspect).buffered(AT_ONCE).collect().await;
+    if left > 0 {
+        let reason = format!("{left} of {} are left out; this run inspects no more than {most}", left + most);
+        artifacts.push(rest.missed(Why::NotAsked { reason }));
+    }
+    artifacts
+}
+
+/// The answer of a manager; `only` is the reason why a worker is not asked.
+async fn get_from_manager<A: artifact::Artifact>(session: &Session, path: &str, only: &str) -> Artifact {
+    match manages(session, only).await {
+        Ok(()) => get::<A>(session, path).await,
+        Err(why) => Place::of::<A>(format!("GET {path}")).missed(why),
+    }
+}
+
+/// Whether the engine reports itself as a manager; a worker would answer with an error.
+async fn manages(session: &Session, only: &str) -> Result<(), Why> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "PascalCase")]
+    struct Info {
+        #[serde(default)]
+        swarm: Swarm,
+    }
+    #[derive(Default, Deserialize)]
+    #[serde(rename_all = "PascalCase", default)]
+    struct Swarm {
+        local_node_state: String,
+        control_available: bool,
+        error: Option<String>,
+    }
+    let artifacts = session.artifacts(Need::Info).await;
+    if let Some(ArtifactStatus::Failed { why }) = artifacts.first().map(|artifact| &artifact.entry.status) {
+        return Err(why.clone());
+    }
+    let info: Option<Info> = artifacts.first().and_then(read);
+    let Some(Info { swarm }) = info else {
+        return Err(Why::Malformed { line: 0, what: "GET /info: it does not tell of a swarm".into() });
+    };
+    let reason = |reason: &str| Err(Why::NotApplicable { reason: reason.to_owned() });
+    let stuck = |what: String| Err(Why::Unreachable { what });
+    match swarm.local_node_state.as_str() {
+        _ if swarm.control_available => Ok(()),
+        "" | "inactive" => reason("this node is in no swarm"),
+        "active" => reason(&format!("this node is a worker; only {only}")),
+        "locked" => stuck("the swarm component is locked".into()),
+        "pending" => stuck("this node is still joining the swarm".into()),
+        "error" => stuck(format!("the swarm component has stopped: {}", swarm.error.unwrap_or_default())),
+        state => stuck(format!("the swarm component is in the state {state}")),
+    }
+}
+
+async fn get<A: artifact::Artifact>(session: &Session, path: &str) -> Artifact {
+    answer(session, Place::of::<A>(format!("GET {path}")), path).await
+}
+
+async fn answer(session: &Session, place: Place, path: &str) -> Artifact {
+    let answer = match session.engine().await {
+        Ok(engine) => engine.json(path).await,
+        Err(why) => Err(why),
+    };
+    match answer {
+        Ok(body) if place.need == Need::Services => {
+            let kept = place.kept(body.clone());
+            session.secrets.learn_services(&body, kept.content.as_deref().unwrap_or_default());
+            kept
+        }
+        Ok(body) => place.kept(body),
+        Err(why) => place.missed(why),
+    }
+}
+
+/// The filters of a list, as a query has them.
+pub fn filters(filters: &[(&str, &[&str])]) -> String {
+    let filters: BTreeMap<_, _> = filters.iter().copied().collect();
+    let filters = serde_json::json!(filters).to_string();
+    serde_urlencoded::to_string([("filters", filters)]).unwrap_or_default()
+}
+
+/// The parsed content of an artifact; `None` if it is absent or malformed.
+fn read<T: DeserializeOwned>(artifact: &Artifact) -> Option<T> {
+    serde_json::from_slice(artifact.content.as_deref()?).ok()
+}

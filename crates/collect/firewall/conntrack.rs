@@ -1,0 +1,73 @@
+//! Which addresses reached the gossip port of this node, by the connections that the kernel tracks.
+//!
+//! Gossip closes each connection after one message, so no socket shows it. conntrack keeps a closed connection for 120 s
+//! (`nf_conntrack_tcp_timeout_time_wait`), and never has one whose first packet a rule dropped.
+
+use super::attributes::{Attributes, ip};
+use super::tables::{Message, TooShort};
+use crate::{Artifact, Place, Session, modules, netlink};
+use facts::log::BULK_SYNC;
+use facts::swarm::GOSSIP_PORT;
+use facts::{Need, Why, artifact};
+use netlink_packet_core::{NetlinkDeserializable, NetlinkHeader};
+use netlink_sys::protocols::NETLINK_NETFILTER;
+use std::collections::BTreeSet;
+use std::io;
+use std::net::IpAddr;
+
+/// `NFNL_SUBSYS_CTNETLINK` with `IPCTNL_MSG_CT_GET`.
+const GET: u16 = 1 << 8 | 1;
+
+/// The addresses that completed a connection to 7946/tcp. A busy host tracks hundreds of thousands of connections, so they are
+/// listed only if the log gives a reason.
+pub(crate) async fn gossip_clients(session: &Session) -> Vec<Artifact> {
+    let origin = "netlink: conntrack, connections to 7946/tcp";
+    let missed = |why| vec![Place::of::<artifact::GossipClients>(origin).missed(why)];
+    let mut logs = session.artifacts(Need::EngineLog).await.iter().filter_map(|log| log.content.as_deref());
+    if !logs.any(|log| memchr::memmem::find(log, BULK_SYNC.as_bytes()).is_some()) {
+        return missed(Why::NotAsked { reason: "no table exchange of gossip timed out".into() });
+    }
+    if modules::is_unloaded(session, "nf_conntrack_netlink").await {
+        return missed(Why::NotApplicable { reason: "nf_conntrack_netlink is not loaded".into() });
+    }
+    let read = || clients().map_err(|error| netlink::gap(&error));
+    session.read_here::<artifact::GossipClients>(origin, read).await
+}
+
+fn clients() -> io::Result<BTreeSet<IpAddr>> {
+    let question = Message { kind: GET, family: 0, generation: 0, attributes: Vec::new() };
+    let connections: Vec<Client> = netlink::dump_as(NETLINK_NETFILTER, question)?;
+    Ok(connections.into_iter().filter_map(|client| client.0).collect())
+}
+
+/// The source of a tracked connection, if it is a completed one to the gossip port. Nothing else of a message is kept.
+struct Client(Option<IpAddr>);
+
+impl NetlinkDeserializable for Client {
+    type Error = TooShort;
+
+    fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, TooShort> {
+        Ok(Self(client(Attributes(&Message::deserialize(header, payload)?.attributes))))
+    }
+}
+
+/// The numbers are those of `linux/netfilter/nfnetlink_conntrack.h`.
+fn client(connection: Attributes<'_>) -> Option<IpAddr> {
+    const TUPLE_ORIG: u16 = 1;
+    const TUPLE_IP: u16 = 1;
+    const IP_V4_SRC: u16 = 1;
+    const IP_V6_SRC: u16 = 3;
+    const TUPLE_PROTO: u16 = 2;
+    const PROTO_DST_PORT: u16 = 3;
+    const PROTOINFO: u16 = 4;
+    const PROTOINFO_TCP: u16 = 1;
+    const TCP_STATE: u16 = 1;
+    /// Both ends closed the connection.
+    const TIME_WAIT: u8 = 7;
+    let tuple = connection.nested(TUPLE_ORIG)?;
+    let port = tuple.nested(TUPLE_PROTO)?.get(PROTO_DST_PORT)?;
+    let state = connection.nested(PROTOINFO)?.nested(PROTOINFO_TCP)?.get(TCP_STATE)?;
+    let addresses = tuple.nested(TUPLE_IP)?;
+    let source = ip(addresses.get(IP_V4_SRC).or_else(|| addresses.get(IP_V6_SRC))?)?;
+    (port == GOSSIP_PORT.to_be_bytes() && state == [TIME_WAIT]).then_some(source)
+}

@@ -1,0 +1,532 @@
+//! Collecting: everything the doctor asks the world, at once, each with a deadline.
+//!
+//! Each kind of artifact is collected at most once a run. A collector that needs another fact awaits it through
+//! [`Session::fact`], so there is no order to keep and nothing waits for what it does not need.
+//! A failure is an artifact too: a gap with its reason.
+
+mod apps;
+mod bpf;
+mod clock;
+mod clocks;
+mod connections;
+mod disk;
+mod endpoint;
+mod engine_api;
+mod engine_log;
+mod engine_process;
+mod ethtool;
+mod files;
+mod firewall;
+mod gossip_capture;
+mod ip;
+mod join;
+mod kernel_stats;
+mod manager_connections;
+mod modules;
+mod namespaces;
+mod neighbour;
+mod netlink;
+mod netns;
+mod overlay;
+mod probe;
+mod procfs;
+mod programs;
+mod raft;
+mod sandboxes;
+mod secrets;
+mod sockets;
+mod stack;
+mod swarm_config;
+mod tls;
+
+use facts::artifact::{self, Id};
+use facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest};
+use facts::connection::request::{Request, Url};
+use facts::link::Peer;
+use facts::redact::redacted;
+use facts::{Fact, Need, NodeName, Snapshot, Timestamp, Why};
+use futures_util::future::{join, join_all};
+use namespaces::{Foreign, Scope};
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::pin::pin;
+use std::sync::OnceLock;
+use std::time::{Duration, Instant};
+use tokio::sync::OnceCell;
+
+pub use endpoint::{Endpoint, EndpointError};
+pub use engine_api::{Engine, filters};
+pub use engine_process::has_socket_unit;
+pub use facts::program::Program;
+pub use files::data_root;
+pub use join::{Secret, Target};
+pub use join::{greet, with_port};
+pub use namespaces::listener_pid;
+pub use neighbour::neighbour;
+pub use raft::raft_log;
+pub use stack::StackFile;
+
+/// The longest chain of facts that wait for each other: answers of the engine, and the probes of the nodes that it names.
+const LONGEST_CHAIN: [Need; 8] = [
+    Need::Ping,
+    Need::Info,
+    Need::Networks,
+    Need::Containers,
+    Need::Nodes,
+    Need::Tasks,
+    Need::Probes,
+    Need::Overlays,
+];
+
+/// How long it is alone, so that the first answers are not read only after all other threads were started.
+const HEAD_START: Duration = Duration::from_millis(4);
+
+/// What to collect, and from where.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// Where the engine is spoken to.
+    pub endpoint: Endpoint,
+    /// The engine was named by an option. The default engine is the one of this host.
+    pub engine_named: bool,
+    /// The directory that stands for `/` when files are read.
+    pub root: PathBuf,
+    /// The path of daemon.json, if given by the user; else the flag of the running dockerd or the default.
+    pub daemon_json: Option<PathBuf>,
+    /// How far back the engine's log is read.
+    pub since: Duration,
+    /// Timeout of one request to the engine.
+    pub request_deadline: Duration,
+    /// Timeout of one probe of another node.
+    pub probe_deadline: Duration,
+    /// Maximum duration of the packet capture.
+    pub listen: Duration,
+    /// Timeout of one kind of artifact, in addition to the packet capture.
+    pub deadline: Duration,
+    /// The swarm to join, for `preflight --join`.
+    pub join: Option<Target>,
+    /// The program that a service runs, by name of the service, if given by the user.
+    pub apps: std::collections::BTreeMap<String, String>,
+    /// The connections that the user asks about.
+    pub connections: Vec<facts::connection::Connection>,
+    /// The URL to send a request for.
+    pub request: Option<Url>,
+    /// The stack to deploy, for `preflight --stack`.
+    pub stack: Option<StackFile>,
+    /// The programs that are checks.
+    pub programs: Vec<Program>,
+    /// The kinds to collect, with those they depend on; all others become a gap with the reason "not asked".
+    pub needs: Vec<Need>,
+}
+
+/// One run of collecting.
+pub struct Session {
+    /// What to collect, and from where.
+    pub options: Options,
+    /// When the run began.
+    pub taken: Timestamp,
+    /// By how many seconds the local time of the examined machine is ahead of UTC.
+    utc_offset_seconds: i32,
+    began: Instant,
+    kept: Vec<OnceCell<Vec<Artifact>>>,
+    engine: OnceCell<Result<engine_api::Engine, Why>>,
+    foreign: OnceLock<Foreign>,
+    request: OnceCell<Result<Request, Why>>,
+    secrets: secrets::KnownSecrets,
+    /// The nodes to probe, and those that are not probed because the swarm is large.
+    peers: OnceCell<(Vec<Peer>, Vec<Peer>)>,
+}
+
+/// One thing that was looked for, and its content where it was found.
+#[derive(Clone, Debug)]
+pub struct Artifact {
+    /// The entry in the manifest.
+    pub entry: Entry,
+    /// The content, where [`Entry::look`] is [`Look::Kept`].
+    pub content: Option<Vec<u8>>,
+}
+
+/// The place of one artifact: its kind, its path in the bundle and where it is looked for.
+#[derive(Clone, Debug)]
+pub struct Place {
+    need: Need,
+    artifact: String,
+    origin: String,
+    began: Instant,
+}
+
+impl Place {
+    /// The place of the artifact that holds a fact.
+    fn of<A: artifact::Artifact>(origin: impl Into<String>) -> Self {
+        Self::new(A::NEED, A::PATH, origin)
+    }
+
+    /// The place of the details of one object in the list that the artifact holds.
+    fn member<A: artifact::Artifact>(id: &str, origin: impl Into<String>) -> Self {
+        Self::new(A::NEED, artifact::member(A::PATH, id), origin)
+    }
+
+    /// A place, from which on the time is counted.
+    pub fn new(need: Need, artifact: impl Into<String>, origin: impl Into<String>) -> Self {
+        Self { need, artifact: artifact.into(), origin: origin.into(), began: Instant::now() }
+    }
+
+    /// The thing was there. No secret in it goes any further.
+    pub fn kept(self, content: Vec<u8>) -> Artifact {
+        let content = redacted(&self.artifact, content);
+        Artifact { entry: self.entry(ArtifactStatus::Collected), content: Some(content) }
+    }
+
+    /// The thing was there, and is kept as JSON.
+    pub fn kept_as_json(self, value: &impl serde::Serialize) -> Artifact {
+        match serde_json::to_vec_pretty(value) {
+            Ok(content) => self.kept(content),
+            Err(error) => self.missed(Why::Malformed { line: 0, what: error.to_string() }),
+        }
+    }
+
+    /// The thing is not there, and that is a fact.
+    pub fn absent(self) -> Artifact {
+        Artifact { entry: self.entry(ArtifactStatus::Absent), content: None }
+    }
+
+    /// The thing could not be seen.
+    pub fn missed(self, why: Why) -> Artifact {
+        Artifact { entry: self.entry(ArtifactStatus::Failed { why }), content: None }
+    }
+
+    fn entry(self, status: ArtifactStatus) -> Entry {
+        let took_us = u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX);
+        Entry {
+            need: self.need,
+            artifact: self.artifact,
+            origin: self.origin,
+            status,
+            written: None,
+            took_us,
+        }
+    }
+}
+
+impl Session {
+    /// A run that has not begun to collect.
+    pub fn new(options: Options) -> Self {
+        let kept = Need::ALL.iter().map(|_| OnceCell::new()).collect();
+        let taken = Timestamp::now();
+        Self {
+            utc_offset_seconds: files::utc_offset(&options.root, taken),
+            options,
+            taken,
+            began: Instant::now(),
+            kept,
+            engine: OnceCell::new(),
+            foreign: OnceLock::new(),
+            request: OnceCell::new(),
+            secrets: secrets::KnownSecrets::default(),
+            peers: OnceCell::new(),
+        }
+    }
+
+    /// The artifacts of one kind, collected at the first call.
+    pub async fn artifacts(&self, need: Need) -> &[Artifact] {
+        let cell = Need::ALL.iter().position(|other| *other == need).and_then(|at| self.kept.get(at));
+        let Some(cell) = cell else { return &[] };
+        cell.get_or_init(|| async {
+            let place = unseen(need);
+            let deadline = match need {
+                Need::GossipCapture => self.options.deadline.saturating_add(self.options.listen),
+                Need::Connections if self.options.request.is_some() => {
+                    self.options.deadline.saturating_add(connections::request::LIMIT)
+                }
+                Need::Programs => {
+                    self.options.deadline.saturating_add(programs::limit(&self.options.programs))
+                }
+                _ => self.options.deadline,
+            };
+            let ids = Id::ALL.iter().filter(|id| id.need() == need);
+            let collected = join_all(ids.map(|id| Box::pin(collect(*id, self))));
+            match tokio::time::timeout(deadline, collected).await {
+                Ok(artifacts) => artifacts.into_iter().flatten().collect(),
+                Err(_) => vec![place.missed(Why::TimedOut { after_ms: millis(deadline) })],
+            }
+        })
+        .await
+    }
+
+    /// A fact that another artifact rests on.
+    pub async fn fact<A: artifact::Artifact>(&self) -> Fact<A::Value> {
+        A::read(&self.partial(&[A::NEED]).await)
+    }
+
+    /// A bundle with only these kinds in it.
+    pub async fn partial(&self, needs: &[Need]) -> Bundle {
+        let mut bundle = self.empty();
+        for artifacts in join_all(needs.iter().map(|need| self.artifacts(*need))).await {
+            for artifact in artifacts {
+                bundle.put(artifact.entry.clone(), artifact.content.clone());
+            }
+        }
+        bundle
+    }
+
+    async fn sample(&self) -> &(Vec<Peer>, Vec<Peer>) {
+        let needs =
+            [Need::Info, Need::Nodes, Need::Networks, Need::SwarmState, Need::Certificates, Need::Interfaces];
+        let sample = || async { facts::sample_of(&Snapshot::of(&self.partial(&needs).await)) };
+        self.peers.get_or_init(sample).await
+    }
+
+    /// The other nodes to probe.
+    async fn peers(&self) -> &[Peer] {
+        &self.sample().await.0
+    }
+
+    /// The addresses of nodes that are not probed, because the swarm is large.
+    async fn not_probed(&self) -> BTreeSet<IpAddr> {
+        self.sample().await.1.iter().map(|peer| peer.addr).collect()
+    }
+
+    /// Their addresses.
+    async fn peer_addresses(&self) -> Vec<IpAddr> {
+        self.peers().await.iter().map(|peer| peer.addr).collect()
+    }
+
+    /// Collects all needs and those they depend on. The result does not depend on the order in which they complete.
+    pub async fn bundle(&self) -> Bundle {
+        let mut bundle = self.empty();
+        let (chain, others): (Vec<Need>, _) =
+            self.options.needs.iter().partition(|need| LONGEST_CHAIN.contains(need));
+        let mut chain = pin!(join_all(chain.into_iter().map(|need| self.artifacts(need))));
+        // An engine that hangs delays nothing else.
+        let is_complete = tokio::time::timeout(HEAD_START, &mut chain).await.is_ok();
+        let others = join_all(others.into_iter().map(|need| self.artifacts(need)));
+        if is_complete {
+            drop(others.await);
+        } else {
+            drop(join(chain, others).await);
+        }
+        for (need, kept) in Need::ALL.into_iter().zip(&self.kept) {
+            let not_asked =
+                || vec![unseen(need).missed(Why::NotAsked { reason: "not part of this run".into() })];
+            for artifact in kept.get().cloned().unwrap_or_else(not_asked) {
+                bundle.put(artifact.entry, artifact.content);
+            }
+        }
+        self.secrets.mask_all(&mut bundle);
+        bundle.manifest.took_ms = millis(self.began.elapsed());
+        // The hostname of a container is not that of the node.
+        if self.foreign().files()
+            && let Some(name) = engine_hostname(self.artifacts(Need::Info).await)
+        {
+            bundle.manifest.host = NodeName(name);
+        }
+        if bundle.manifest.host.0 == files::UNKNOWN_HOSTNAME
+            && let Some(name) = engine_log::host(&bundle)
+        {
+            bundle.manifest.host = NodeName(name);
+        }
+        bundle
+    }
+
+    /// The engine, once it answered.
+    async fn engine(&self) -> Result<&engine_api::Engine, Why> {
+        if self.is_elsewhere() && !self.options.engine_named {
+            let root = self.options.root.display();
+            let reason = format!("the engine here is not that of {root}; -H names one");
+            return Err(Why::NotApplicable { reason });
+        }
+        self.engine.get_or_init(|| engine_api::Engine::connect(&self.options)).await.as_ref().map_err(|why| {
+            match why {
+                Why::Unreachable { .. } => self.foreign().no_engine().unwrap_or_else(|| why.clone()),
+                why => why.clone(),
+            }
+        })
+    }
+
+    /// Whether the files are those of a machine that does not run here.
+    fn is_elsewhere(&self) -> bool {
+        self.options.root != Path::new("/")
+    }
+
+    /// The path of a host file below the given root.
+    fn path(&self, path: impl AsRef<Path>) -> PathBuf {
+        let path = path.as_ref();
+        self.options.root.join(path.strip_prefix("/").unwrap_or(path))
+    }
+
+    /// Why the files of this machine are not those of the engine, where they are not.
+    fn remote(&self) -> Option<Why> {
+        let endpoint = &self.options.endpoint;
+        let reason = || format!("the engine at {endpoint} is on another machine");
+        (!endpoint.is_local()).then(|| Why::NotApplicable { reason: reason() })
+    }
+
+    /// Why the local kernel is not that of the examined host; `None` if it is.
+    fn elsewhere(&self) -> Option<Why> {
+        self.elsewhere_in(Scope::Network)
+    }
+
+    /// Why this host is not the one that is examined, if it is not.
+    fn other_host(&self) -> Option<Why> {
+        let reason = || format!("the kernel here is not that of {}", self.options.root.display());
+        self.remote().or_else(|| self.is_elsewhere().then(|| Why::NotApplicable { reason: reason() }))
+    }
+
+    /// The namespaces of the engine that this process is not in.
+    fn foreign(&self) -> Foreign {
+        if self.is_elsewhere() {
+            return Foreign::default();
+        }
+        *self.foreign.get_or_init(|| Foreign::of(&self.options.endpoint))
+    }
+
+    /// Why what is read here does not belong to the node that is examined, if it does not.
+    fn elsewhere_in(&self, scope: Scope) -> Option<Why> {
+        self.other_host().or_else(|| self.foreign().why(scope))
+    }
+
+    /// A fact that the local kernel reports about its network.
+    async fn read_here<A: artifact::Artifact>(
+        &self,
+        origin: &str,
+        read: impl FnOnce() -> Result<A::Value, Why> + Send + 'static,
+    ) -> Vec<Artifact>
+    where
+        A::Value: serde::Serialize + Send + 'static,
+    {
+        self.read_in::<A>(Scope::Network, origin, read).await
+    }
+
+    /// A fact that the local kernel reports, and that belongs to a namespace of this scope.
+    async fn read_in<A: artifact::Artifact>(
+        &self,
+        scope: Scope,
+        origin: &str,
+        read: impl FnOnce() -> Result<A::Value, Why> + Send + 'static,
+    ) -> Vec<Artifact>
+    where
+        A::Value: serde::Serialize + Send + 'static,
+    {
+        let place = Place::of::<A>(origin);
+        let read = match self.elsewhere_in(scope) {
+            Some(why) => Err(why),
+            None => apart(read).await,
+        };
+        match read {
+            Ok(value) => vec![place.kept_as_json(&value)],
+            Err(why) => vec![place.missed(why)],
+        }
+    }
+
+    fn empty(&self) -> Bundle {
+        let manifest = Manifest {
+            schema: facts::bundle::SCHEMA.into(),
+            tool: env!("CARGO_PKG_VERSION").into(),
+            host: NodeName(files::hostname(&self.options.root)),
+            taken: self.taken,
+            took_ms: 0,
+            utc_offset_seconds: self.utc_offset_seconds,
+            unprivileged: !nix::unistd::geteuid().is_root(),
+            root: self.is_elsewhere().then(|| self.options.root.display().to_string()),
+            entries: Vec::new(),
+        };
+        Bundle { manifest, artifacts: Default::default() }
+    }
+}
+
+/// The hostname in `GET /info`.
+fn engine_hostname(info: &[Artifact]) -> Option<String> {
+    let info: serde_json::Value = serde_json::from_slice(info.first()?.content.as_ref()?).ok()?;
+    info.get("Name")?.as_str().filter(|name| !name.is_empty()).map(str::to_owned)
+}
+
+/// The slot of an artifact that was not collected.
+fn unseen(need: Need) -> Place {
+    Place::new(need, format!("unseen/{}", need.name()), need.name())
+}
+
+/// Collects one artifact, and what belongs to it. A fact without a collector does not compile.
+async fn collect(id: Id, session: &Session) -> Vec<Artifact> {
+    match id {
+        Id::Ping => engine_api::ping(session).await,
+        Id::Info => engine_api::info(session).await,
+        Id::Version => engine_api::version(session).await,
+        Id::Swarm => engine_api::swarm(session).await,
+        Id::Nodes => engine_api::nodes(session).await,
+        Id::Services => engine_api::services(session).await,
+        Id::Tasks => engine_api::tasks(session).await,
+        Id::Events => engine_api::events(session).await,
+        Id::Networks => engine_api::networks(session).await,
+        Id::Containers => engine_api::containers(session).await,
+        Id::DaemonJson => files::daemon_json(session).await,
+        Id::EngineProcess => engine_process::engine_process(session).await,
+        Id::DockerState => files::docker_state(session).await,
+        Id::RemoteManagers => files::remote_managers(session).await,
+        Id::RaftLog => raft::log_end(session).await,
+        Id::NodeCertificate => files::certificate::<artifact::NodeCertificate>(session).await,
+        Id::RootCertificate => files::certificate::<artifact::RootCertificate>(session).await,
+        Id::HostsFile => files::hosts(session).await,
+        Id::ResolvConf => files::resolv_conf(session).await,
+        Id::OsRelease => files::os_release(session).await,
+        Id::Interfaces => netlink::interfaces(session).await,
+        Id::Routes => netlink::routes(session).await,
+        Id::PolicyRules => netlink::policy_rules(session).await,
+        Id::Listeners => sockets::listeners(session).await,
+        Id::ManagerConnections => manager_connections::manager_connections(session).await,
+        Id::Firewall => firewall::firewall(session).await,
+        Id::GossipClients => firewall::gossip_clients(session).await,
+        Id::Sysctls => procfs::sysctls(session).await,
+        Id::KernelStats => kernel_stats::kernel_stats(session).await,
+        Id::Sandboxes => sandboxes::sandboxes(session).await,
+        Id::Modules => modules::modules(session).await,
+        Id::Clock => clock::clock(session).await,
+        Id::Disk => disk::disk(session).await,
+        Id::OtherDisks => disk::other_disks(session).await,
+        Id::Memory => procfs::memory(session).await,
+        Id::EngineLog => engine_log::engine_log(session).await,
+        Id::Probes => probe::probes(session).await,
+        Id::Neighbours => neighbour::neighbours(session).await,
+        Id::TaskNetns => netns::task_namespaces(session).await,
+        Id::Clients => connections::clients(session).await,
+        Id::Request => connections::request::request(session).await,
+        Id::Join => join::join(session).await,
+        Id::Apps => apps::apps(session).await,
+        Id::Overlays => overlay::overlays(session).await,
+        Id::EngineNamespaces => overlay::engine_namespaces(session).await,
+        Id::GossipCapture => gossip_capture::gossip_capture(session).await,
+        Id::Clocks => clocks::clocks(session).await,
+        Id::Stack => stack::stack(session).await,
+        Id::Programs => programs::programs(session).await,
+    }
+}
+
+/// The dockerd that runs on this machine now.
+pub fn dockerd() -> Option<facts::engine::Process> {
+    engine_process::running()
+}
+
+/// Runs blocking work on a separate thread, so that a hanging read, for example from a dead NFS server, delays neither other
+/// work nor the exit of the program.
+async fn apart<T, R>(read: R) -> Result<T, Why>
+where
+    T: Send + 'static,
+    R: FnOnce() -> Result<T, Why> + Send + 'static,
+{
+    let (send, received) = tokio::sync::oneshot::channel();
+    let thread = std::thread::Builder::new().spawn(move || drop(send.send(read())));
+    thread.map_err(|error| why(&error, "start a thread"))?;
+    received.await.unwrap_or_else(|_| Err(Why::Unreachable { what: "the thread that read it died".into() }))
+}
+
+/// A gap in words for an error of the operating system.
+fn why(error: &std::io::Error, doing: &str) -> Why {
+    match error.kind() {
+        std::io::ErrorKind::PermissionDenied => Why::Denied { what: doing.to_owned() },
+        _ => Why::Unreachable { what: format!("{doing}: {error}") },
+    }
+}
+
+/// A duration in whole milliseconds.
+fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}

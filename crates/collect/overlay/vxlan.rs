@@ -1,0 +1,100 @@
+//! The VXLAN devices of the host and of every network namespace of the engine. A VNI can exist once for each UDP port, so a
+//! stale device prevents the engine from creating the overlay.
+
+use super::{enter, open, tables};
+use crate::{firewall, netlink, why};
+use facts::Why;
+use facts::host::Interface;
+use facts::overlay::{EngineNamespaces, FilteredOverlay, IdleInterface, NarrowInterface, VxlanDevice};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::thread;
+use std::time::Duration;
+
+/// The maximum number of namespaces that are read.
+const MAX_NAMESPACES: usize = 512;
+/// The engine creates an interface, connects it to the bridge and sets it up within this time.
+const SET_UP: Duration = Duration::from_millis(400);
+
+/// All namespaces and devices. This thread ends in another network namespace.
+pub(super) fn read_all(
+    namespaces: &BTreeMap<String, PathBuf>,
+    rules: firewall::Reader,
+) -> Result<EngineNamespaces, Why> {
+    let mut found = EngineNamespaces { names: namespaces.keys().cloned().collect(), ..Default::default() };
+    read(None, &mut found.vxlans)?;
+    for (name, path) in namespaces.iter().take(MAX_NAMESPACES) {
+        // A namespace may be removed meanwhile.
+        match open(path).and_then(|namespace| enter(&namespace)) {
+            Ok(()) => read(Some(name), &mut found.vxlans)?,
+            Err(why @ Why::Denied { .. }) => return Err(why),
+            Err(_) => continue,
+        }
+        // `1-` and the start of the id of the overlay; others belong to containers and load balancers.
+        if name.split_once('-').is_some_and(|(number, _)| number.parse::<u32>().is_ok()) {
+            read_overlay(name, rules, &mut found)?;
+        }
+    }
+    Ok(found)
+}
+
+/// Adds what keeps packets from the bridge of the overlay with this namespace, now and [`SET_UP`] later.
+fn read_overlay(namespace: &str, rules: firewall::Reader, found: &mut EngineNamespaces) -> Result<(), Why> {
+    let read = || match netlink::links() {
+        Ok(links) => Ok((idle(namespace, &links), narrow(namespace, &links))),
+        Err(error) => Err(why(&error, "read the interfaces of an overlay over netlink")),
+    };
+    let (mut idle, mut narrow) = read()?;
+    if !idle.is_empty() || !narrow.is_empty() {
+        thread::sleep(SET_UP);
+        let later = read()?;
+        idle.retain(|one| later.0.contains(one));
+        narrow.retain(|one| later.1.contains(one));
+    }
+    found.idle.extend(idle);
+    found.narrow.extend(narrow);
+    let sees_bridge =
+        std::fs::read("/proc/sys/net/bridge/bridge-nf-call-iptables").is_ok_and(|it| it == b"1\n");
+    let firewall = sees_bridge.then(|| rules.filters()).flatten();
+    found
+        .filtered
+        .extend(firewall.map(|firewall| FilteredOverlay { namespace: namespace.to_owned(), firewall }));
+    Ok(())
+}
+
+fn is_port(link: &Interface) -> bool {
+    ["veth", "vxlan"].contains(&link.kind.as_str())
+}
+
+fn idle(namespace: &str, links: &[Interface]) -> Vec<IdleInterface> {
+    let is_idle = |it: &&Interface| {
+        if is_port(it) { !it.up || it.master.is_none() } else { it.kind == "bridge" && !it.up }
+    };
+    let idle =
+        |it: &Interface| IdleInterface { namespace: namespace.to_owned(), name: it.name.clone(), up: it.up };
+    links.iter().filter(is_idle).map(idle).collect()
+}
+
+fn narrow(namespace: &str, links: &[Interface]) -> Vec<NarrowInterface> {
+    let ports = || links.iter().filter(|it| is_port(it));
+    let others = ports().map(|it| it.mtu).max().unwrap_or_default();
+    let narrow = |it: &Interface| NarrowInterface {
+        namespace: namespace.to_owned(),
+        name: it.name.clone(),
+        mtu: it.mtu,
+        others,
+    };
+    ports().filter(|it| it.mtu < others).map(narrow).collect()
+}
+
+fn read(namespace: Option<&String>, found: &mut Vec<VxlanDevice>) -> Result<(), Why> {
+    let devices = tables::devices().map_err(|error| why(&error, "read VXLAN devices over netlink"))?;
+    found.extend(devices.into_values().map(|device| VxlanDevice {
+        namespace: namespace.cloned(),
+        name: device.name,
+        vni: device.vni,
+        port: device.port,
+        up: device.up,
+    }));
+    Ok(())
+}

@@ -1,0 +1,276 @@
+//! A stack before its deployment, and the state of this node and swarm that matters to it.
+
+use super::{Artifact, Place, Session, apart, engine_api};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use facts::parse::{compose_files, redact_compose_in_shell};
+use facts::stack::{
+    Compose, IN_FOLDERS, Kind, MOUNTED_FILES, OVERRIDES, STANDARD_INPUT, SURROUNDINGS, StackResource,
+    Surroundings, resolved,
+};
+use facts::{Need, artifact};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+/// The most mounted files that are read.
+const MOST_FILES: usize = 32;
+/// The most servers of volumes that are resolved.
+const MOST_SERVERS: usize = 8;
+/// The timeout of one name.
+const LOOKUP: std::time::Duration = std::time::Duration::from_secs(2);
+/// How such files end.
+const SETTINGS: [&str; 9] =
+    [".properties", ".conf", ".cfg", ".cnf", ".ini", ".yml", ".yaml", ".json", ".xml"];
+/// The most bytes that are read of one.
+const MOST: u64 = 256 << 10;
+
+/// The files of a stack.
+#[derive(Clone, Debug)]
+pub struct StackFile {
+    /// The path of the first, as it was given; `-` is standard input.
+    pub path: PathBuf,
+    /// Its content.
+    pub content: Vec<u8>,
+    /// The paths and contents of the later ones, which override it.
+    pub overrides: Vec<(PathBuf, Vec<u8>)>,
+    /// The name of the stack, where it was given.
+    pub name: Option<String>,
+    /// Whether nothing but these files and those that they name is examined.
+    pub offline: bool,
+}
+
+impl StackFile {
+    /// The paths and contents of all files, in order.
+    pub fn all(&self) -> impl Iterator<Item = (&Path, &[u8])> {
+        let later = self.overrides.iter().map(|(path, content)| (path.as_path(), content.as_slice()));
+        std::iter::once((self.path.as_path(), self.content.as_slice())).chain(later)
+    }
+}
+
+/// The text of a file as docker's YAML parser reads it: UTF-8, or UTF-16 behind its byte order mark, with any kind of line end.
+/// `Err` has the text of a file that is neither.
+fn decoded(content: &[u8]) -> Result<String, String> {
+    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        Ok(String::from_utf16_lossy(&rest.chunks_exact(2).map(|it| unit([it[0], it[1]])).collect::<Vec<_>>()))
+    };
+    let text = match content {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        // UTF-16 without the mark. Its secrets are found only without the zero bytes.
+        _ if content.contains(&0) => {
+            Err(String::from_utf8_lossy(content).replacen('\0', "\u{fffd}", 1).replace('\0', ""))
+        }
+        _ => String::from_utf8(content.to_vec()).map_err(|_| String::from_utf8_lossy(content).into_owned()),
+    };
+    let plain = |text: String| text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+    text.map(plain).map_err(plain)
+}
+
+pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
+    let Some(file) = &session.options.stack else { return Vec::new() };
+    // Relative paths of all files begin beside the first.
+    let first = std::path::absolute(&file.path).unwrap_or_else(|_| file.path.clone());
+    let directory = first.parent().unwrap_or(Path::new("/")).to_string_lossy().into_owned();
+    let directory = resolved("", directory.trim_start_matches('/'));
+    let around = Place::new(Need::Stack, SURROUNDINGS, "the shell, the mounted paths, the swarm's lists");
+    let (mut artifacts, mut texts, mut redacted) = (Vec::new(), Vec::new(), Vec::new());
+    for (number, (path, content)) in file.all().enumerate() {
+        let origin = if path == Path::new("-") { STANDARD_INPUT.into() } else { path.to_string_lossy() };
+        let place = match number {
+            0 => Place::of::<artifact::Stack>(origin),
+            _ => Place::new(Need::Stack, format!("{OVERRIDES}{number:02}.yml"), origin),
+        };
+        let decoded = decoded(content);
+        let is_text = decoded.is_ok();
+        let text = decoded.unwrap_or_else(|lossy| lossy);
+        let clean =
+            redact_compose_in_shell(&text, &|name| std::env::var_os(name).is_some_and(|it| !it.is_empty()))
+                .into_owned();
+        // A check reports the first byte that is not UTF-8.
+        let parts: Vec<&[u8]> = clean.split('\u{fffd}').map(str::as_bytes).collect();
+        artifacts.push(place.kept(if is_text { clean.clone().into_bytes() } else { parts.join(&0xff) }));
+        texts.push(text);
+        redacted.push(clean);
+    }
+    let parsed = |texts: &[String], variables: &_| {
+        compose_files(&texts.iter().map(String::as_str).collect::<Vec<_>>(), variables).unwrap_or_default()
+    };
+    // The first parse names the variables; with their values the second names the paths. Without the secrets, because docker
+    // takes the parts of a password for variables.
+    let named = parsed(&redacted, &BTreeMap::new()).variables.into_iter();
+    let variables: BTreeMap<String, Option<String>> =
+        named.map(|variable| (variable.name.clone(), std::env::var(&variable.name).ok())).collect();
+    let compose = parsed(&texts, &variables);
+    let binds = compose.services.iter().flat_map(|service| &service.mounts).filter(|mount| mount.value.bind);
+    let is_node = !file.offline && session.elsewhere().is_none();
+    // Elsewhere an absolute path is not that of the node, but a relative one is a file of the stack.
+    let binds = binds.filter(|mount| is_node || !mount.value.source.starts_with('/'));
+    let paths: BTreeSet<String> = binds.map(|mount| resolved(&directory, &mount.value.source)).collect();
+    let env_files = compose.services.iter().flat_map(|service| &service.env_files);
+    let env_files: BTreeSet<String> = env_files.map(|file| resolved(&directory, &file.value)).collect();
+    // Of config files only the content matters.
+    let configs =
+        compose.resources.iter().filter(|it| it.kind == Kind::Config).filter_map(|it| it.file.as_ref());
+    let configs: BTreeSet<String> = configs.map(|file| resolved(&directory, &file.value)).collect();
+    let secrets = compose.resources.iter().filter(|it| it.kind == Kind::Secret && !it.external);
+    let secrets = secrets.filter_map(|it| it.file.as_ref());
+    let secrets: BTreeSet<String> = secrets.map(|file| resolved(&directory, &file.value)).collect();
+    let mut surroundings = Surroundings {
+        name: file.name.clone(),
+        directory,
+        variables,
+        offline: file.offline,
+        ..Surroundings::default()
+    };
+    let mounted = apart(move || Ok(look(paths, configs, env_files, &secrets))).await.unwrap_or_default();
+    surroundings.paths = mounted.there;
+    let dotenv = format!("{}/.env", surroundings.directory);
+    let defined = apart(move || Ok(names_in(&dotenv))).await.unwrap_or_default();
+    let unset =
+        surroundings.variables.iter().filter(|(name, value)| value.is_none() && defined.contains(*name));
+    surroundings.in_dotenv = unset.map(|(name, _)| name.clone()).collect();
+    if is_node {
+        surroundings.paths.extend(mounted.binds);
+    }
+    surroundings.sizes = mounted.sizes;
+    for (number, (path, content)) in mounted.files.into_iter().enumerate() {
+        artifacts.push(Place::new(Need::Stack, format!("{MOUNTED_FILES}{number}"), path).kept(content));
+    }
+    if is_node {
+        let volumes = compose.resources.iter().filter_map(|it| it.server());
+        let names: BTreeSet<String> = volumes.map(|(server, _)| server.to_owned()).collect();
+        surroundings.servers = resolved_servers(names).await;
+    }
+    let (secrets, configs) =
+        if file.offline { (None, None) } else { engine_api::secrets_and_configs(session).await };
+    surroundings.secrets = secrets;
+    surroundings.changed_configs = changed(&compose, &file.name, &surroundings.directory, configs.as_ref());
+    surroundings.configs = configs.map(|configs| configs.into_keys().collect());
+    artifacts.push(around.kept_as_json(&surroundings));
+    artifacts
+}
+
+/// The names of the variables in a `.env` file. Its values are not kept.
+fn names_in(path: &str) -> BTreeSet<String> {
+    let content = content(path).unwrap_or_default();
+    let name = |line: &str| Some(line.split_once('=')?.0.trim_start_matches("export ").trim().to_owned());
+    decoded(&content).unwrap_or_else(|lossy| lossy).lines().filter_map(name).collect()
+}
+
+/// The configs that exist in the swarm with other content than their files have.
+fn changed(
+    compose: &Compose,
+    stack: &Option<String>,
+    directory: &str,
+    existing: Option<&BTreeMap<String, String>>,
+) -> Vec<String> {
+    let configs = compose.resources.iter().filter(|it| it.kind == Kind::Config && !it.external);
+    let differs = |config: &StackResource| {
+        let name = config.name_in(stack.as_deref())?;
+        let data = existing?.get(&name).filter(|data| !data.is_empty())?;
+        let file = content(&resolved(directory, &config.file.as_ref()?.value))?;
+        (BASE64_STANDARD.encode(file) != *data).then_some(name)
+    };
+    configs.filter_map(differs).collect()
+}
+
+/// Whether this host resolves the names of servers; a name without an answer in time is left out.
+async fn resolved_servers(names: BTreeSet<String>) -> BTreeMap<String, bool> {
+    let mut servers = BTreeMap::new();
+    for name in names.into_iter().take(MOST_SERVERS).filter(|name| name.parse::<std::net::IpAddr>().is_err())
+    {
+        let lookup = tokio::time::timeout(LOOKUP, tokio::net::lookup_host((name.clone(), 0))).await;
+        if let Ok(found) = lookup {
+            servers.insert(name, found.is_ok_and(|mut addrs| addrs.next().is_some()));
+        }
+    }
+    servers
+}
+
+/// What the stack mounts from this node.
+#[derive(Default)]
+struct Mounted {
+    /// The files that the docker command reads, and whether they exist.
+    there: BTreeMap<String, bool>,
+    /// The sources of bind mounts, likewise.
+    binds: BTreeMap<String, bool>,
+    /// The sizes of the files of secrets and configs.
+    sizes: BTreeMap<String, u64>,
+    /// The properties files among them, by path.
+    files: Vec<(String, Vec<u8>)>,
+}
+
+fn look(
+    paths: BTreeSet<String>,
+    configs: BTreeSet<String>,
+    env_files: BTreeSet<String>,
+    secrets: &BTreeSet<String>,
+) -> Mounted {
+    let mut mounted = Mounted::default();
+    let settings = |path: &str| SETTINGS.iter().any(|end| path.ends_with(end));
+    // A path that may not be read may exist.
+    let exists = |found: &std::io::Result<std::fs::Metadata>| {
+        !found.as_ref().is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)
+    };
+    for path in configs.iter().chain(secrets) {
+        let found = std::fs::metadata(path);
+        mounted.there.insert(path.clone(), exists(&found));
+        let file = found.ok().filter(std::fs::Metadata::is_file);
+        mounted.sizes.extend(file.map(|file| (path.clone(), file.len())));
+    }
+    for path in &env_files {
+        mounted.there.insert(path.clone(), exists(&std::fs::metadata(path)));
+        mounted.files.extend(content(path).map(|content| (path.clone(), content)));
+    }
+    let configs = configs.difference(&paths).filter(|path| settings(path)).take(MOST_FILES);
+    mounted.files.extend(configs.filter_map(|path| Some((path.clone(), content(path)?))));
+    for path in paths.into_iter().filter(|path| !path.starts_with('~')) {
+        let found = std::fs::metadata(&path);
+        let is_file = found.as_ref().is_ok_and(std::fs::Metadata::is_file);
+        if is_file && settings(&path) && mounted.files.len() < MOST_FILES {
+            mounted.files.extend(content(&path).map(|content| (path.clone(), content)));
+        }
+        if found.as_ref().is_ok_and(std::fs::Metadata::is_dir) && mounted.files.len() < MOST_FILES {
+            let inside = IN_FOLDERS
+                .iter()
+                .map(|name| format!("{path}/{name}"))
+                .filter(|file| Path::new(file).is_file());
+            mounted.files.extend(inside.filter_map(|file| Some((file.clone(), content(&file)?))));
+        }
+        mounted.binds.insert(path, exists(&found));
+    }
+    mounted
+}
+
+fn content(path: &str) -> Option<Vec<u8>> {
+    // A pipe or a device would never end.
+    std::fs::metadata(path).ok().filter(std::fs::Metadata::is_file)?;
+    let mut content = Vec::new();
+    std::fs::File::open(path).ok()?.take(MOST + 1).read_to_end(&mut content).ok()?;
+    (content.len() as u64 <= MOST).then_some(content)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{BTreeSet, decoded, look};
+
+    #[test]
+    fn only_known_files_of_a_mounted_folder_are_read() {
+        let folder = tempfile::tempdir().unwrap();
+        for name in ["prometheus.yml", "acme.json"] {
+            std::fs::write(folder.path().join(name), "a").unwrap();
+        }
+        let path = folder.path().to_str().unwrap();
+        let mounted = look([path.to_owned()].into(), BTreeSet::new(), BTreeSet::new(), &BTreeSet::new());
+        assert_eq!(mounted.files, [(format!("{path}/prometheus.yml"), b"a".to_vec())]);
+    }
+
+    #[test]
+    fn a_file_from_windows_is_the_same_text() {
+        for content in [&b"\xef\xbb\xbfa:\r\n"[..], b"\xff\xfea\0:\0\r\0\n\0", b"\xfe\xff\0a\0:\0\n", b"a:\r"]
+        {
+            assert_eq!(decoded(content).as_deref(), Ok("a:\n"));
+        }
+        assert!(decoded(b"a\0:\0").is_err() && decoded(b"# \xe9").is_err());
+    }
+}

@@ -1,0 +1,393 @@
+//! Which machines are judged together, who of them speaks for the swarm, and what is odd about the company.
+
+use super::config_drift::{self, Options};
+use facts::bundle::{Bundle, Manifest};
+use facts::swarm::Node;
+use facts::swarm::saved_ip;
+use facts::{Need, NodeName, Snapshot, Timestamp};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+/// From how many seconds between two bundles on it is worth a word: the cluster may have changed in between.
+const APART: i64 = 15 * 60;
+/// How many machines are named.
+const NAMED: usize = 5;
+
+/// One machine of several.
+#[derive(Clone, Debug)]
+pub struct Member {
+    /// What is known of it.
+    pub snapshot: Snapshot,
+    /// Its manifest.
+    pub manifest: Manifest,
+}
+
+impl Member {
+    /// A machine's bundle, read; the bytes are not needed any more.
+    pub fn of(bundle: Bundle) -> Self {
+        let snapshot = facts::Snapshot::of(&bundle);
+        Self { snapshot, manifest: bundle.manifest }
+    }
+
+    /// The same for a bundle that was just collected. Checks see its values, and reports withhold what a written bundle would.
+    pub fn collected(bundle: Bundle) -> Self {
+        let (mut snapshot, manifest) = (facts::Snapshot::of(&bundle), bundle.manifest.clone());
+        snapshot.withhold(bundle::withheld_words(bundle, &snapshot));
+        Self { snapshot, manifest }
+    }
+}
+
+impl From<Bundle> for Member {
+    fn from(bundle: Bundle) -> Self {
+        Self::of(bundle)
+    }
+}
+
+/// What has to be known of every node before the first is judged: which nodes there are, and how they name each other.
+#[derive(Clone, Debug)]
+pub struct Profile {
+    host: NodeName,
+    taken: Timestamp,
+    /// The swarm it is in, by its engine, else by its certificate.
+    cluster: Option<String>,
+    /// Its node ID, by its engine, else by its certificate.
+    node_id: Option<String>,
+    /// The MAC addresses of its plain interfaces, which no two machines share.
+    macs: Vec<String>,
+    /// Whether it leads the swarm, and whether it has a node list.
+    leads: bool,
+    lists_nodes: bool,
+    /// The nodes in its node list, by address.
+    listed: Vec<(IpAddr, NodeName)>,
+    /// The address that it advertises, and whether one of its interfaces has it.
+    addr: Option<(IpAddr, bool)>,
+    /// The options in its daemon.json; `None` where the file could not be read.
+    options: Option<Options>,
+    /// The ID of its engine, and the digest of its machine ID.
+    engine_id: Option<String>,
+    machine: Option<String>,
+    /// The series of its kernel, such as `6.1`.
+    kernel: Option<String>,
+    /// The MTU of the interface with its advertise address.
+    mtu: Option<String>,
+}
+
+/// What a profile is made of.
+const PROFILED: [Need; 7] = [
+    Need::OsRelease,
+    Need::Info,
+    Need::SwarmState,
+    Need::Certificates,
+    Need::Interfaces,
+    Need::Nodes,
+    Need::DaemonJson,
+];
+
+impl Profile {
+    /// The profile of a node whose bundle is read again when it is judged.
+    pub fn of_bundle(mut bundle: Bundle) -> Self {
+        let entries = bundle.manifest.entries.iter().filter(|entry| PROFILED.contains(&entry.need));
+        let wanted: BTreeSet<&str> = entries.map(|entry| entry.artifact.as_str()).collect();
+        bundle.artifacts.retain(|artifact, _| wanted.contains(artifact.as_str()));
+        Self::of(&Member::of(bundle))
+    }
+
+    /// The profile of a node.
+    pub fn of(member: &Member) -> Self {
+        let Member { snapshot, manifest } = member;
+        let host = snapshot.hosts.first();
+        let info = host.and_then(|host| host.info.get().ok());
+        let certificate = || host?.certificate.get().ok()?.as_ref();
+        let filled = |id: String| Some(id).filter(|id| !id.is_empty());
+        let reported = info.and_then(|info| filled(info.swarm.node_id.to_string()));
+        let node_id = reported.or_else(|| filled(certificate()?.common_name.clone()));
+        let cluster = info.and_then(|info| info.swarm.cluster_id.clone());
+        let nodes = snapshot.nodes.get().map(|nodes| nodes.value.as_slice()).unwrap_or_default();
+        let leads = |node: &Node| {
+            Some(node.id.as_str()) == node_id.as_deref() && node.manager.as_ref().is_some_and(|it| it.leader)
+        };
+        let listed = nodes.iter().flat_map(|node| {
+            let manager = node.manager.as_ref().and_then(|manager| manager.addr).map(|addr| addr.ip());
+            let addrs = node.addr.into_iter().chain(manager).filter(|addr| !addr.is_unspecified());
+            addrs.map(|addr| (addr, node.name.clone()))
+        });
+        let interfaces = host.and_then(|host| host.interfaces.get().ok());
+        let plain = interfaces.iter().flat_map(|it| it.iter()).filter(|it| it.kind.is_empty());
+        let mut macs: Vec<String> = plain.map(|it| it.mac.clone()).filter(|mac| !mac.is_empty()).collect();
+        macs.sort();
+        let holds = |addr| interfaces.is_some_and(|all| all.iter().any(|interface| interface.holds(addr)));
+        let os = host.and_then(|host| host.os.get().ok());
+        // An engine that does not answer has saved its address.
+        let saved_addr = || {
+            let state = host?.swarm_state.get().ok()?.value.as_ref()?;
+            saved_ip(&state.advertise_addr).or_else(|| state.local_addr.parse().ok())
+        };
+        let underlay = || {
+            let addr = info?.swarm.node_addr?;
+            interfaces?.iter().find(|interface| interface.holds(addr))
+        };
+        Self {
+            engine_id: info.and_then(|info| filled(info.id.clone())),
+            machine: os.and_then(|os| os.machine_digest.clone()),
+            kernel: os.and_then(|os| filled(os.kernel.split('.').take(2).collect::<Vec<_>>().join("."))),
+            mtu: underlay().map(|interface| interface.mtu.to_string()),
+            host: manifest.host.clone(),
+            taken: manifest.taken,
+            cluster: cluster.or_else(|| Some(certificate()?.organisation.clone())).and_then(filled),
+            leads: nodes.iter().any(leads),
+            lists_nodes: !nodes.is_empty(),
+            listed: listed.collect(),
+            addr: info.map_or_else(saved_addr, |info| info.swarm.node_addr).map(|addr| (addr, holds(addr))),
+            options: host.and_then(config_drift::options),
+            node_id,
+            macs,
+        }
+    }
+
+    /// How complete its view of the swarm is; the greatest wins.
+    fn authority(&self) -> (bool, bool, Timestamp) {
+        (self.leads, self.lists_nodes, self.taken)
+    }
+}
+
+/// Machines to be judged together.
+pub(super) struct Gathered {
+    /// The names under which they are judged, each once, in their order.
+    pub(super) hosts: Vec<NodeName>,
+    /// The place of each in `hosts`, in the order in which they came; `None` for an earlier bundle of the same machine.
+    pub(super) places: Vec<Option<usize>>,
+    /// Which of them speaks for the swarm.
+    pub(super) lead: usize,
+    /// What is odd about the company.
+    pub(super) notes: Vec<String>,
+    /// The names of nodes by their address.
+    pub(super) names: BTreeMap<IpAddr, NodeName>,
+}
+
+impl Gathered {
+    pub(super) fn of(profiles: Vec<Profile>) -> Self {
+        let mut notes = Vec::new();
+        let mut places = vec![None; profiles.len()];
+        let mut members: Vec<(usize, Profile)> = profiles.into_iter().enumerate().collect();
+        members.sort_by(|(_, one), (_, other)| (&one.host, one.taken).cmp(&(&other.host, other.taken)));
+        once(&mut members, &mut notes);
+        for (place, (came, _)) in members.iter().enumerate() {
+            if let Some(it) = places.get_mut(*came) {
+                *it = Some(place);
+            }
+        }
+        let mut members: Vec<Profile> = members.into_iter().map(|(_, profile)| profile).collect();
+        twins(&members, &mut notes);
+        distinct(&mut members);
+        let swarm = of_one_swarm(&members, &mut notes);
+        apart(&members, &mut notes);
+        notes.extend(config_drift(&members));
+        notes.extend(shared_ids(&members).chain(host_drift(&members)));
+        let lead = (0..members.len()).max_by_key(|at| {
+            let member = &members[*at];
+            (member.cluster == swarm, member.authority(), std::cmp::Reverse(*at))
+        });
+        if let Some(lead) = lead
+            && members.len() > 1
+            && !members[lead].lists_nodes
+        {
+            notes.push(
+                "no manager that knows the swarm is among them: what only a manager knows stays unknown"
+                    .into(),
+            );
+        }
+        let names = names(&members);
+        let hosts = members.into_iter().map(|member| member.host).collect();
+        Self { hosts, places, lead: lead.unwrap_or(0), notes, names }
+    }
+}
+
+/// The names of nodes by address: each host knows its own name, managers know all.
+pub fn names(members: &[Profile]) -> BTreeMap<IpAddr, NodeName> {
+    let mut names = BTreeMap::new();
+    for (addr, name) in members.iter().flat_map(|member| &member.listed) {
+        names.entry(*addr).or_insert_with(|| name.clone());
+    }
+    // Who says that an address is its own knows it best, unless it does not have it any more.
+    for member in members {
+        match member.addr {
+            Some((addr, true)) => drop(names.insert(addr, member.host.clone())),
+            Some((addr, false)) => drop(names.entry(addr).or_insert_with(|| member.host.clone())),
+            None => {}
+        }
+    }
+    names
+}
+
+/// Of two looks at one machine the later one counts. They are in the order of their names, and of time.
+fn once(members: &mut Vec<(usize, Profile)>, notes: &mut Vec<String>) {
+    let mut kept: Vec<(usize, Profile)> = Vec::new();
+    for (came, member) in members.drain(..) {
+        let mut of_name = kept.iter_mut().rev().take_while(|(_, other)| other.host == member.host);
+        let same = of_name.find(|(_, other)| other.node_id == member.node_id && other.macs == member.macs);
+        match same {
+            Some(other) => {
+                notes.push(format!(
+                    "{} is there twice, taken at {} and at {}: the later one counts",
+                    member.host,
+                    clock(other.1.taken),
+                    clock(member.taken)
+                ));
+                *other = (came, member);
+            }
+            None => kept.push((came, member)),
+        }
+    }
+    *members = kept;
+}
+
+/// Machines that pass for the same node.
+fn twins(members: &[Profile], notes: &mut Vec<String>) {
+    let nodes = by_value(members, |it| &it.node_id);
+    for (id, members) in nodes.iter().filter(|(_, members)| members.len() > 1) {
+        let names: Vec<_> = members.iter().map(|member| member.host.as_str()).collect();
+        let machines: BTreeSet<_> = members.iter().map(|member| &member.macs).collect();
+        notes.push(if machines.len() > 1 {
+            format!("{} are different machines and all pass for node {id}", listed(&names))
+        } else {
+            format!("{} are one node, {id}, under several names", listed(&names))
+        });
+    }
+}
+
+/// Names stand for machines, so no two have the same.
+fn distinct(members: &mut [Profile]) {
+    let mut seen = BTreeMap::new();
+    for member in members {
+        let number = seen.entry(member.host.clone()).and_modify(|n| *n += 1).or_insert(1);
+        if *number > 1 {
+            member.host = NodeName(format!("{} ({number})", member.host));
+        }
+    }
+}
+
+/// The swarm that most of them are in; those of another are named.
+fn of_one_swarm(members: &[Profile], notes: &mut Vec<String>) -> Option<String> {
+    let swarms = by_value(members, |it| &it.cluster);
+    let most = swarms.iter().max_by_key(|(_, names)| names.len()).map(|(id, _)| *id);
+    for (id, names) in swarms.iter().filter(|(id, _)| Some(**id) != most) {
+        let (are, be) = if names.len() == 1 { ("is", "it is") } else { ("are", "they are") };
+        notes.push(format!(
+            "{} {are} in another swarm, {id}, than the others, {}: {be} judged with no more than what was seen there",
+            hostnames(names), most.unwrap_or_default()
+        ));
+    }
+    most.map(str::to_owned)
+}
+
+/// What was seen at different times may disagree for no other reason.
+fn apart(members: &[Profile], notes: &mut Vec<String>) {
+    let by_time = |member: &&Profile| member.taken;
+    let (Some(first), Some(last)) = (members.iter().min_by_key(by_time), members.iter().max_by_key(by_time))
+    else {
+        return;
+    };
+    let seconds = last.taken.duration_since(first.taken).as_secs();
+    if seconds > APART {
+        notes.push(format!(
+            "they were taken {} apart, {} at {} and {} at {}: what changed in between looks like a contradiction",
+            span(seconds),
+            first.host,
+            clock(first.taken),
+            last.host,
+            clock(last.taken)
+        ));
+    }
+}
+
+/// A value of a host: its name, where it is, and why it matters.
+type Property = (&'static str, fn(&Profile) -> &Option<String>, &'static str);
+
+/// What no two hosts should share.
+const UNIQUE: [Property; 2] = [
+    (
+        "/etc/machine-id",
+        |it| &it.machine,
+        "systemd derives DHCP client IDs and MAC addresses of virtual interfaces from it",
+    ),
+    (
+        "engine ID",
+        |it| &it.engine_id,
+        "they are copies of one disk, and tools that list engines by ID see one",
+    ),
+];
+/// What is usually the same on all hosts.
+const ALIKE: [Property; 2] = [
+    ("kernel", |it| &it.kernel, "VXLAN, IPVS and cgroups may behave differently"),
+    ("MTU of the advertised interface", |it| &it.mtu, "the packets of each overlay have to fit the smallest"),
+];
+
+/// The hosts with each value.
+fn by_value(members: &[Profile], value: fn(&Profile) -> &Option<String>) -> BTreeMap<&str, Vec<&Profile>> {
+    let mut hosts: BTreeMap<&str, Vec<&Profile>> = BTreeMap::new();
+    for member in members {
+        if let Some(value) = value(member) {
+            hosts.entry(value).or_default().push(member);
+        }
+    }
+    hosts
+}
+
+fn hostnames(members: &[&Profile]) -> String {
+    listed(&members.iter().map(|member| member.host.as_str()).collect::<Vec<_>>())
+}
+
+/// IDs that different nodes on different hosts share.
+fn shared_ids(members: &[Profile]) -> impl Iterator<Item = String> {
+    let differ = |two: &[&Profile]| two[0].node_id != two[1].node_id && two[0].addr != two[1].addr;
+    UNIQUE.into_iter().flat_map(move |(name, value, effect)| {
+        let shared = by_value(members, value).into_values().filter(move |hosts| hosts.windows(2).any(differ));
+        shared.take(NAMED).map(move |hosts| format!("{} have the same {name}: {effect}", hostnames(&hosts)))
+    })
+}
+
+/// Values that differ between the hosts.
+fn host_drift(members: &[Profile]) -> impl Iterator<Item = String> {
+    ALIKE.into_iter().filter_map(|(name, value, effect)| {
+        let values = by_value(members, value).into_iter();
+        let values: Vec<String> =
+            values.map(|(value, hosts)| format!("{value} on {}", hostnames(&hosts))).collect();
+        (values.len() > 1).then(|| format!("the {name} is {}: {effect}", values.join(" and ")))
+    })
+}
+
+/// The options of daemon.json that differ, if any do.
+fn config_drift(members: &[Profile]) -> Option<String> {
+    let with_options = members.iter().filter_map(|it| Some((it.host.as_str(), it.options.as_ref()?)));
+    let differences = config_drift::differences(&with_options.collect::<Vec<_>>());
+    let differences: Vec<String> = differences
+        .iter()
+        .map(|(option, values)| {
+            let values: Vec<String> =
+                values.iter().map(|(value, nodes)| format!("{value} on {}", listed(nodes))).collect();
+            format!("{option} is {}", values.join(" and "))
+        })
+        .collect();
+    (!differences.is_empty())
+        .then(|| format!("daemon.json differs between the nodes: {}", differences.join("; ")))
+}
+
+fn clock(at: Timestamp) -> String {
+    at.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
+}
+
+fn span(seconds: i64) -> String {
+    match seconds {
+        ..3_600 => format!("{} min", seconds / 60),
+        3_600..172_800 => format!("{} h {} min", seconds / 3_600, seconds % 3_600 / 60),
+        _ => format!("{} days", seconds / 86_400),
+    }
+}
+
+fn listed(names: &[&str]) -> String {
+    let mut shown: Vec<String> = names.iter().take(NAMED).map(ToString::to_string).collect();
+    if let more @ 1.. = names.len().saturating_sub(NAMED) {
+        shown.push(format!("{more} more"));
+    }
+    shown.join(", ")
+}

@@ -1,0 +1,16 @@
+//! Runs the checks on facts, and answers questions from their result. Nothing here contacts a node.
+
+#[macro_use]
+extern crate model;
+
+mod bundles;
+pub mod demo;
+pub mod diff;
+pub mod explain;
+pub mod judge;
+pub mod matrix;
+pub mod policy;
+pub mod timeline;
+pub mod why;
+
+pub use bundles::{diagnose, diagnose_by, judged, members, offline, together};

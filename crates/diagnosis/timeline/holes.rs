@@ -1,0 +1,88 @@
+//! What a timeline cannot show: the times and nodes without a record, and the clocks that are not known.
+
+use super::period::after;
+use super::records::{Records, Witness, corrected};
+use super::{Hole, Window};
+use facts::Timestamp;
+use terminal::text::{count, duration};
+
+/// A running member of a swarm logs the statistics of its gossip every five minutes.
+const SILENCE: i64 = 600;
+
+pub(super) fn of(records: &Records<'_>, window: Window) -> Vec<Hole> {
+    let mut holes: Vec<Hole> =
+        records.witnesses.iter().flat_map(|witness| of_node(witness, window)).collect();
+    let mut add = |what: String| holes.push(Hole { node: None, at: None, what });
+    if records.nodes.is_empty() {
+        add("no manager answered, so the history of tasks and the names of other nodes are missing".into());
+    }
+    if let others @ 1.. =
+        records.nodes.iter().filter(|node| records.witness(node.name.as_str()).is_none()).count()
+    {
+        add(format!("the logs of {} were not read; --all-nodes reads them", count(others, "other node")));
+    }
+    holes
+}
+
+fn of_node(witness: &Witness<'_>, window: Window) -> Vec<Hole> {
+    let mut holes = Vec::new();
+    let mut add =
+        |at: Option<Timestamp>, what: String| holes.push(Hole { node: Some(witness.name.clone()), at, what });
+    let own = |at| corrected(at, witness.ahead_ms);
+    match witness.host.log.get() {
+        Ok(log) => {
+            if let Some(first) =
+                witness.written.first().filter(|first| **first > after(window.since, SILENCE))
+            {
+                add(Some(*first), "lines of dockerd are missing before".into());
+            }
+            let lost: Vec<_> =
+                log.lost.iter().filter(|it| it.at.is_none_or(|at| own(at) >= window.since)).collect();
+            if let Some(first) = lost.first() {
+                let more =
+                    if lost.len() > 1 { format!(" and {} more", lost.len() - 1) } else { String::new() };
+                add(
+                    first.at.map(own),
+                    format!("the log is incomplete ({}{more}){}", first.text, first.at.map_or("", |_| " at")),
+                );
+            }
+            let folded =
+                witness.signs.iter().filter(|sign| sign.line.repeated > 1 && sign.at >= window.since);
+            if let Some(last) = folded.map(|sign| sign.at).max() {
+                add(Some(last), "repeated lines were counted without their times, last at".into());
+            }
+            let end = own(log.now(witness.host.taken));
+            if after(end, 60) < window.until {
+                add(Some(end), "the log ends at".into());
+            }
+        }
+        Err(gap) => add(None, format!("the log was not read: {}", gap.why)),
+    }
+    match witness.host.events.get() {
+        Ok(events) => {
+            let started = witness
+                .signs
+                .iter()
+                .rfind(|sign| sign.kind == super::signs::Kind::Starting)
+                .map(|sign| sign.at);
+            let from = events.from.map(own).or(started).filter(|from| *from > window.since);
+            from.into_iter().for_each(|from| add(Some(from), "events are missing before".into()));
+        }
+        Err(_) => add(None, "events were not read".into()),
+    }
+    match witness.ahead_ms {
+        Some(0) => {}
+        Some(ahead) => {
+            let side = if ahead > 0 { "ahead" } else { "behind" };
+            add(
+                None,
+                format!(
+                    "the clock is {} {side} now; times are corrected by that",
+                    duration(ahead.unsigned_abs())
+                ),
+            );
+        }
+        None => add(None, "the clock was not compared with the others".into()),
+    }
+    holes
+}

@@ -1,0 +1,192 @@
+//! The hops of a connection from a container.
+
+use super::{Asking, State, Unknown};
+use facts::connection::{Dependency, Origin};
+use facts::link::Outcome;
+use model::networks::network_names::network_name;
+use model::paths::listening::deaf;
+use model::paths::{Caller, Fault, Server, Trace, report};
+use model::tasks::task_slots::listed;
+use model::{Condition, Findings};
+use std::collections::BTreeSet;
+
+impl<'a, 'v> Asking<'a, 'v> {
+    /// The service or container with this name.
+    pub(super) fn caller(&self, name: &str) -> Option<&'v Caller<'a>> {
+        self.callers
+            .iter()
+            .find(|it| it.name == name || it.container.is_some_and(|(client, _)| client.name == name))
+    }
+
+    pub(super) fn runs_here(&mut self, caller: &Caller<'a>) -> bool {
+        match (caller.service, caller.container) {
+            (Some(service), _) => self.runs(&Server::of(service, &[], self.view)),
+            (None, container) => {
+                let on = container.map(|(_, node)| format!("on {node}")).unwrap_or_default();
+                self.hop(State::Holds, format!("{} runs", caller.name), on);
+                true
+            }
+        }
+    }
+
+    pub(super) fn connection(&mut self, client: &str, host: &str, port: Option<u16>) -> Result<(), Unknown> {
+        let Some(caller) = self.caller(client) else {
+            // A service that is scaled to 0 connects to nothing.
+            return self.name(client);
+        };
+        self.runs_here(caller);
+        self.follow(caller, host, port);
+        Ok(())
+    }
+
+    /// The hops from a client to a host, up to the first that is broken.
+    pub(super) fn follow(&mut self, caller: &Caller<'a>, host: &str, port: Option<u16>) {
+        let same = caller
+            .dependencies
+            .iter()
+            .filter(|it| it.host.eq_ignore_ascii_case(host) && (it.port == port || port.is_none()));
+        // Where a setting has the address, the remedy can change it.
+        let best = same.max_by_key(|it| (it.probe.is_some(), it.port.is_some(), it.origin != Origin::Asked));
+        let dependency = best.cloned().unwrap_or_else(|| Dependency::new(host, port, Origin::Asked));
+        let trace = Trace::of(caller, &dependency, self.view);
+        self.hops_of(&trace);
+        self.explain(&trace);
+    }
+
+    fn hops_of(&mut self, trace: &Trace<'a, '_>) {
+        let Trace { caller, dependency, server, fault } = trace;
+        let resolves = format!("{} resolves", dependency.host);
+        let network = server
+            .as_ref()
+            .and_then(|it| Some(format!("to {} on {}", it.name, network_name(it.network?, self.view))));
+        let addrs = trace.resolved().map(|addrs| format!("to {}", listed(addrs)));
+        match (fault, network.or(addrs)) {
+            (Some(Fault::NoSharedNetwork), _) => {
+                return self.hop(State::Broken, resolves, "no shared network");
+            }
+            (
+                Some(
+                    Fault::NoSuchName(_)
+                    | Fault::DesktopName
+                    | Fault::OnlyInHosts(_)
+                    | Fault::NoRecord
+                    | Fault::Outside(None),
+                ),
+                _,
+            ) => {
+                return self.hop(State::Broken, resolves, format!("not in {}", caller.name));
+            }
+            (Some(Fault::GaveUp(_)), _) => {
+                return self.hop(State::Broken, format!("{} connects", caller.name), "it has given up");
+            }
+            (Some(Fault::Itself(_)), _) => {
+                return self.hop(
+                    State::Broken,
+                    format!("{dependency} answers"),
+                    "it is the container itself",
+                );
+            }
+            (_, Some(detail)) => self.hop(State::Holds, resolves, detail),
+            (_, None) => return self.unprobed(resolves, caller),
+        }
+        if server.as_ref().is_some_and(|server| !self.runs(server)) {
+            return;
+        }
+        let Some(port) = dependency.port else { return };
+        let took = trace
+            .connects()
+            .map(|it| it.took_us)
+            .min()
+            .map(|us| format!("{}.{} ms", us / 1000, us % 1000 / 100));
+        let Some(server) = server else {
+            let what = format!("{dependency} accepts connections");
+            return match (fault, trace.connects().next()) {
+                (Some(_), Some(connect)) => self.hop(State::Broken, what, connect.outcome.to_string()),
+                (None, Some(_)) => self.hop(State::Holds, what, took.unwrap_or_default()),
+                (_, None) => self.unprobed(what, caller),
+            };
+        };
+        let (passes, listens) =
+            (format!("packets reach {}", server.name), format!("{} listens on {port}", server.name));
+        match (fault, took) {
+            (Some(Fault::Unanswered(_)), _) => return self.hop(State::Broken, passes, "no answer"),
+            (_, Some(took)) => self.hop(State::Holds, passes, took),
+            (_, None) => self.unprobed(passes, caller),
+        }
+        let accepts = server
+            .instances
+            .iter()
+            .any(|it| it.netns.is_some_and(|ns| deaf(&ns.listeners, &it.addrs, port).is_none()));
+        match fault {
+            Some(Fault::Refused(_, Some(why))) => {
+                self.hop(State::Broken, listens, format!("it listens {why}"))
+            }
+            Some(Fault::Refused(task, None)) => {
+                self.hop(State::Broken, listens, "connection refused");
+                self.answer.elsewhere.extend(task.node.clone());
+            }
+            _ if accepts => self.hop(State::Holds, listens, "its socket was seen"),
+            _ if trace.connects().any(|connect| connect.outcome == Outcome::Open) => {
+                self.hop(State::Holds, listens, "a probe connects")
+            }
+            _ => self.not_examined(listens, &server.instances),
+        }
+        if let Some((network, (_, node))) = server.network.zip(caller.container) {
+            self.balanced(server.name, Some((network, node)));
+        }
+        if let Some(Fault::Vip) = fault {
+            self.hop(State::Broken, format!("the VIP of {} answers", server.name), "only its tasks do");
+        }
+    }
+
+    /// One hop for each host that the client is known to need.
+    pub(super) fn dependencies(&mut self, caller: &Caller<'a>) {
+        let mut shown = BTreeSet::new();
+        let mut traces: Vec<_> =
+            caller.dependencies.iter().map(|it| Trace::of(caller, it, self.view)).collect();
+        // Several settings and the output may name one host; a failure that was seen says most.
+        traces.sort_by_key(|trace| !trace.is_tried());
+        for trace in traces.into_iter().filter(|trace| shown.insert(trace.dependency.to_string())) {
+            let what = format!("{} reaches {}", caller.name, trace.dependency);
+            let is_other = trace.server.as_ref().is_some_and(|it| it.name != caller.name);
+            match &trace.fault {
+                Some(_) if is_other || trace.is_tried() => {
+                    let summary = self.explain(&trace);
+                    self.hop(State::Broken, what, summary);
+                }
+                None if trace.connects().any(|connect| connect.outcome == Outcome::Open) => {
+                    self.hop(State::Holds, what, "a probe connects")
+                }
+                // Without a port there was nothing to connect to.
+                None if trace.dependency.port.is_none() && trace.resolved().is_some() => {
+                    let addrs = trace.resolved().map(listed).unwrap_or_default();
+                    self.hop(
+                        State::Holds,
+                        format!("{} resolves {}", caller.name, trace.dependency),
+                        format!("to {addrs}"),
+                    );
+                }
+                None if is_other => self.unprobed(what, caller),
+                _ => {}
+            }
+        }
+    }
+
+    /// Notes the finding for a broken trace; returns its summary.
+    pub(super) fn explain(&mut self, trace: &Trace<'a, '_>) -> String {
+        let check = checks::built_in().find(|check| check.meta.role.shows.contains(&Condition::Reach));
+        let Some((fault, check)) = trace.fault.as_ref().zip(check) else { return String::new() };
+        let finding = report(trace, fault, self.view, &mut Findings::of(&check.meta)).clone();
+        let summary = finding.summary.clone();
+        self.answer.found.push(finding);
+        summary
+    }
+
+    /// A hop that needs a probe from a container of the client.
+    fn unprobed(&mut self, what: String, caller: &Caller<'a>) {
+        match caller.service.filter(|_| caller.container.is_none()) {
+            Some(service) => self.not_examined(what, &Server::of(service, &[], self.view).instances),
+            None => self.hop(State::Unknown, what, "it was not probed"),
+        }
+    }
+}

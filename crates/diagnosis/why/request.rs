@@ -1,0 +1,260 @@
+//! The hops of a request that was sent. Its answer decides whether the site works; the first place where the answers of the proxy
+//! and of its backends differ is where it breaks.
+
+use super::{Asking, State};
+use facts::connection::request::{Backend, Exchange, Reply, Request, Served, Url};
+use facts::{Host, NodeName, Seen, Timestamp};
+use model::paths::Caller;
+use model::{Condition, Severity, Subject, View};
+
+/// A request, with the node that sent it.
+#[derive(Clone, Copy)]
+pub struct Sent<'a> {
+    /// That node.
+    pub from: &'a Host,
+    /// What came back.
+    pub request: &'a Seen<Request>,
+}
+
+impl Sent<'_> {
+    /// The node that it went to. A worker knows only the addresses of the others.
+    pub(super) fn node(&self, view: &View<'_>) -> NodeName {
+        match self.request.other_node {
+            Some(_) => view.name_of(self.request.front.addr.ip()),
+            None => self.from.name.clone(),
+        }
+    }
+
+    /// Whether it got as far as a server that speaks HTTP, or that hangs.
+    pub(super) fn has_arrived(&self) -> bool {
+        !matches!(
+            self.request.front.reply,
+            Reply::Refused | Reply::Unreachable | Reply::NoHandshake | Reply::NotHttp
+        )
+    }
+}
+
+impl<'a> Asking<'a, '_> {
+    /// Answers from the requests that the examined nodes sent, of which there is at least one.
+    pub(super) fn requested(&mut self, url: &Url, all: &[Sent<'a>]) {
+        // A failure says more than a success, the view from inside the proxy more than none, and another node more than the own.
+        let rank = |sent: &&Sent<'_>| {
+            let request = &sent.request.value;
+            (
+                request.service.is_some() || request.other_node.is_some(),
+                state(&request.front),
+                !request.backends.is_empty(),
+                request.other_node.is_some(),
+            )
+        };
+        let Some(&sent) = all.iter().max_by_key(rank) else { return };
+        let (request, front) = (&sent.request.value, &sent.request.front);
+        let known_service = all.iter().find_map(|other| other.request.service.as_deref());
+        let node = &sent.node(self.view);
+        let server = known_service.map_or_else(|| format!("port {} of {node}", url.port), str::to_owned);
+
+        self.port(url.port);
+        if sent.has_arrived() {
+            self.passed_so_far();
+        }
+        let mut what = "the request succeeds";
+        if let Some(mut certificate) = front.certificate {
+            // Only the node on which the user asks may have been given the private authority.
+            certificate.is_trusted = all
+                .iter()
+                .flat_map(|other| other.request.front.certificate)
+                .any(|seen| seen == Served { is_trusted: true, ..certificate });
+            let (state, detail) = judge_certificate(certificate, &url.host, sent.from.taken);
+            self.hop(state, "the certificate is valid", format!("it {detail}"));
+            if state == State::Broken {
+                what = "the server answers anyway";
+                self.wrong_certificate(
+                    sent,
+                    &server,
+                    format!("the certificate that {server} serves {detail}"),
+                );
+            }
+        }
+        let way = match &request.other_node {
+            Some(_) => format!("from {} to {node}", sent.from.name),
+            None => format!("from {node} itself"),
+        };
+        self.hop(state(front), what, format!("it {}, {way}", describe(front)));
+        if request.other_node.is_none() || front.reply == Reply::Unreachable {
+            self.way_from_outside(node, known_service);
+        }
+        match state(front) {
+            State::Broken => self.locate(sent, &server),
+            _ => request
+                .backends
+                .iter()
+                .filter(|backend| backend.tasks.iter().any(Exchange::is_slow))
+                .for_each(|backend| self.backend_hop(backend, State::Unknown)),
+        }
+    }
+
+    /// The request got through, so the hops before it need no further look. One that seems broken did not stop it, and may still
+    /// stop others.
+    fn passed_so_far(&mut self) {
+        self.answer.hops.retain(|hop| hop.state != State::Unknown);
+        self.answer.hops.iter_mut().for_each(|hop| hop.state = hop.state.min(State::Unknown));
+        self.answer.elsewhere.clear();
+        self.answer.related.clear();
+    }
+
+    /// Adds a broken hop where the firewall or the address translation of the node stops clients.
+    fn way_from_outside(&mut self, node: &NodeName, service: Option<&str>) {
+        use Condition::{Bridge, Chains, ForwardRules, Forwarding};
+        let found = self.relate(|finding| {
+            let is_of_other_service = finding.places().any(|place| matches!(place, Subject::Service(_)))
+                && !service.is_some_and(|service| super::is_about(finding, service));
+            finding.severity == Severity::Error
+                && finding
+                    .role
+                    .broken()
+                    .any(|condition| matches!(condition, Bridge | Chains | ForwardRules | Forwarding))
+                && finding.affected_by(&Subject::Node(node.clone()))
+                && !is_of_other_service
+        });
+        if let Some((_, summary)) = found {
+            self.hop(State::Broken, format!("clients get through {node}"), summary);
+        }
+    }
+
+    /// Finds the service at which a failed request breaks.
+    fn locate(&mut self, sent: Sent<'a>, server: &str) {
+        let Request { front, backends, .. } = &sent.request.value;
+        let symptom = format!("the request to {server} {}", describe(front));
+        if !sent.has_arrived() {
+            return self.blame(sent, server, symptom);
+        }
+        let proxy = self.caller(server);
+        let suspect = proxy.and_then(|proxy| Some((proxy, suspect(front, backends, proxy)?)));
+        if let Some((proxy, (backend, failure))) = suspect {
+            self.backend_hop(backend, State::Broken);
+            return self.blame_backend(sent, proxy, backend, failure);
+        }
+        let Some(working) = backends.iter().find(|backend| backend.tasks.iter().any(Exchange::succeeded))
+        else {
+            if let Some(service) =
+                proxy.filter(|proxy| proxy.container.is_none()).and_then(|proxy| proxy.service)
+            {
+                let tasks = model::paths::Server::of(service, &[], self.view).instances;
+                self.not_examined(format!("{server} works inside"), &tasks);
+            }
+            return self.blame(sent, server, symptom);
+        };
+        self.backend_hop(working, State::Holds);
+        // The labels of a backend are settings of the proxy.
+        self.relate(|finding| {
+            super::is_about(finding, &working.host)
+                && finding.role.broken().any(|condition| condition == Condition::Proxy)
+        });
+        self.blame(sent, server, format!("{symptom}, although its backend {} serves it", working.host));
+    }
+
+    fn backend_hop(&mut self, backend: &Backend, state: State) {
+        let telling = backend.tasks.iter().max_by_key(|task| (self::state(task) == state, task.took_ms));
+        let Some(telling) = telling else { return };
+        let alike = backend.tasks.iter().filter(|task| task.reply == telling.reply).count();
+        let detail = format!(
+            "from inside the proxy it {}, at {alike} of {} tasks",
+            describe(telling),
+            backend.tasks.len()
+        );
+        self.hop(state, format!("{}:{} serves it", backend.host, backend.port), detail);
+    }
+}
+
+/// The backend whose own answer accounts for that of the proxy, with that answer; it has none if no task was found.
+fn suspect<'r>(
+    front: &Exchange,
+    backends: &'r [Backend],
+    proxy: &Caller<'_>,
+) -> Option<(&'r Backend, Option<&'r Exchange>)> {
+    let is_served = |backend: &Backend| backend.tasks.iter().any(Exchange::succeeded);
+    // Each backend answers 404 for the pages of the others, so that alone singles none out.
+    if front.reply == Reply::Status(404) && (backends.len() > 1 || backends.iter().any(is_served)) {
+        return None;
+    }
+
+    for backend in backends {
+        if let Some(same) = backend.tasks.iter().find(|task| task.reply == front.reply) {
+            return Some((backend, Some(same)));
+        }
+    }
+    // These are what a proxy makes of a backend that it does not reach.
+    if !matches!(front.reply, Reply::Status(502..=504) | Reply::Silent) {
+        return None;
+    }
+    let mut unreached = Vec::new();
+    for backend in backends {
+        // A backend that speaks FastCGI or gRPC closes the connection, too.
+        let failure = backend
+            .tasks
+            .iter()
+            .find(|task| matches!(task.reply, Reply::Refused | Reply::Unreachable | Reply::Silent));
+        let is_logged =
+            proxy.dependencies.iter().any(|known| known.host == backend.host && known.failure.is_some());
+        // A host outside the swarm has no tasks either.
+        let is_missing = backend.tasks.is_empty() && (is_logged || !backend.host.contains('.'));
+        if failure.is_some() || is_missing {
+            unreached.push((is_logged, backend, failure));
+        }
+    }
+    unreached
+        .into_iter()
+        .max_by_key(|(is_logged, ..)| *is_logged)
+        .map(|(_, backend, failure)| (backend, failure))
+}
+
+fn state(exchange: &Exchange) -> State {
+    match exchange.reply {
+        _ if exchange.succeeded() => State::Holds,
+        // A client with a login, another method or more patience may get its page.
+        Reply::Status(401 | 403 | 405 | 407 | 426 | 429) | Reply::Unfinished(_) => State::Unknown,
+        _ => State::Broken,
+    }
+}
+
+/// What happened to a request, as it follows "the request".
+pub(super) fn describe(exchange: &Exchange) -> String {
+    let took = match exchange.took_ms {
+        ms @ ..1000 => format!("{ms} ms"),
+        ms => format!("{}.{} s", ms / 1000, ms % 1000 / 100),
+    };
+    match exchange.reply {
+        Reply::Status(status @ 300..400) => format!("gets the redirect {status} in {took} (not followed)"),
+        Reply::Status(status @ (401 | 403 | 407)) => format!("gets HTTP {status} (no login was sent)"),
+        Reply::Status(status @ 400..) if !exchange.is_slow() => format!("gets HTTP {status}"),
+        Reply::Status(status) => format!("gets HTTP {status} in {took}"),
+        Reply::Cut(status) => format!("gets HTTP {status} with only a part of the body"),
+        Reply::Unfinished(status) => {
+            format!("gets HTTP {status} with a body that has not ended after {took}")
+        }
+        Reply::Refused => "is refused".to_owned(),
+        Reply::Unreachable => "gets no connection".to_owned(),
+        Reply::NoHandshake => "fails in the TLS handshake".to_owned(),
+        Reply::Silent => format!("gets no answer within {took}"),
+        Reply::NotHttp => "gets no HTTP answer".to_owned(),
+    }
+}
+
+/// The state of a certificate, and what to say after "it".
+fn judge_certificate(certificate: Served, host: &str, now: Timestamp) -> (State, String) {
+    let day = |time: Timestamp| time.strftime("%Y-%m-%d");
+    match certificate {
+        Served { not_after, .. } if not_after < now => {
+            (State::Broken, format!("expired on {}", day(not_after)))
+        }
+        Served { not_before, .. } if not_before > now => {
+            (State::Broken, format!("is not valid before {}", day(not_before)))
+        }
+        Served { has_name: false, .. } => (State::Broken, format!("is not valid for {host}")),
+        // Clients may have a private authority that the node lacks.
+        Served { is_trusted: false, .. } => {
+            (State::Unknown, "is not trusted on this node; for a private CA, set SSL_CERT_FILE".to_owned())
+        }
+        Served { not_after, .. } => (State::Holds, format!("is for {host}, until {}", day(not_after))),
+    }
+}

@@ -1,0 +1,126 @@
+//! The hops of a request from outside: the published port, and the route of the proxy behind it.
+
+use super::{Asking, State, is_about};
+use facts::NodeName;
+use facts::connection::Origin;
+use facts::host::Protocol;
+use facts::service::{Service, base_name};
+use model::Condition;
+use model::apps::traefik_rule::values;
+use model::paths::{Server, listening};
+
+impl<'a> Asking<'a, '_> {
+    /// Returns the service behind the port.
+    pub(super) fn port(&mut self, number: u16) -> Option<&'a Service> {
+        let what = format!("port {number} is published");
+        let services = match self.view.snapshot.services.get() {
+            Ok(services) => services,
+            Err(gap) => {
+                self.hop(State::Unknown, what, format!("the list of services: {}", gap.why));
+                return None;
+            }
+        };
+        let publishes =
+            |service: &'a Service| Some((service, service.ports.iter().find(|it| it.published == number)?));
+        let Some((service, port)) = services.value.iter().find_map(publishes) else {
+            if let Some((node, program)) = self.program_with_port(number) {
+                self.hop(
+                    State::Holds,
+                    format!("port {number} is open"),
+                    format!("{program} listens on {node}, outside the swarm"),
+                );
+                return None;
+            }
+            let inside = services
+                .iter()
+                .find_map(|it| Some((it, it.ports.iter().find(|port| port.target == number)?)));
+            let instead = inside.map(|(service, port)| {
+                format!("; {} publishes its port {number} as {}", service.name, port.published)
+            });
+            self.hop(State::Broken, what, format!("no service publishes it{}", instead.unwrap_or_default()));
+            return None;
+        };
+        let mode = if port.ingress { "on every node" } else { "only on the nodes of its tasks" };
+        self.hop(State::Holds, what, format!("by {}, {mode}", service.name));
+        if port.ingress {
+            self.mesh();
+        }
+        let server = Server::of(service, &[], self.view);
+        if self.runs(&server) && port.protocol == Some(Protocol::Tcp) {
+            self.published(&server, port);
+        }
+        Some(service)
+    }
+
+    /// The program on an examined host that has the port.
+    fn program_with_port(&self, port: u16) -> Option<(&'a NodeName, &'a str)> {
+        self.view.snapshot.hosts.iter().find_map(|host| {
+            let listeners = host.listeners.items();
+            listening::sockets(listeners).find(|socket| socket.port == port && !socket.addr.is_loopback())?;
+            let program = listening::owner(listeners, port);
+            Some((&host.name, if program.is_empty() { "a program" } else { program }))
+        })
+    }
+
+    /// The port, and what the service behind it forwards to or needs.
+    pub(super) fn behind_port(&mut self, number: u16) {
+        if let Some(caller) = self.port(number).and_then(|service| self.caller(&service.name)) {
+            self.dependencies(caller);
+        }
+    }
+
+    /// The route of a URL by the settings alone.
+    pub(super) fn url(&mut self, host: &str, port: u16, path: &str) {
+        let Some(proxy) = self.port(port) else { return };
+        let Some(caller) = self.caller(&proxy.name) else { return };
+        let what = format!("{} has a route for {host}", proxy.name);
+        if base_name(&proxy.image) == "traefik" {
+            let services = self.view.snapshot.services.get().into_iter().flat_map(|all| &all.value);
+            let routed = services.filter_map(|service| Some((matched(service, host, path)?, service)));
+            let Some((_, service)) = routed.max_by_key(|(length, _)| *length) else {
+                return self.hop(
+                    State::Unknown,
+                    what,
+                    "no label has such a rule; a file of Traefik may have one",
+                );
+            };
+            let is_of_route =
+                |finding: &model::Finding| is_about(finding, &service.name) || is_about(finding, &proxy.name);
+            let observed = Some((State::Holds, format!("a label of {} has a rule for it", service.name)));
+            self.of_conditions(&what, |it| it == Condition::Proxy, is_of_route, observed);
+            return self.follow(caller, &service.name, service.traefik_port().map(|(_, port)| port));
+        }
+        let upstreams = caller.dependencies.iter().filter_map(|it| match &it.origin {
+            Origin::File { proxy: Some(_), sites, .. } => Some((it, sites)),
+            _ => None,
+        });
+        let named: Vec<_> = upstreams
+            .clone()
+            .filter(|(_, sites)| sites.iter().any(|it| it.eq_ignore_ascii_case(host)))
+            .collect();
+        let chosen =
+            if named.is_empty() { upstreams.filter(|(_, sites)| sites.is_empty()).collect() } else { named };
+        if chosen.is_empty() && caller.container.is_none() {
+            return self.not_examined(what, &Server::of(proxy, &[], self.view).instances);
+        }
+        for (upstream, _) in chosen {
+            self.hop(State::Holds, what.clone(), format!("to {upstream}"));
+            self.follow(caller, &upstream.host, upstream.port);
+        }
+    }
+}
+
+/// The length of the rule of the service that matches the request; Traefik prefers the longest.
+fn matched(service: &Service, host: &str, path: &str) -> Option<usize> {
+    let labels = service.labels.iter().chain(&service.container_labels);
+    let rules = labels
+        .filter(|(name, _)| name.starts_with("traefik.") && name.ends_with(".rule"))
+        .map(|(_, rule)| rule);
+    let fits = |rule: &&String| {
+        let (hosts, prefixes) = (values(rule, "Host"), values(rule, "PathPrefix"));
+        let has_host = hosts.iter().any(|it| it.eq_ignore_ascii_case(host))
+            || (hosts.is_empty() && !prefixes.is_empty());
+        has_host && (prefixes.is_empty() || prefixes.iter().any(|it| path.starts_with(it)))
+    };
+    rules.filter(fits).map(String::len).max()
+}

@@ -1,0 +1,73 @@
+//! The host that is asked first, and from which the other nodes are known.
+
+use super::login::Login;
+use crate::request::{Asked, options};
+use bundle::{fit, shorten_logs};
+use collect::Session;
+use facts::bundle::Bundle;
+use facts::{Need, Snapshot};
+use options::Source;
+use terminal::error::ExpectedError;
+
+/// What the other nodes are known from.
+const KNOWN_FROM: [Need; 6] =
+    [Need::Info, Need::Nodes, Need::Networks, Need::SwarmState, Need::Certificates, Need::Interfaces];
+
+/// The host of the engine that the options name.
+pub(super) enum First {
+    /// Its engine is asked from here.
+    Direct(Box<Session>),
+    /// It was examined over ssh.
+    Ssh(Login, Box<Bundle>),
+}
+
+impl First {
+    pub(super) async fn of(
+        source: &Source,
+        asked: Asked,
+        arguments: &[String],
+        keep: bool,
+    ) -> Result<Self, ExpectedError> {
+        let Some(login) = Login::of(source)? else {
+            return Ok(Self::Direct(Box::new(Session::new(options(source, asked)?))));
+        };
+        let bundle = login.bundle(source, arguments.to_vec(), keep).await?;
+        Ok(Self::Ssh(login, Box::new(bundle)))
+    }
+
+    /// What it knows of the nodes.
+    pub(super) async fn known(&self) -> Snapshot {
+        match self {
+            Self::Direct(session) => Snapshot::of(&session.partial(&KNOWN_FROM).await),
+            Self::Ssh(_, bundle) => Snapshot::of(bundle),
+        }
+    }
+
+    /// Whether its files and kernel are seen, and not its engine alone.
+    pub(super) fn shows_host(&self) -> bool {
+        match self {
+            Self::Direct(session) => session.options.endpoint.is_local(),
+            Self::Ssh(..) => true,
+        }
+    }
+
+    pub(super) fn login(&self) -> Option<&Login> {
+        match self {
+            Self::Direct(_) => None,
+            Self::Ssh(login, _) => Some(login),
+        }
+    }
+
+    /// All its facts.
+    pub(super) async fn bundle(&self, log_lines: Option<usize>) -> Bundle {
+        let mut bundle = match self {
+            Self::Direct(session) => session.bundle().await,
+            Self::Ssh(_, bundle) => return (**bundle).clone(),
+        };
+        if let Some(lines) = log_lines {
+            shorten_logs(&mut bundle, lines);
+        }
+        fit(&mut bundle);
+        bundle
+    }
+}

@@ -1,0 +1,128 @@
+//! One host that ssh reaches: a node that was examined, or the host of `-H ssh://USER@HOST:PORT` and of a docker context with
+//! such an address.
+
+use super::arguments::{OWN_ENGINE, arguments, collecting};
+use super::plan::{Target, is_host};
+use super::progress::Stage;
+use super::ssh::{Output, Ssh};
+use crate::request::{self, Asked};
+use collect::EndpointError;
+use diagnosis::policy::Policy;
+use facts::bundle::Bundle;
+use options::{Source, SshArguments};
+use std::path::Path;
+use std::time::Duration;
+use terminal::error::ExpectedError;
+
+/// Time to connect, to copy the program over a slow link, and to collect.
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// How ssh reaches one host.
+#[derive(Clone, Debug)]
+pub struct Login {
+    pub(super) template: SshArguments,
+    pub(super) target: Target,
+}
+
+/// Collects the facts of the host that the options name: over ssh where its address says so, else here.
+///
+/// # Errors
+/// Where the options cannot be used, or ssh brings no bundle.
+pub async fn collect(source: &Source, policy: &Policy, asked: Asked) -> Result<Bundle, ExpectedError> {
+    // A preflight has a token or files of this host.
+    let is_preflight = asked.join.is_some() || asked.stack.is_some();
+    match Login::of(source)?.filter(|_| !is_preflight) {
+        Some(login) => login.bundle(source, arguments(source, &asked, None), false).await,
+        None => request::collect(source, policy, asked).await,
+    }
+}
+
+impl Login {
+    /// The login that the options or the docker context name; `None` for an engine that is reached without ssh.
+    ///
+    /// # Errors
+    /// Where the address is malformed, or `--root` names a directory of this host.
+    pub fn of(source: &Source) -> Result<Option<Self>, ExpectedError> {
+        let Err(EndpointError::Ssh(url)) = request::endpoint(source) else { return Ok(None) };
+        if source.root != Path::new("/") {
+            let what =
+                format!("--root is a directory of this host, and {url} is another; add --context default");
+            return Err(ExpectedError::usage(what));
+        }
+        let malformed = || ExpectedError::usage(format!("{url} is not of the form ssh://[USER@]HOST[:PORT]"));
+        Self::parse(&url).map(Some).ok_or_else(malformed)
+    }
+
+    fn parse(url: &str) -> Option<Self> {
+        let url = reqwest::Url::parse(url).ok()?;
+        let (user, host) = (url.username(), url.host_str()?.trim_matches(['[', ']']));
+        let has_more = url.password().is_some() || url.query().is_some() || url.path().len() > 1;
+        if has_more || !is_host(host) || !(user.is_empty() || is_host(user)) {
+            return None;
+        }
+        let mut words = Vec::new();
+        if let Some(port) = url.port() {
+            words.extend(["-p".to_owned(), port.to_string()]);
+        }
+        if !user.is_empty() {
+            words.extend(["-l".to_owned(), user.to_owned()]);
+        }
+        words.push("{addr}".to_owned());
+        let target = Target { name: host.into(), id: None, addr: host.to_owned() };
+        Some(Self { template: SshArguments(words), target })
+    }
+
+    /// The bundle that the host collects with these arguments.
+    pub(super) async fn bundle(
+        &self,
+        source: &Source,
+        arguments: Vec<String>,
+        keep: bool,
+    ) -> Result<Bundle, ExpectedError> {
+        let timeout = TIMEOUT.saturating_add(source.listen.unwrap_or_default());
+        let ssh = Ssh::new(self.template.clone(), timeout, keep, collecting(arguments))?;
+        ssh.bundle(&self.target, &Stage::hidden()).await.map_err(|why| {
+            let (name, command) = (&self.target.name, ssh.shown(&self.target));
+            ExpectedError::usage(format!(
+                "cannot examine {name}: {why}; `{command}` has to work without a question"
+            ))
+        })
+    }
+
+    /// Runs a command of swarm-doctor for the engine of the host. With `keep` a copied program stays there.
+    pub async fn run(
+        &self,
+        command: &[&str],
+        timeout: Duration,
+        keep: bool,
+    ) -> Result<Output, ExpectedError> {
+        let words = command.iter().chain(&OWN_ENGINE).map(|word| (*word).to_owned()).collect();
+        let ssh = Ssh::new(self.template.clone(), timeout, keep, words)?;
+        let output = ssh.output(&self.target, &Stage::hidden()).await;
+        Ok(output.unwrap_or_else(|why| Output { bytes: Vec::new(), failure: Some(why) }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Login;
+
+    #[test]
+    fn an_address_gives_user_port_and_host() {
+        let words =
+            |url| Login::parse(url).map(|it| it.template.0.join(" ").replace("{addr}", &it.target.addr));
+        assert_eq!(words("ssh://m1").unwrap(), "m1");
+        assert_eq!(words("ssh://admin@m1.example:2222/").unwrap(), "-p 2222 -l admin m1.example");
+        assert_eq!(words("ssh://[2001:db8::1]:22").unwrap(), "-p 22 2001:db8::1");
+        for wrong in [
+            "ssh://",
+            "ssh://-oProxyCommand=x",
+            "ssh://-x@m1",
+            "ssh://a:b@m1",
+            "ssh://m1:x",
+            "ssh://m1/a.sock",
+        ] {
+            assert_eq!(words(wrong), None, "{wrong}");
+        }
+    }
+}

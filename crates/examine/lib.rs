@@ -1,0 +1,129 @@
+//! The pipeline: collect, parse, judge.
+
+pub mod fleet;
+pub mod request;
+pub mod version;
+
+use crate::fleet::Login;
+use catalogue::Place;
+use diagnosis::judge::{Diagnosis, Member, Profile, judge};
+use diagnosis::matrix::Matrix;
+use diagnosis::policy::Policy;
+use diagnosis::timeline::Timeline;
+use facts::Snapshot;
+use model::Check;
+use options::{Run, Source};
+use std::path::Path;
+use std::time::Duration;
+use terminal::error::ExpectedError;
+
+pub use crate::fleet::collect;
+pub use crate::request::Asked;
+pub use diagnosis::{diagnose, diagnose_by, members, offline, together};
+
+/// How long the matrix captures packets, unless --listen is given.
+const MATRIX_LISTENS: Duration = Duration::from_secs(30);
+/// How many reasons are named where no node was examined.
+const NAMED: usize = 5;
+
+/// Examines the bundles or the host that the options name.
+pub async fn examine(
+    run: &Run,
+    policy: &Policy,
+    asked: Asked,
+) -> Result<(Snapshot, Diagnosis), ExpectedError> {
+    if !run.bundle.is_empty() {
+        return offline(&run.bundle, policy);
+    }
+    if run.fleet.all_nodes {
+        return all_nodes(gather(run).await?, policy);
+    }
+    this_host(run, policy, asked, None).await
+}
+
+/// Examines one host, with a further check that brings its own facts.
+pub async fn this_host(
+    run: &Run,
+    policy: &Policy,
+    asked: Asked,
+    further: Option<&dyn Check>,
+) -> Result<(Snapshot, Diagnosis), ExpectedError> {
+    let Member { snapshot, manifest } = live(&run.source, run.save.as_deref(), policy, asked).await?;
+    let checks = further.into_iter().chain(policy.catalogue.checks().map(|check| check as &dyn Check));
+    let diagnosis =
+        Diagnosis { timeline: Timeline::recent(&[&snapshot]), ..judge(checks, &snapshot, &manifest, policy) };
+    Ok((snapshot, diagnosis))
+}
+
+/// Whether this host alone is examined as it is now, rather than a bundle, another host or the files of another system.
+pub fn is_live(run: &Run) -> bool {
+    let is_one_host = run.bundle.is_empty() && !run.fleet.all_nodes;
+    is_one_host && run.source.root == Path::new("/") && matches!(Login::of(&run.source), Ok(None))
+}
+
+/// The facts of all nodes.
+pub async fn gather(run: &Run) -> Result<fleet::Gathered, ExpectedError> {
+    let progress = run.output.wants_progress();
+    let wanted = fleet::Wanted { save: run.save.as_deref(), progress, ..fleet::Wanted::default() };
+    fleet::gather(&run.source, &run.fleet, Asked { clocks: true, ..Asked::default() }, wanted).await
+}
+
+/// The facts of this host. They are saved where a path is given.
+pub async fn live(
+    source: &Source,
+    save: Option<&Path>,
+    policy: &Policy,
+    asked: Asked,
+) -> Result<Member, ExpectedError> {
+    // All checks would wait for these rows, and now only the engine is waited for. Without a thread they are read later.
+    drop(std::thread::Builder::new().spawn(|| [Place::Sign, Place::EngineLog].map(Place::rows)));
+    let bundle = collect(source, policy, asked).await?;
+    if let Some(path) = save {
+        bundle::write(&bundle, path)?;
+    }
+    Ok(Member::collected(bundle))
+}
+
+/// Judges the nodes that were examined; those that were not are an incomplete check.
+pub fn all_nodes(gathered: fleet::Gathered, policy: &Policy) -> Result<(Snapshot, Diagnosis), ExpectedError> {
+    let fleet::Gathered { members, missing, .. } = gathered;
+    let (snapshot, mut diagnosis) = together(members, policy).ok_or_else(|| {
+        let reasons: Vec<String> = missing.iter().take(NAMED).map(ToString::to_string).collect();
+        ExpectedError::usage(format!("no node could be examined: {}", reasons.join("; ")))
+    })?;
+    fleet::report(&mut diagnosis, &missing);
+    Ok((snapshot, diagnosis))
+}
+
+/// The paths between the nodes that the options name.
+pub async fn matrix(matrix: &options::Matrix) -> Result<Vec<Matrix>, ExpectedError> {
+    if !matrix.bundle.is_empty() {
+        return Ok(matrices(members(&matrix.bundle)?));
+    }
+    let listen = matrix.source.listen.or(Some(MATRIX_LISTENS));
+    let asked = Asked { clocks: true, ..Asked::default() };
+    let source = options::Source { listen, ..matrix.source.clone() };
+    if matrix.fleet.all_nodes {
+        let progress = matrix.output.format == options::Layout::Table;
+        let wanted = fleet::Wanted { progress, ..fleet::Wanted::default() };
+        let fleet::Gathered { members, missing, .. } =
+            fleet::gather(&source, &matrix.fleet, asked, wanted).await?;
+        let mut all = matrices(members);
+        all.extend(missing.iter().map(fleet::Missing::matrix));
+        return Ok(all);
+    }
+    let bundle = collect(&source, &Policy::default(), asked).await?;
+    Ok(vec![Matrix::of(&facts::Snapshot::of(&bundle), bundle.manifest.took_ms)])
+}
+
+/// The paths between these nodes.
+fn matrices(mut members: Vec<Member>) -> Vec<Matrix> {
+    if members.len() < 2 {
+        let one = |member: &Member| Matrix::of(&member.snapshot, member.manifest.took_ms);
+        return members.iter().map(one).collect();
+    }
+    let names = diagnosis::judge::names(&members.iter().map(Profile::of).collect::<Vec<_>>());
+    members.sort_by(|one, other| one.manifest.host.cmp(&other.manifest.host));
+    let one = |member: &Member| Matrix::of(&member.snapshot, member.manifest.took_ms).named(&names);
+    members.iter().map(one).collect()
+}

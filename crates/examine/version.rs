@@ -1,0 +1,15 @@
+//! What this binary was built from.
+
+/// Set by `cargo xtask dist`, or by `build.rs` for `cargo install --git`; absent in a development build.
+const COMMIT: Option<&str> = option_env!("SWARM_DOCTOR_COMMIT");
+/// The date of the commit, or `SOURCE_DATE_EPOCH`, so that the same commit gives the same binary.
+pub const DATE: Option<&str> = option_env!("SWARM_DOCTOR_DATE");
+
+/// What makes two programs the same: the version and the commit, in one line.
+pub fn identity() -> String {
+    format!("swarm-doctor {} commit: {} ", env!("CARGO_PKG_VERSION"), commit())
+}
+
+pub fn commit() -> &'static str {
+    COMMIT.unwrap_or("unknown (development build)")
+}

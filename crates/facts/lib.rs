@@ -1,0 +1,51 @@
+//! Facts about a swarm and its nodes: the collected value, or the reason why it could not be collected.
+//!
+//! This crate performs no I/O. [`Snapshot::of`] turns a [`bundle::Bundle`] of collected artifacts
+//! into a [`Snapshot`]; checks read the snapshot.
+
+pub mod app;
+pub mod balancer;
+pub mod bundle;
+pub mod connection;
+pub mod container;
+pub mod engine;
+pub mod errno;
+pub mod events;
+mod fact;
+pub mod gossip_capture;
+pub mod hidden;
+pub mod host;
+mod ids;
+pub mod join;
+pub mod join_progress;
+mod json_repair;
+pub mod json_strings;
+pub mod link;
+pub mod log;
+pub mod messages;
+pub mod network;
+pub mod overlay;
+pub mod parse;
+mod peers;
+pub mod program;
+pub mod redact;
+pub mod service;
+mod snapshot;
+pub mod stack;
+mod states;
+pub mod swarm;
+mod text;
+mod words;
+
+pub use fact::{FACT_KEYWORD, Fact, GAP_KEY, Gap, Need, Seen, Source, Why};
+#[cfg(feature = "testing")]
+pub use fact::{reads, start_recording_reads};
+pub use ids::{ContainerId, NetworkId, NodeId, NodeName, ServiceId, TaskId};
+pub use jiff::{SignedDuration, Timestamp};
+pub use json_repair::{JsonRepair, JsonRepairKind, repair_json};
+pub use netfilter as firewall;
+pub use peers::{are_paired, is_probed_whole, peers_of, sample_of};
+pub use snapshot::declared as artifact;
+pub use snapshot::{FactVisitor, Host, Snapshot, schema};
+pub use states::{Availability, TaskState};
+pub use text::Text;

@@ -1,0 +1,44 @@
+//! Where a bundle has free text, which may repeat a value: errors of the engine, and what programs wrote.
+
+use crate::Need;
+use crate::bundle::Bundle;
+use crate::json_strings::{Editor, edited};
+use crate::redact::edit_text;
+
+/// The keys of messages of the engine.
+pub const OF_ENGINE: [&str; 3] = ["Err", "Error", "Message"];
+/// The keys of what programs and their health checks wrote.
+pub const OF_PROGRAMS: [&str; 10] =
+    ["Output", "body", "errors", "health", "line", "lines", "log", "repeated", "stderr", "stdout"];
+/// The kinds of JSON artifacts that have them.
+const WITH_MESSAGES: [Need; 6] =
+    [Need::Services, Need::Tasks, Need::Containers, Need::Connections, Need::Apps, Need::Programs];
+
+/// Changes the log and each message, in the artifacts whose text is affected.
+pub fn edit_all(bundle: &mut Bundle, is_affected: &dyn Fn(&str) -> bool, edit: &dyn Fn(&str) -> String) {
+    let keys = [&OF_ENGINE[..], &OF_PROGRAMS].concat();
+    for entry in &bundle.manifest.entries {
+        let Some(content) = bundle.artifacts.get_mut(&entry.artifact) else { continue };
+        if entry.need == Need::EngineLog {
+            edit_text(content, edit);
+        } else if WITH_MESSAGES.contains(&entry.need) && is_affected(&String::from_utf8_lossy(content)) {
+            edit_under(&keys, content, edit);
+        }
+    }
+}
+
+/// Changes the strings under these keys in JSON.
+pub fn edit_under(keys: &[&str], content: &mut Vec<u8>, edit: &dyn Fn(&str) -> String) {
+    edit_text(content, |text| edited(text, &mut UnderKeys { keys, edit }));
+}
+
+struct UnderKeys<'a> {
+    keys: &'a [&'a str],
+    edit: &'a dyn Fn(&str) -> String,
+}
+
+impl Editor for UnderKeys<'_> {
+    fn string(&mut self, path: &[String], _: &[String], text: &str) -> Option<String> {
+        self.keys.contains(&path.last()?.as_str()).then(|| (self.edit)(text))
+    }
+}

@@ -1,0 +1,71 @@
+//! What programs answered that the user installed as checks.
+
+use crate::Why;
+use crate::{Host, Need, Snapshot};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// A program that ran as a check.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ProgramRun {
+    /// The id of the check.
+    pub check: String,
+    /// How it ended.
+    pub end: ProgramEnd,
+}
+
+/// How a program ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(tag = "kind", rename_all = "kebab-case")]
+pub enum ProgramEnd {
+    /// It exited.
+    Exited {
+        /// The exit status, from 0 to 255.
+        status: i32,
+        /// What it wrote to standard output.
+        output: String,
+        /// What it wrote to standard error.
+        errors: String,
+    },
+    /// It was not started, or it was killed.
+    Failed {
+        /// The reason.
+        why: Why,
+    },
+}
+
+/// Begins the names of the facts about the host.
+pub const HOST: &str = "host.";
+
+/// A program that is a check.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Program {
+    /// The id of the check.
+    pub check: String,
+    /// The file that declares it.
+    pub file: PathBuf,
+    /// The program and its arguments. A relative path begins at the folder of the file.
+    pub command: Vec<String>,
+    /// The facts it reads, such as `services` or `host.disk`.
+    pub facts: Vec<String>,
+    /// The user that it runs as; `nobody` without one.
+    pub user: Option<String>,
+    /// How long it may run.
+    pub timeout: Duration,
+}
+
+impl Program {
+    /// The facts that a program may read, each with the kind of artifact it comes from.
+    pub fn readable() -> impl Iterator<Item = (String, Need)> {
+        let swarm = Snapshot::FACTS.iter().map(|(name, need)| ((*name).to_owned(), *need));
+        swarm.chain(Host::FACTS.iter().map(|(name, need)| (format!("{HOST}{name}"), *need)))
+    }
+
+    /// The kinds of artifacts that it reads.
+    pub fn needs(&self) -> BTreeSet<Need> {
+        Self::readable().filter(|(name, _)| self.facts.contains(name)).map(|(_, need)| need).collect()
+    }
+}

@@ -1,0 +1,229 @@
+//! Fixes on all nodes, one node at a time. Each node examines itself, applies, verifies and rolls back as it does for a person
+//! who is logged in there. The next node is touched only when the swarm has no problem that it did not have before.
+
+use super::plan::note_open_steps;
+use super::{Ended, Interrupts, Level, Plan, ensure_answerable, fix};
+use diagnosis::judge::{Diagnosis, NOT_EXAMINED, Role, Spot};
+use diagnosis::policy::Policy;
+use examine::fleet::Reach;
+use facts::NodeName;
+use facts::swarm::NodeState;
+use model::{Finding, Severity};
+use options::{Fixing, Fleet, Run};
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+use terminal::error::ExpectedError;
+use terminal::exit::ExitCode;
+use terminal::{Console, MessageKind};
+
+/// Timeout of a fix on another node. The node finishes or rolls back without the connection, too.
+const TIMEOUT: Duration = Duration::from_secs(600);
+/// How long the swarm may take to recover from a fix.
+const SETTLES: Duration = Duration::from_secs(60);
+/// The pause between two examinations.
+const PAUSE: Duration = Duration::from_secs(2);
+
+type Expected<T> = Result<T, ExpectedError>;
+
+/// Applies the remedies up to a level on the nodes that they name. Destructive remedies are left to a person on the node.
+///
+/// # Errors
+/// Where nothing can be confirmed, no node can be examined, or a signal comes between two fixes.
+pub async fn fix_all_nodes(run: &Run, level: Level, policy: &Policy, console: &Console) -> Expected<Ended> {
+    if level == Level::Destructive {
+        return Err(ExpectedError::usage(
+            "a destructive fix must be run on its node; with --all-nodes use --fix=disruptive",
+        ));
+    }
+    ensure_answerable(run.fixing.yes, "--yes applies the fixes without asking")?;
+    let rollout = Rollout { run, level, policy, console, interrupts: Interrupts::default() };
+    rollout.interrupts.during(rollout.run()).await.map_err(|error| ExpectedError::usage(error.to_string()))?
+}
+
+struct Rollout<'a> {
+    run: &'a Run,
+    level: Level,
+    policy: &'a Policy,
+    console: &'a Console,
+    interrupts: Interrupts,
+}
+
+/// One examination of all nodes.
+struct Swarm {
+    diagnosis: Diagnosis,
+    reach: Vec<(NodeName, Reach)>,
+}
+
+/// A plan with its node.
+struct NodeFix {
+    node: NodeName,
+    reach: Reach,
+    plan: Plan,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    DryRun,
+    Apply,
+}
+
+impl Rollout<'_> {
+    async fn run(&self) -> Expected<Ended> {
+        let mut swarm = self.examine().await?;
+        let (mut tried, mut fixed, mut failure) = (BTreeSet::new(), Vec::new(), None);
+        while failure.is_none() {
+            let is_new = |fix: &NodeFix| tried.insert((fix.node.clone(), fix.plan.finding.check.clone()));
+            let Some(next) = swarm.fixes(self.level).find(is_new) else { break };
+            self.console.say(MessageKind::Plain, &format!("On {}:", next.node));
+            match self.confirm(&next).await? {
+                Some(true) => {}
+                Some(false) => continue,
+                None => break,
+            }
+            let applied = self.start(&next, Mode::Apply).await?;
+            let time = if applied { SETTLES } else { Duration::ZERO };
+            let (after, problem) = self.settled(&swarm, &next.plan, time).await?;
+            swarm = after;
+            let problem = if applied { problem } else { Some("the fix failed".to_owned()) };
+            failure = problem.map(|problem| format!(" Stopped after {}: {problem}.", next.node));
+            fixed.extend(failure.is_none().then_some(next.plan));
+        }
+        let left = swarm.diagnosis.findings.len() + note_open_steps(&fixed, &mut swarm.diagnosis);
+        Ok(Ended {
+            diagnosis: Some(swarm.diagnosis),
+            exit: failure.is_some().then_some(ExitCode::Refused),
+            summary: format!("Fixed {}, {left} left for you.{}", fixed.len(), failure.unwrap_or_default()),
+        })
+    }
+
+    async fn examine(&self) -> Expected<Swarm> {
+        let mut gathered = self.interrupts.unless_caught(examine::gather(self.run)).await??;
+        let reach = std::mem::take(&mut gathered.reach);
+        Ok(Swarm { diagnosis: examine::all_nodes(gathered, self.policy)?.1, reach })
+    }
+
+    /// Shows what the node would do, and asks; `None` to quit.
+    async fn confirm(&self, next: &NodeFix) -> Expected<Option<bool>> {
+        if self.run.fixing.yes {
+            return Ok(Some(true));
+        }
+        if !self.interrupts.unless_caught(self.start(next, Mode::DryRun)).await?? {
+            return Ok(Some(false));
+        }
+        let question = format!("Apply this fix on {}? [y/n/q]", next.node);
+        loop {
+            match self.interrupts.unless_caught(self.console.ask(&question)).await?.as_deref() {
+                Some("y" | "yes") => return Ok(Some(true)),
+                Some("n" | "no") => return Ok(Some(false)),
+                Some("q" | "quit") | None => return Ok(None),
+                Some(_) => {}
+            }
+        }
+    }
+
+    /// Runs the fix on its node and shows its messages. Returns whether it ended without a failure.
+    async fn start(&self, next: &NodeFix, mode: Mode) -> Expected<bool> {
+        // The node may find more to do than this plan, but nothing of a higher risk.
+        let (check, level) = (next.plan.finding.check.as_ref(), next.plan.level());
+        let Reach::Ssh(login) = &next.reach else {
+            let fixing = Fixing { yes: true, dry_run: mode == Mode::DryRun, ..self.run.fixing.clone() };
+            let here = Run { fleet: Fleet::default(), save: None, ..self.run.clone() };
+            let ended = fix(&here, &fixing, Some(level), Some(check), self.policy, self.console).await?;
+            return Ok(ended.exit.is_none());
+        };
+        let flag = if mode == Mode::Apply { "--yes" } else { "--dry-run" };
+        let command = ["fix", check, flag, "--level", level.as_str(), "-o", "short"];
+        // An undo needs the program on the node.
+        let output = login.run(&command, TIMEOUT, mode == Mode::Apply).await?;
+        let text = String::from_utf8_lossy(&output.bytes);
+        self.console.lines(&text.lines().map(str::to_owned).collect::<Vec<_>>());
+        output.failure.iter().for_each(|why| self.console.say(MessageKind::Bad, &why.to_string()));
+        Ok(output.failure.is_none())
+    }
+
+    /// Examines until nothing speaks against the next fix, or the time is over. Returns what still does.
+    async fn settled(
+        &self,
+        before: &Swarm,
+        plan: &Plan,
+        time: Duration,
+    ) -> Expected<(Swarm, Option<String>)> {
+        let mut accepted = before.problems(before.diagnosis.all_findings());
+        accepted.remove(&plan.key());
+        let began = Instant::now();
+        loop {
+            let after = self.examine().await?;
+            // The consequences of the other causes change with each fix.
+            let causes = after.diagnosis.findings.iter().map(|cause| &cause.finding);
+            let is_same =
+                |one: &&Finding| one.check == plan.finding.check && one.subject == plan.finding.subject;
+            let found = causes.chain(after.diagnosis.all_findings().filter(is_same));
+            let problem = after.problems(found).difference(&accepted).next().cloned();
+            if problem.is_none() || began.elapsed() >= time {
+                return Ok((after, problem.map(|(check, subject)| format!("{check} is found on {subject}"))));
+            }
+            self.interrupts.unless_caught(tokio::time::sleep(PAUSE)).await?;
+        }
+    }
+}
+
+impl Swarm {
+    /// What can be applied up to a level, the first cause first. A hostname that two hosts have names neither.
+    fn fixes(&self, level: Level) -> impl Iterator<Item = NodeFix> {
+        self.diagnosis.findings.iter().flat_map(move |cause| {
+            self.reach.iter().filter_map(move |(node, reach)| {
+                let level =
+                    if is_needed_for_quorum(node, &self.diagnosis.map.spots) { Level::Safe } else { level };
+                let plan = Plan::of(&cause.finding, node).within(level);
+                let is_unique = || self.reach.iter().filter(|(other, _)| other == node).count() == 1;
+                let applies = !plan.here.is_empty() && plan.level() <= level && is_unique();
+                applies.then(|| NodeFix { node: node.clone(), reach: reach.clone(), plan })
+            })
+        })
+    }
+
+    /// The warnings and errors among these findings, and the nodes that were not examined, each by check and subject.
+    fn problems<'a>(&'a self, found: impl Iterator<Item = &'a Finding>) -> BTreeSet<(String, String)> {
+        let found = found.filter(|finding| finding.severity >= Severity::Warning);
+        let found = found.map(|finding| (finding.check.as_ref(), &finding.subject));
+        let missing = self.diagnosis.not_examined().map(|(subject, _)| (NOT_EXAMINED, subject));
+        found.chain(missing).map(|(check, subject)| (check.to_owned(), subject.to_string())).collect()
+    }
+}
+
+/// Whether the node is a working manager while another manager does not work: its restart would make two.
+fn is_needed_for_quorum(node: &NodeName, spots: &[Spot]) -> bool {
+    let managers = spots.iter().filter(|spot| spot.role <= Role::Manager);
+    let ready = Some(NodeState::Ready.as_str());
+    let (working, others): (Vec<_>, Vec<_>) =
+        managers.partition(|spot| spot.looked_at && spot.state.as_deref() == ready);
+    !others.is_empty() && working.iter().any(|spot| spot.label == node.as_str())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_manager_restarts_while_another_is_down_or_not_examined() {
+        let needed = |state: &str, looked_at| {
+            let spot = |label: &str, role, state: &str, looked_at| Spot {
+                label: label.into(),
+                addr: None,
+                role,
+                state: Some(state.into()),
+                availability: None,
+                looked_at,
+            };
+            let spots = [
+                spot("leader", Role::Leader, "ready", true),
+                spot("manager", Role::Manager, state, looked_at),
+                spot("worker", Role::Worker, "down", true),
+            ];
+            ["leader", "manager", "worker"].map(|name| is_needed_for_quorum(&name.into(), &spots))
+        };
+        assert_eq!(needed("ready", true), [false; 3]);
+        assert_eq!(needed("down", true), [true, false, false]);
+        assert_eq!(needed("ready", false), [true, false, false]);
+    }
+}

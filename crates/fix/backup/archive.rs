@@ -1,0 +1,249 @@
+//! The file of a backup: a tar archive, compressed with zstd, of `swarm/` and then `manifest.json`.
+
+use crate::raft::{Log, damaged};
+use collect::raft_log;
+use facts::Timestamp;
+use facts::swarm::RaftLog;
+use os::sha256;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+use std::collections::BTreeMap;
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Read, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::path::{Component, Path, PathBuf};
+use std::time::SystemTime;
+
+const FORMAT: u32 = 1;
+const MANIFEST: &str = "manifest.json";
+const STATE: &str = "swarm";
+/// The most bytes and files that a swarm state is taken to have, and the most bytes of a manifest.
+const MAX_BYTES: u64 = 16 << 30;
+const MAX_FILES: usize = 10_000;
+const MAX_MANIFEST: u64 = 4 << 20;
+
+/// What a backup says of itself.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Manifest {
+    format: u32,
+    #[serde(flatten)]
+    pub(super) origin: Origin,
+    /// The end of the raft log.
+    pub(super) raft: RaftLog,
+    /// The SHA-256 digest of each file, by its path in the archive.
+    files: BTreeMap<PathBuf, String>,
+}
+
+/// Where and when a backup was taken.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Origin {
+    pub(super) taken: Timestamp,
+    pub(super) host: String,
+    /// The version of the engine; empty if it did not answer.
+    pub(super) engine: String,
+    /// No leader confirmed that the manager was up to date.
+    #[serde(default)]
+    pub(super) unconfirmed: bool,
+}
+
+/// The files of a swarm state that a backup needs besides the raft log, each with its size and the time of its last change.
+fn listing(state: &Path, folder: &Path) -> io::Result<BTreeMap<PathBuf, (u64, SystemTime)>> {
+    let mut files = BTreeMap::new();
+    for entry in fs::read_dir(state.join(folder))? {
+        let entry = entry?;
+        let (path, metadata) = (folder.join(entry.file_name()), entry.metadata()?);
+        // The engine creates the task database again, and lost+found belongs to the file system.
+        if ["raft", "worker", "lost+found"].map(Path::new).contains(&path.as_path()) {
+            continue;
+        } else if metadata.is_dir() {
+            files.append(&mut listing(state, &path)?);
+        } else if metadata.is_file() {
+            files.insert(path, (metadata.len(), metadata.modified()?));
+        }
+    }
+    Ok(files)
+}
+
+/// Computes the digest of what is read through it.
+struct Digesting<R>(R, Sha256);
+
+impl<R: Read> Read for Digesting<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.0.read(buffer)?;
+        self.1.update(&buffer[..count]);
+        Ok(count)
+    }
+}
+
+/// Packs the verified part of the raft log, with the keys of that moment. The engine may append to the log meanwhile.
+pub(super) fn pack(state: &Path, origin: &Origin, out: impl Write) -> io::Result<()> {
+    let before = listing(state, Path::new(""))?;
+    let log = Log::read(state)?;
+    let mut encoder = zstd::Encoder::new(out, 1)?;
+    encoder.include_checksum(true)?;
+    let mut tar = tar::Builder::new(encoder);
+    let mut append = |path: &Path, size: u64, content: &mut dyn Read| {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(size);
+        header.set_mode(0o600);
+        header.set_mtime(origin.taken.as_second().unsigned_abs());
+        tar.append_data(&mut header, path, content)
+    };
+    let mut files = BTreeMap::new();
+    for (path, size) in before.iter().map(|(path, (size, _))| (path, size)).chain(&log.files) {
+        let file = File::open(state.join(path))?;
+        let (name, mut content) = (Path::new(STATE).join(path), Digesting(file.take(*size), Sha256::new()));
+        append(&name, *size, &mut content)?;
+        files.insert(name, sha256::hex(&content.1.finalize()));
+    }
+    if listing(state, Path::new(""))? != before {
+        return Err(io::Error::other("its keys or settings changed during each copy, which --stop prevents"));
+    }
+    let manifest = Manifest { format: FORMAT, origin: origin.clone(), raft: log.end(), files };
+    let text = serde_json::to_vec_pretty(&manifest)?;
+    append(Path::new(MANIFEST), text.len() as u64, &mut text.as_slice())?;
+    tar.into_inner()?.finish()?.flush()
+}
+
+/// A backup that was read back whole, in a directory for root alone. The directory goes with it.
+pub(super) struct Unpacked {
+    directory: PathBuf,
+    pub(super) manifest: Manifest,
+}
+
+impl Unpacked {
+    /// Unpacks a backup below `scratch`, compares each file with the manifest, and verifies the checksums of the raft log.
+    pub(super) fn read(archive: impl Read, scratch: &Path) -> io::Result<Self> {
+        let directory = scratch.join("unpacked");
+        if directory.exists() {
+            fs::remove_dir_all(&directory)?;
+        }
+        let unpacked = unpack(archive, &directory);
+        // The first error is the one that counts.
+        let manifest = unpacked.inspect_err(|_| drop(fs::remove_dir_all(&directory)))?;
+        Ok(Self { directory, manifest })
+    }
+
+    /// The swarm state in it.
+    pub(super) fn state(&self) -> PathBuf {
+        self.directory.join(STATE)
+    }
+}
+
+impl Drop for Unpacked {
+    fn drop(&mut self) {
+        // What stays is readable for root alone, and goes with the next use.
+        drop(fs::remove_dir_all(&self.directory));
+    }
+}
+
+fn unpack(archive: impl Read, directory: &Path) -> io::Result<Manifest> {
+    let mut tar = tar::Archive::new(zstd::Decoder::new(archive)?);
+    let (mut files, mut manifest, mut bytes) = (BTreeMap::new(), Vec::new(), 0_u64);
+    // Raw entries: an extended header of any length is not read into memory.
+    for entry in tar.entries()?.raw(true) {
+        let entry = entry?;
+        let path = entry.path()?.into_owned();
+        bytes = bytes.saturating_add(entry.size());
+        if bytes > MAX_BYTES || files.len() > MAX_FILES {
+            return Err(damaged("it is larger than a swarm state can be"));
+        } else if path == Path::new(MANIFEST) && manifest.is_empty() {
+            entry.take(MAX_MANIFEST).read_to_end(&mut manifest)?;
+            continue;
+        }
+        let is_inside =
+            path.starts_with(STATE) && path.components().all(|part| matches!(part, Component::Normal(_)));
+        if !is_inside || !entry.header().entry_type().is_file() {
+            return Err(damaged(format!("it is not a backup of a swarm: it has {path:?}")));
+        }
+        let place = directory.join(&path);
+        DirBuilder::new().recursive(true).mode(0o700).create(place.parent().unwrap_or(directory))?;
+        let mut content = Digesting(entry, Sha256::new());
+        io::copy(&mut content, &mut File::options().write(true).create_new(true).mode(0o600).open(place)?)?;
+        files.insert(path, sha256::hex(&content.1.finalize()));
+    }
+    // The checksum of the whole stands at its end.
+    io::copy(&mut tar.into_inner().take(MAX_MANIFEST), &mut io::sink())?;
+    let version: serde_json::Value =
+        serde_json::from_slice(&manifest).map_err(|_| damaged("it has no manifest"))?;
+    if version["format"] != FORMAT {
+        return Err(damaged(format!(
+            "it has format {}; use the swarm-doctor that wrote it",
+            version["format"]
+        )));
+    }
+    let manifest: Manifest = serde_json::from_value(version)?;
+    let differs = |path: &&PathBuf| files.get(*path) != manifest.files.get(*path);
+    if let Some(path) = files.keys().chain(manifest.files.keys()).find(differs) {
+        return Err(damaged(format!("{} differs from the manifest", path.display())));
+    }
+    Log::read(&directory.join(STATE))?;
+    if raft_log(&directory.join(STATE))? != Some(manifest.raft) {
+        return Err(damaged("its raft log does not end where the manifest says"));
+    }
+    Ok(manifest)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::raft::tests::{OLD_BACKUP, SEGMENT, saved_state};
+
+    fn packed(state: &Path) -> io::Result<Vec<u8>> {
+        let origin = Origin {
+            taken: Timestamp::UNIX_EPOCH,
+            host: "node1".into(),
+            engine: String::new(),
+            unconfirmed: false,
+        };
+        let mut archive = Vec::new();
+        pack(state, &origin, &mut archive).map(|()| archive)
+    }
+
+    #[test]
+    fn a_backup_comes_back_without_what_the_engine_creates_again() {
+        let folder = tempfile::tempdir().unwrap();
+        let old = Unpacked::read(OLD_BACKUP, folder.path()).unwrap();
+        fs::create_dir(old.state().join("worker")).unwrap();
+        fs::write(old.state().join("worker/tasks.db"), [1]).unwrap();
+        fs::write(old.state().join(SEGMENT).with_file_name("0.tmp"), [0]).unwrap();
+        let scratch = tempfile::tempdir().unwrap();
+        let new = Unpacked::read(packed(&old.state()).unwrap().as_slice(), scratch.path()).unwrap();
+        assert_eq!(new.manifest.raft, old.manifest.raft);
+        assert!(new.manifest.files.keys().eq(old.manifest.files.keys()));
+        drop(new);
+        assert_eq!(fs::read_dir(scratch.path()).unwrap().count(), 0);
+    }
+
+    #[test]
+    fn a_backup_that_is_cut_is_refused_and_leaves_nothing() {
+        let (_folder, state) = saved_state();
+        let (archive, scratch) = (packed(&state).unwrap(), tempfile::tempdir().unwrap());
+        for length in (0..archive.len()).step_by(97).chain(archive.len() - 16..archive.len()) {
+            assert!(
+                Unpacked::read(&archive[..length], scratch.path()).is_err(),
+                "{length} of {}",
+                archive.len()
+            );
+            assert_eq!(fs::read_dir(scratch.path()).unwrap().count(), 0);
+        }
+    }
+
+    #[test]
+    fn a_changed_file_and_a_foreign_path_are_refused() {
+        let (folder, state) = saved_state();
+        let tar = zstd::decode_all(packed(&state).unwrap().as_slice()).unwrap();
+        let error = |tar: &[u8]| {
+            let archive = zstd::encode_all(tar, 1).unwrap();
+            Unpacked::read(archive.as_slice(), folder.path()).err().unwrap().to_string()
+        };
+        let mut changed = tar.clone();
+        changed[tar.windows(7).position(|bytes| bytes == b"node_id").unwrap()] = b'{';
+        assert_eq!(error(&changed), "swarm/state.json differs from the manifest");
+        let mut foreign = tar::Builder::new(Vec::new());
+        let mut header = tar::Header::new_gnu();
+        header.set_size(0);
+        foreign.append_data(&mut header, "etc/passwd", io::empty()).unwrap();
+        assert!(error(&foreign.into_inner().unwrap()).contains("not a backup"));
+    }
+}

@@ -1,0 +1,149 @@
+//! Whether the other managers are gone. A new cluster beside one of them would be a second swarm with the same ID.
+
+use crate::FixContext;
+use crate::error::{FixError, Result};
+use facts::join::Greeting;
+use futures_util::future::join_all;
+use futures_util::{StreamExt as _, stream};
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::time::Duration;
+use std::{fmt, io};
+
+/// How long another manager may take to accept a connection.
+const CONNECT: Duration = Duration::from_secs(5);
+/// How long the kernel may take to probe a neighbour again that it believes reachable: up to 45 s of reachable state, 5 s
+/// of delay and three probes (Linux `net/core/neighbour.c`).
+const PROBED_AGAIN: Duration = Duration::from_secs(60);
+/// The pause between two attempts.
+const PAUSE: Duration = Duration::from_millis(300);
+/// How many workers are tried at a time.
+const AT_ONCE: usize = 256;
+
+/// What shows that the host of another manager may be running.
+#[derive(Debug)]
+enum SignOfLife {
+    /// Its manager port accepts connections.
+    ManagerPortOpen,
+    /// Its host refuses connections to the manager port.
+    HostAnswers,
+    /// Its host answers ARP or neighbour discovery, behind a firewall.
+    NeighbourReachable,
+    /// The kernel has not found out yet that its host is down.
+    NeighbourNotYetFailed,
+    /// No packet gets from this host to its network, so its silence shows nothing.
+    NoRoute,
+    /// The kernel's neighbour table cannot be read.
+    Undetermined(io::Error),
+}
+
+impl SignOfLife {
+    /// Whether `--lost` may declare the manager lost all the same.
+    fn can_be_overridden(&self) -> bool {
+        !matches!(self, Self::ManagerPortOpen)
+    }
+}
+
+impl fmt::Display for SignOfLife {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::ManagerPortOpen => f.write_str("its manager port accepts connections"),
+            Self::HostAnswers => f.write_str("its host refuses connections, so it is running"),
+            Self::NeighbourReachable => {
+                f.write_str("its host answers on the local network, behind a firewall")
+            }
+            Self::NeighbourNotYetFailed => f.write_str("the kernel still lists its host as reachable"),
+            Self::NoRoute => f.write_str("this host has no working route to it, so it could not be tried"),
+            Self::Undetermined(error) => write!(f, "the kernel's neighbour table cannot be read: {error}"),
+        }
+    }
+}
+
+/// Refuses while the host of one of these managers shows a sign of life. Returns a sentence on each for the plan.
+pub(super) async fn ensure_all_lost(
+    addrs: &BTreeSet<SocketAddr>,
+    context: &FixContext<'_>,
+) -> Result<Vec<String>> {
+    let mut notes = Vec::new();
+    let signs = join_all(addrs.iter().map(|addr| sign_of_life(*addr, context))).await;
+    for (addr, sign) in addrs.iter().zip(signs) {
+        let name = addr.ip().to_string();
+        let Some(sign) = sign else {
+            notes.push(format!("The manager at {name} did not answer."));
+            continue;
+        };
+        if !sign.can_be_overridden() {
+            return Err(FixError::Refused(format!(
+                "the manager at {name} is running: {sign}; a new cluster would be a second swarm beside it"
+            )));
+        }
+        if !context.lost.contains(&name) {
+            return Err(FixError::Refused(format!(
+                "the manager at {name} may return: {sign}; restore it, or declare it permanently lost with --lost \
+                 {name} once it is switched off or wiped"
+            )));
+        }
+        notes.push(format!("The manager at {name} counts as lost only because of --lost: {sign}."));
+    }
+    Ok(notes)
+}
+
+async fn sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option<SignOfLife> {
+    let began = context.system.uptime();
+    let elapsed = || context.system.uptime().saturating_sub(began);
+    let mut failed_before = false;
+    loop {
+        if !context.system.has_route(addr) {
+            return Some(SignOfLife::NoRoute);
+        }
+        let failure = match context.system.connect(addr, CONNECT).await {
+            Ok(()) => return Some(SignOfLife::ManagerPortOpen),
+            Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                return Some(SignOfLife::HostAnswers);
+            }
+            Err(error) => error.kind(),
+        };
+        // A host whose firewall drops everything still answers ARP. The entry of a host that is down looks the same until
+        // the kernel has probed it again.
+        let neighbour = match context.system.neighbour(addr.ip()) {
+            Ok(Some(neighbour)) => neighbour,
+            // The manager is behind a router. An error may come from any hop before it, such as a dead gateway.
+            Ok(None) => return (failure != io::ErrorKind::TimedOut).then_some(SignOfLife::NoRoute),
+            Err(error) => return Some(SignOfLife::Undetermined(error)),
+        };
+        if neighbour.failed {
+            // Three probes within three seconds can all be lost on a busy host.
+            if failed_before {
+                return None;
+            }
+        } else if neighbour.confirmed < elapsed() {
+            return Some(SignOfLife::NeighbourReachable);
+        } else if elapsed() >= PROBED_AGAIN {
+            return Some(SignOfLife::NeighbourNotYetFailed);
+        }
+        failed_before = neighbour.failed;
+        // No time passes where this host itself rejects the connection.
+        context.system.sleep(PAUSE).await;
+    }
+}
+
+/// Refuses if one of these former workers has become a manager of the swarm.
+pub(super) async fn ensure_none_promoted(
+    workers: &BTreeSet<SocketAddr>,
+    cluster_id: &str,
+    context: &FixContext<'_>,
+) -> Result<()> {
+    let greet = async |addr: &SocketAddr| (addr.ip(), context.system.greet(*addr, CONNECT).await);
+    let mut greetings = stream::iter(workers).map(greet).buffered(AT_ONCE);
+    while let Some((ip, greeting)) = greetings.next().await {
+        // The address may belong to another swarm by now, which its certificate shows.
+        if let Greeting::Tls(answer) = greeting
+            && answer.certificate.is_none_or(|certificate| certificate.organisation == cluster_id)
+        {
+            return Err(FixError::Refused(format!(
+                "the node at {ip} has become a manager and is running; a new cluster would be a second swarm beside it"
+            )));
+        }
+    }
+    Ok(())
+}

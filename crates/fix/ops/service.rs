@@ -1,0 +1,342 @@
+//! Changing the specification of a service, and nothing besides.
+
+use super::saved::Saved;
+use super::{Change, Operation, Planned, path_segment, text};
+use crate::error::{FixError, Result};
+use crate::journal::Receipt;
+use crate::{FixContext, Level};
+use facts::Why;
+use hyper::Method;
+use model::ServiceChange;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::path::Path;
+use std::time::Duration;
+
+/// How long the new tasks may take to run. A longer update continues without swarm-doctor.
+const ROLLOUT: Duration = Duration::from_secs(120);
+/// How long the managers may take to begin an update.
+const BEGINNING: Duration = Duration::from_secs(5);
+
+/// A new specification of a service. Specifications can hold secrets, so that the journal has only their digests and the
+/// copies are readable for root alone.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ServiceEdit {
+    pub(super) id: String,
+    pub(super) name: String,
+    before: Saved,
+    after: Saved,
+    /// The published ports change.
+    ports: bool,
+    /// It is a job; false in receipts that do not record it.
+    #[serde(default)]
+    pub(super) job: bool,
+}
+
+pub(super) async fn plan(
+    planned: &mut Planned,
+    name: &str,
+    changes: &[ServiceChange],
+    context: &FixContext<'_>,
+) -> Result<()> {
+    let service = context.get(&format!("/services/{}", path_segment(name)?)).await?;
+    let mut after = service["Spec"].clone();
+    for change in changes {
+        match change {
+            // The managers store the id, and the result is compared with what they store.
+            ServiceChange::Network(name) => {
+                let network = context.get(&format!("/networks/{}", path_segment(name)?)).await?;
+                make(&ServiceChange::Network(text(&network["Id"]).to_owned()), &mut after)?;
+            }
+            _ => make(change, &mut after)?,
+        }
+    }
+    planned.notes.push(side_effects(name, is_job(&service), "revert this fix"));
+    planned.push(Operation::Service(ServiceEdit::new(&service, after)));
+    Ok(())
+}
+
+impl ServiceEdit {
+    pub(super) fn new(service: &Value, after: Value) -> Self {
+        let before = &service["Spec"];
+        Self {
+            id: text(&service["ID"]).to_owned(),
+            name: text(&before["Name"]).to_owned(),
+            job: is_job(service),
+            ports: before["EndpointSpec"] != after["EndpointSpec"],
+            before: Saved::of(Some(before.to_string().into_bytes())),
+            after: Saved::of(Some(after.to_string().into_bytes())),
+        }
+    }
+
+    /// Fails if the service has neither of the two specifications.
+    pub(super) async fn ensure_unchanged(&self, context: &FixContext<'_>) -> Result<()> {
+        let spec = self.now(context).await?["Spec"].to_string();
+        let is_known = self.after.is(Some(spec.as_bytes())) || self.before.is(Some(spec.as_bytes()));
+        if is_known { Ok(()) } else { Err(self.changed()) }
+    }
+
+    fn changed(&self) -> FixError {
+        FixError::Changed { what: format!("service {}", self.name) }
+    }
+
+    async fn now(&self, context: &FixContext<'_>) -> Result<Value> {
+        context.get(&format!("/services/{}", path_segment(&self.id)?)).await
+    }
+
+    async fn set(&self, from: &Saved, to: &Saved, saved: &Path, context: &FixContext<'_>) -> Result<bool> {
+        let service = self.now(context).await?;
+        let spec = service["Spec"].to_string();
+        if to.is(Some(spec.as_bytes())) {
+            return Ok(false);
+        }
+        if !from.is(Some(spec.as_bytes())) {
+            return Err(self.changed());
+        }
+        let body = to.load(saved, context)?.unwrap_or_default();
+        let body: Value = serde_json::from_slice(&body).map_err(|error| {
+            FixError::Failed(format!("the saved service {} is damaged: {error}", self.name))
+        })?;
+        update(&service, &body, context).await?;
+        Ok(true)
+    }
+}
+
+/// The service with this id; `None` if it was removed.
+pub(super) async fn find(id: &str, context: &FixContext<'_>) -> Result<Option<Value>> {
+    match context.get(&format!("/services/{}", path_segment(id)?)).await {
+        Err(FixError::Api { why: Why::Refused { status: 404, .. }, .. }) => Ok(None),
+        answer => answer.map(Some),
+    }
+}
+
+/// Gives a service another specification. The manager refuses if the service has changed since it was read.
+pub(super) async fn update(service: &Value, spec: &Value, context: &FixContext<'_>) -> Result<()> {
+    let (id, version) = (path_segment(text(&service["ID"]))?, &service["Version"]["Index"]);
+    context.change(Method::POST, &format!("/services/{id}/update?version={version}"), spec).await
+}
+
+pub(super) fn is_job(service: &Value) -> bool {
+    let mode = &service["Spec"]["Mode"];
+    mode["ReplicatedJob"].is_object() || mode["GlobalJob"].is_object()
+}
+
+/// What each update does besides: it overwrites `PreviousSpec`, and starts a job again.
+pub(super) fn side_effects(name: &str, is_job: bool, rollback_would: &str) -> String {
+    let job =
+        if is_job { format!("{name} is a job, and each update runs it again. ") } else { String::new() };
+    format!(
+        "{job}Afterwards, `docker service rollback {name}` would {rollback_would}, because swarm keeps only one previous specification."
+    )
+}
+
+/// Waits until the tasks of a service are replaced; an update that was paused has failed.
+pub(super) async fn rolled_out(id: &str, context: &FixContext<'_>) -> Result<()> {
+    let began = context.system.uptime();
+    loop {
+        let Some(service) = find(id, context).await? else { return Ok(()) };
+        let update = &service["UpdateStatus"];
+        match text(&update["State"]) {
+            "completed" => return Ok(()),
+            "paused" | "rollback_started" | "rollback_paused" | "rollback_completed" => {
+                let (name, why) = (text(&service["Spec"]["Name"]), text(&update["Message"]));
+                return Err(FixError::Failed(format!("the new tasks of {name} fail: {why}")));
+            }
+            // The manager drops the status of the last update when it accepts a new one, and sets none where no task is replaced.
+            "" if context.system.uptime() >= began + BEGINNING => return Ok(()),
+            _ if context.system.uptime() >= began + ROLLOUT => return Ok(()),
+            _ => context.system.sleep(Duration::from_millis(500)).await,
+        }
+    }
+}
+
+impl Change for ServiceEdit {
+    fn describe(&self) -> String {
+        format!("POST /services/{}/update (service {})", self.id, self.name)
+    }
+
+    fn describe_revert(&self) -> String {
+        format!("restore the specification of the service {}", self.name)
+    }
+
+    fn level(&self) -> Level {
+        Level::Disruptive
+    }
+
+    fn settles_within(&self) -> Duration {
+        Duration::from_secs(90)
+    }
+
+    fn needs_engine(&self) -> bool {
+        true
+    }
+
+    fn save(&mut self, receipt: &Receipt<'_>, _context: &FixContext<'_>) -> Result<()> {
+        self.before.store(receipt)?;
+        self.after.store(receipt)
+    }
+
+    async fn apply(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
+        if self.set(&self.before, &self.after, saved, context).await? {
+            rolled_out(&self.id, context).await?;
+        }
+        Ok(())
+    }
+
+    async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
+        Ok(self.after.is(Some(self.now(context).await?["Spec"].to_string().as_bytes())))
+    }
+
+    async fn revert(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
+        let changed = self.set(&self.after, &self.before, saved, context).await?;
+        // Old tasks hold the network of their published ports. How the others fare is not judged: what is rolled back
+        // may be what did not work.
+        if changed && self.ports {
+            drop(rolled_out(&self.id, context).await);
+        }
+        Ok(())
+    }
+}
+
+/// A list of the specification, which is left out where it is empty.
+fn list(value: &Value) -> Vec<Value> {
+    value.as_array().cloned().unwrap_or_default()
+}
+
+/// Adds an item to a list of the specification, unless it is there.
+fn add(to: &mut Value, item: Value) {
+    let mut items = list(to);
+    if !items.contains(&item) {
+        items.push(item);
+    }
+    *to = items.into();
+}
+
+/// Removes items from a list of the specification. The engine leaves an empty list out.
+fn remove(from: &mut Value, key: &str, is_meant: impl Fn(&str) -> bool, what: &str) -> Result<()> {
+    let (meant, kept): (Vec<_>, Vec<_>) = list(&from[key]).into_iter().partition(|item| is_meant(text(item)));
+    let object = from.as_object_mut().filter(|_| !meant.is_empty());
+    let object = object.ok_or_else(|| FixError::Refused(format!("the service does not have {what}")))?;
+    if kept.is_empty() {
+        object.remove(key);
+    } else {
+        object.insert(key.into(), kept.into());
+    }
+    Ok(())
+}
+
+fn make(change: &ServiceChange, spec: &mut Value) -> Result<()> {
+    let task = &mut spec["TaskTemplate"];
+    match change {
+        ServiceChange::Hostname(name) => task["ContainerSpec"]["Hostname"] = name.as_str().into(),
+        ServiceChange::Force => task["ForceUpdate"] = (task["ForceUpdate"].as_u64().unwrap_or(0) + 1).into(),
+        ServiceChange::Constraint(new) => add(&mut task["Placement"]["Constraints"], json!(new)),
+        ServiceChange::ConstraintGone(old) => {
+            remove(&mut task["Placement"], "Constraints", |it| it == old, &format!("the constraint {old}"))?;
+        }
+        ServiceChange::Network(id) => add(&mut task["Networks"], json!({"Target": id})),
+        ServiceChange::HostEntry(name, addr) => {
+            add(&mut task["ContainerSpec"]["Hosts"], json!(format!("{addr} {name}")));
+        }
+        ServiceChange::MemoryLimit(mib) => task["Resources"]["Limits"]["MemoryBytes"] = (mib << 20).into(),
+        ServiceChange::RestartAny => task["RestartPolicy"]["Condition"] = "any".into(),
+        ServiceChange::AttemptsUnlimited => task["RestartPolicy"]["MaxAttempts"] = 0.into(),
+        ServiceChange::HealthCommand(line) => {
+            task["ContainerSpec"]["Healthcheck"]["Test"] = json!(["CMD-SHELL", line]);
+        }
+        ServiceChange::Unprinted { change, .. } => make(change, spec)?,
+        ServiceChange::StopFirst => spec["UpdateConfig"]["Order"] = "stop-first".into(),
+        ServiceChange::Label(name, value) => spec["Labels"][name] = value.as_str().into(),
+        ServiceChange::LabelGone(name) => {
+            drop(spec["Labels"].as_object_mut().and_then(|all| all.remove(name)))
+        }
+        ServiceChange::Environment { name, value } => {
+            let pair = json!(format!("{name}={value}"));
+            let mut list = list(&task["ContainerSpec"]["Env"]);
+            let old = list.iter().position(|old| text(old).split('=').next() == Some(name));
+            match old {
+                Some(at) => list[at] = pair,
+                None => list.push(pair),
+            }
+            task["ContainerSpec"]["Env"] = list.into();
+        }
+        ServiceChange::HostEntryGone { name, addr } => {
+            // As in a hosts file: the address, followed by its names.
+            let is_meant = |line: &str| {
+                let mut words = line.split_whitespace();
+                words.next() == Some(addr) && words.any(|word| word == name)
+            };
+            remove(&mut task["ContainerSpec"], "Hosts", is_meant, &format!("the host entry {name}:{addr}"))?;
+        }
+        ServiceChange::Port { published, from, to, .. } => {
+            let mut ports = list(&spec["EndpointSpec"]["Ports"]);
+            let mut matching = ports
+                .iter_mut()
+                .filter(|port| port["PublishedPort"] == *published && port["TargetPort"] == *from);
+            match (matching.next(), matching.next()) {
+                (Some(port), None) => port["TargetPort"] = (*to).into(),
+                _ => {
+                    let why = format!(
+                        "the published port {published} does not have exactly one target port {from}"
+                    );
+                    return Err(FixError::Refused(why));
+                }
+            }
+            spec["EndpointSpec"]["Ports"] = ports.into();
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::make;
+    use model::ServiceChange;
+    use serde_json::json;
+
+    #[test]
+    fn nothing_changes_besides() {
+        let mut spec = json!({
+            "Name": "nifi",
+            "TaskTemplate": {
+                "ContainerSpec": {"Env": ["A=1", "AB=2"], "Hosts": ["192.0.2.1 db", "192.0.2.2 web"]},
+                "ForceUpdate": 3,
+            },
+            "EndpointSpec": {"Ports": [{"PublishedPort": 80, "TargetPort": 8080, "PublishMode": "host"}]},
+        });
+        let env =
+            |name: &str, value: &str| ServiceChange::Environment { name: name.into(), value: value.into() };
+        for change in [
+            ServiceChange::Hostname("nifi-{{.Task.Slot}}".into()),
+            env("A", "x=y"),
+            env("C", ""),
+            ServiceChange::HostEntryGone { name: "db".into(), addr: "192.0.2.1".into() },
+            ServiceChange::Port { published: 80, from: 8080, to: 8443, ingress: false, beside: Vec::new() },
+        ] {
+            make(&change, &mut spec).unwrap();
+        }
+        let after = json!({
+            "Name": "nifi",
+            "TaskTemplate": {
+                "ContainerSpec": {
+                    "Env": ["A=x=y", "AB=2", "C="], "Hosts": ["192.0.2.2 web"], "Hostname": "nifi-{{.Task.Slot}}"
+                },
+                "ForceUpdate": 3,
+            },
+            "EndpointSpec": {"Ports": [{"PublishedPort": 80, "TargetPort": 8443, "PublishMode": "host"}]},
+        });
+        assert_eq!(spec, after);
+    }
+
+    #[test]
+    fn what_is_not_there_is_not_changed() {
+        let spec = json!({"Name": "nifi"});
+        for change in [
+            ServiceChange::HostEntryGone { name: "db".into(), addr: "192.0.2.1".into() },
+            ServiceChange::Port { published: 80, from: 8080, to: 8443, ingress: false, beside: Vec::new() },
+            ServiceChange::ConstraintGone("node.role==worker".into()),
+        ] {
+            assert!(make(&change, &mut spec.clone()).is_err());
+        }
+    }
+}

@@ -1,0 +1,202 @@
+//! An operation in a journal from before format 1. Such a journal records only how to revert it, so it is never applied.
+
+use super::address::AddressAdd;
+use super::firewall::{FirewallEdit, Inverse, NftRule, Query, RuleStore};
+use super::module::ModuleLoad;
+use super::nodes::{Availability, Demote};
+use super::saved::Saved;
+use super::service::ServiceEdit;
+use super::{Change, Reversal, engine, file, ingress, membership};
+use crate::error::{FixError, Result};
+use crate::{FixContext, Level};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// What was done, and how it is reverted.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Unversioned {
+    text: String,
+    undo: Undo,
+}
+
+/// How an operation is reverted. Backups are named by their file beside the journal.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "kebab-case")]
+enum Undo {
+    /// `before` and `after` are SHA-256 digests; none where there is no file.
+    File {
+        path: PathBuf,
+        backup: Option<String>,
+        before: Option<String>,
+        after: Option<String>,
+    },
+    Sysctl {
+        key: String,
+        before: String,
+    },
+    Module(ModuleLoad),
+    /// A firewall program runs if `needed` succeeds, or unless `unneeded` does.
+    Run {
+        argv: Vec<String>,
+        needed: Option<Vec<String>>,
+        unneeded: Option<Vec<String>>,
+        kept: Option<RuleFiles>,
+    },
+    NftPut(NftRule),
+    NftTake(NftRule),
+    /// dockerd was stopped or restarted.
+    Running,
+    Address(AddressAdd),
+    Promotion(Demote),
+    /// The copy of the swarm state is restored.
+    State {
+        place: PathBuf,
+    },
+    Availability {
+        id: String,
+        before: String,
+    },
+    /// `before` and `after` are backups of the specification.
+    Service {
+        id: String,
+        before: String,
+        after: String,
+    },
+    /// The ingress network is removed.
+    Ingress,
+    IngressAsBefore {
+        network: Value,
+    },
+    /// Nothing has to be reverted.
+    Stays,
+    /// It cannot be reverted.
+    Final {},
+}
+
+/// The files of a firewall program with their backups, the command that lists its rules, and what that printed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct RuleFiles {
+    files: Vec<(PathBuf, Option<String>)>,
+    asked: Vec<String>,
+    answer: String,
+}
+
+impl RuleFiles {
+    fn store(&self, saved: &Path, context: &FixContext<'_>) -> Result<RuleStore> {
+        let mut files = Vec::new();
+        for (path, name) in &self.files {
+            let content = name.as_ref().map(|name| backup(&saved.join(name), context)).transpose()?;
+            files.push((path.clone(), Saved::of(content)));
+        }
+        Ok(RuleStore { files, list: self.asked.clone(), rules: self.answer.clone() })
+    }
+}
+
+fn backup(path: &Path, context: &FixContext<'_>) -> Result<Vec<u8>> {
+    let missing = || FixError::Failed(format!("the backup {} is missing", path.display()));
+    context.system.read(path)?.ok_or_else(missing)
+}
+
+fn specification(path: &Path, context: &FixContext<'_>) -> Result<Value> {
+    serde_json::from_slice(&backup(path, context)?)
+        .map_err(|error| FixError::Failed(format!("the backup {} is damaged: {error}", path.display())))
+}
+
+impl Change for Unversioned {
+    fn describe(&self) -> String {
+        self.text.clone()
+    }
+
+    fn describe_revert(&self) -> String {
+        match self.undo {
+            Undo::Running => "start dockerd if it does not run".into(),
+            _ => format!("roll back: {}", self.text),
+        }
+    }
+
+    fn level(&self) -> Level {
+        match self.undo {
+            Undo::File { .. }
+            | Undo::Sysctl { .. }
+            | Undo::Module(_)
+            | Undo::Run { .. }
+            | Undo::NftPut(_)
+            | Undo::NftTake(_)
+            | Undo::Ingress
+            | Undo::Stays => Level::Safe,
+            Undo::Running | Undo::Address(_) | Undo::Availability { .. } | Undo::Service { .. } => {
+                Level::Disruptive
+            }
+            Undo::Promotion(_) | Undo::State { .. } | Undo::IngressAsBefore { .. } | Undo::Final {} => {
+                Level::Destructive
+            }
+        }
+    }
+
+    fn reversal(&self) -> Reversal {
+        match self.undo {
+            Undo::Running => Reversal::RevertLast,
+            Undo::Stays => Reversal::Unneeded,
+            Undo::Final {} => Reversal::Impossible("the receipt records it as irreversible"),
+            _ => Reversal::Revert,
+        }
+    }
+
+    fn settles_within(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    async fn apply(&self, _saved: &Path, _context: &FixContext<'_>) -> Result<()> {
+        Err(FixError::Refused("a receipt of an older format does not record how to apply it".into()))
+    }
+
+    async fn is_applied(&self, _context: &FixContext<'_>) -> Result<bool> {
+        Err(FixError::Refused("a receipt of an older format does not record its effect".into()))
+    }
+
+    async fn revert(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
+        let firewall = |applied, inverse, store| FirewallEdit { argv: Vec::new(), applied, inverse, store };
+        match &self.undo {
+            Undo::File { path, backup, before, after } => {
+                let before = Saved::stored(before.clone(), backup.clone());
+                if before.is(context.system.config(path)?.as_deref()) {
+                    return Ok(());
+                }
+                let after = Saved::stored(after.clone(), None);
+                file::replace(path, &after, before.load(saved, context)?.as_deref(), context)
+            }
+            Undo::Sysctl { key, before } => context.system.set_sysctl(key, before),
+            Undo::Module(load) => load.revert(saved, context).await,
+            Undo::Run { argv, needed, unneeded, kept } => {
+                let applied = needed.clone().map(Query::Succeeds).or(unneeded.clone().map(Query::EndsWithNo));
+                let store = kept.as_ref().map(|files| files.store(saved, context)).transpose()?;
+                firewall(applied, Inverse::Run(argv.clone()), store).revert(saved, context).await
+            }
+            Undo::NftPut(rule) => {
+                let applied = Query::Nft { rule: rule.clone(), listed: false };
+                firewall(Some(applied), Inverse::NftInsert(rule.clone()), None).revert(saved, context).await
+            }
+            Undo::NftTake(rule) => {
+                firewall(None, Inverse::NftDelete(rule.clone()), None).revert(saved, context).await
+            }
+            Undo::Running => engine::start(context).await,
+            Undo::Address(add) => add.revert(saved, context).await,
+            Undo::Promotion(demote) => demote.revert(saved, context).await,
+            Undo::State { place } => membership::restore(place, saved, context).await,
+            Undo::Availability { id, before } => {
+                Availability::activation(id, before).revert(saved, context).await
+            }
+            Undo::Service { id, before, after } => {
+                let service = json!({"ID": id, "Spec": specification(&saved.join(before), context)?});
+                ServiceEdit::new(&service, specification(&saved.join(after), context)?)
+                    .revert(saved, context)
+                    .await
+            }
+            Undo::Ingress => ingress::remove(context).await,
+            Undo::IngressAsBefore { network } => ingress::create(network, context).await,
+            Undo::Stays | Undo::Final {} => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,237 @@
+//! What a fix would do about a finding here, and what it has to leave to others.
+
+use diagnosis::judge::Diagnosis;
+use facts::NodeName;
+use model::{Confidence, Effect, Evidence, Finding, Remedy, Risk, Step, Subject};
+use options::Level;
+use std::collections::BTreeSet;
+
+/// The part of a remedy that belongs to this node.
+#[derive(Clone, Debug)]
+pub struct Plan {
+    /// What it is for.
+    pub finding: Finding,
+    /// What is done here, in order.
+    pub here: Vec<Step>,
+    /// What is left to other nodes or to a person.
+    pub rest: Vec<Step>,
+    /// Why the fix leaves a destructive remedy to a person.
+    pub too_weak: Option<&'static str>,
+}
+
+/// What the check says afterwards.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Verification {
+    /// It ran and no longer finds it.
+    Fixed,
+    /// It still finds it.
+    StillFound(String),
+    /// It did not run, or could not decide.
+    Unknown(String),
+}
+
+/// What the check with this id says about a subject, by a diagnosis made afterwards. A missing verdict is never a fix.
+pub(super) fn verification(check: &str, subject: &str, diagnosis: &Diagnosis) -> Verification {
+    let same = |finding: &&Finding| finding.check == check && finding.subject.to_string() == subject;
+    if let Some(finding) = diagnosis.all_findings().find(same) {
+        return Verification::StillFound(format!("{check} still finds: {}", finding.summary));
+    }
+    let Some(verdict) = diagnosis.verdicts.iter().find(|verdict| verdict.check == check) else {
+        return Verification::Unknown(format!("{check} did not run"));
+    };
+    let subject = parsed(subject);
+    match verdict.open().find(|(of, _)| of.overlaps(&subject)) {
+        Some((_, gap)) => Verification::Unknown(format!("{check} could not decide afterwards: {}", gap.why)),
+        None => Verification::Fixed,
+    }
+}
+
+/// What an earlier fix resolved and is found again.
+pub(super) fn returned(resolved: &BTreeSet<(String, String)>, diagnosis: &Diagnosis) -> Option<Verification> {
+    let again = |(check, subject): &(String, String)| {
+        let verification = verification(check, subject, diagnosis);
+        matches!(verification, Verification::StillFound(_))
+            .then(|| Verification::StillFound(format!("it brings back {check} on {subject}")))
+    };
+    resolved.iter().find_map(again)
+}
+
+/// Adds to a diagnosis the steps that applied plans have left open, and returns how many plans those are. A finding that is still
+/// there shows its own steps.
+pub(super) fn note_open_steps(applied: &[Plan], diagnosis: &mut Diagnosis) -> usize {
+    let mut unfinished = 0;
+    for plan in applied {
+        let is_same = |finding: &Finding| {
+            finding.check == plan.finding.check && finding.subject == plan.finding.subject
+        };
+        let mut open = plan.open_steps();
+        // The fix of another node may have done it.
+        open.retain(|step| !applied.iter().any(|other| other.here.contains(step)));
+        if !open.is_empty() && !diagnosis.all_findings().any(is_same) {
+            diagnosis.open_steps.extend(open);
+            unfinished += 1;
+        }
+    }
+    unfinished
+}
+
+/// The subject of a receipt.
+fn parsed(text: &str) -> Subject {
+    if text == Subject::Cluster.to_string() {
+        return Subject::Cluster;
+    }
+    if let Some((from, to)) = text.split_once(" -> ") {
+        return Subject::Link { from: from.into(), to: to.into() };
+    }
+    match text.split_once(' ') {
+        Some(("service", name)) => Subject::Service(name.to_owned()),
+        Some(("network", name)) => Subject::Network(name.to_owned()),
+        _ => Subject::Node(text.into()),
+    }
+}
+
+impl Plan {
+    /// What to do about each root cause, the first one first.
+    pub fn all(diagnosis: &Diagnosis, here: &NodeName) -> Vec<Self> {
+        diagnosis.findings.iter().map(|cause| Self::of(&cause.finding, here)).collect()
+    }
+
+    pub(super) fn of(finding: &Finding, here: &NodeName) -> Self {
+        let mut plan = Self::split(finding, here);
+        if plan.level() == Level::Destructive && !plan.here.is_empty() {
+            plan.too_weak = too_weak(finding);
+            if plan.too_weak.is_some() {
+                plan.rest = [std::mem::take(&mut plan.here), plan.rest].concat();
+            }
+        }
+        plan
+    }
+
+    fn split(finding: &Finding, here: &NodeName) -> Self {
+        let mut steps = finding.remedy.iter().flat_map(|remedy| remedy.steps.clone()).collect::<Vec<_>>();
+        let plan = |here, rest| Self { finding: finding.clone(), here, rest, too_weak: None };
+        // The last resort comes after better steps and is not part of them.
+        let last_resort = |step: &Step| matches!(step, Step::ForceNewCluster { node, .. } if node.is(here));
+        if let Some(at) = steps.iter().position(last_resort) {
+            let step = steps.remove(at);
+            return plan(vec![step], steps);
+        }
+        let automatic = |step: &&Step| step.target().is(here) && !step.is_manual();
+        let count = steps.iter().take_while(automatic).count();
+        let rest = steps.split_off(count);
+        // Half of what belongs together on one node would leave it between two states. An address is of use by itself.
+        let is_whole = matches!(steps.as_slice(), [Step::AddAddress { .. }]);
+        if !is_whole && rest.iter().any(|step| step.target().is(here) && !step.is_alternative()) {
+            plan(Vec::new(), [steps, rest].concat())
+        } else {
+            plan(steps, rest)
+        }
+    }
+
+    /// The check and the subject of its finding.
+    pub fn key(&self) -> (String, String) {
+        (self.finding.check.to_string(), self.finding.subject.to_string())
+    }
+
+    /// Whether it cannot be rolled back.
+    pub fn is_final(&self) -> bool {
+        self.here.iter().any(|step| matches!(step, Step::RemoveNode { .. } | Step::ForceNewCluster { .. }))
+    }
+
+    /// Whether other nodes have a necessary part in it.
+    pub fn is_shared(&self) -> bool {
+        self.rest.iter().any(|step| matches!(step, Step::Leave { .. } | Step::Join { .. }))
+    }
+
+    /// How much it may affect.
+    pub fn level(&self) -> Level {
+        self.here.iter().map(Level::of).fold(self.least(), Level::max)
+    }
+
+    /// The part of it within a level: what is above, and what follows it, is left to others. Where nothing remains, the plan
+    /// stays as it is.
+    pub fn within(mut self, level: Level) -> Self {
+        let count = self.here.iter().take_while(|step| Level::of(step) <= level).count();
+        if count > 0 && self.least() <= level {
+            let left = self.here.split_off(count);
+            self.rest = [left, self.rest].concat();
+        }
+        self
+    }
+
+    /// The level that each part of it needs. A destructive remedy is not begun with less consent than it takes to finish it.
+    pub(super) fn least(&self) -> Level {
+        match self.finding.remedy.as_ref().map(Remedy::risk) {
+            Some(Risk::Destructive) => Level::Destructive,
+            _ => Level::Safe,
+        }
+    }
+
+    /// The changes that someone still has to make after the steps here.
+    pub(super) fn open_steps(&self) -> Vec<Step> {
+        // A forced cluster takes the place of the other steps.
+        if matches!(self.here[..], [Step::ForceNewCluster { .. }]) {
+            return Vec::new();
+        }
+        self.rest
+            .iter()
+            .filter(|step| !step.is_alternative() && step.effect() != Effect::Reads)
+            .cloned()
+            .collect()
+    }
+}
+
+/// Why the evidence of a finding does not carry a destructive remedy.
+fn too_weak(finding: &Finding) -> Option<&'static str> {
+    if finding.confidence < Confidence::High {
+        return Some("a destructive fix needs a finding with high confidence");
+    }
+    let sources: BTreeSet<_> = finding
+        .evidence()
+        .iter()
+        .map(|evidence| match evidence {
+            Evidence::Line { source, .. }
+            | Evidence::Value { source, .. }
+            | Evidence::Absent { source, .. } => (&source.artifact, &source.origin),
+        })
+        .collect();
+    (sources.len() < 2).then_some("a destructive fix needs evidence from two independent sources")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use report::{Format as _, Human, Page};
+
+    #[test]
+    fn a_fix_with_an_open_step_is_not_called_healthy() {
+        let mut diagnosis = diagnosis::demo::diagnosis().unwrap();
+        let node = NodeName::from("node1");
+        let mut plan = Plan::all(&diagnosis, &node).remove(0);
+        let by_hand = |effect, command: &str| Step::manual(&node, effect, "go on", [command.to_owned()]);
+        plan.rest = vec![by_hand(Effect::Reads, "uptime"), by_hand(Effect::Configures, "ip route replace")];
+        diagnosis.findings.clear();
+        assert_eq!(note_open_steps(&[plan], &mut diagnosis), 1);
+        let mut shown = Vec::new();
+        Human { page: Page::PLAIN }.render(&diagnosis, &mut shown).unwrap();
+        let shown = String::from_utf8(shown).unwrap();
+        assert!(
+            shown.contains("Not finished: 1 step left for you") && shown.contains("ip route replace"),
+            "{shown}"
+        );
+        assert!(!shown.contains("Healthy"), "{shown}");
+    }
+
+    #[test]
+    fn the_subject_of_a_receipt_is_read_as_it_was_written() {
+        for subject in [
+            Subject::Cluster,
+            Subject::Node("node1".into()),
+            Subject::Link { from: "a".into(), to: "b".into() },
+            Subject::Service("web".into()),
+            Subject::Network("ingress".into()),
+        ] {
+            assert_eq!(parsed(&subject.to_string()), subject);
+        }
+    }
+}

@@ -1,0 +1,41 @@
+//! All that a restore needs from the state of a manager, read and checked in one go.
+
+use super::{Log, RaftKeys, Store, damaged, node_key};
+use facts::swarm::Certificate;
+use std::path::Path;
+use std::{fs, io};
+
+/// A manager that can be restored.
+pub(crate) struct SavedManager {
+    pub(crate) cluster_id: String,
+    /// Its log, with all entries committed.
+    pub(crate) log: Log,
+    pub(crate) keys: RaftKeys,
+    /// What the log holds; none in FIPS mode, whose cipher is not supported.
+    pub(crate) store: Option<Store>,
+}
+
+impl SavedManager {
+    /// `key_file` is the content of swarm-node.key without autolock.
+    pub(crate) fn read(state: &Path, key_file: &[u8]) -> io::Result<Self> {
+        certificate(state, "swarm-root-ca.crt")?;
+        let cluster_id = certificate(state, "swarm-node.crt")?.organisation;
+        let keys = node_key::raft_keys(key_file)?;
+        let mut log = Log::read(state)?;
+        log.commit_all();
+        let store = match Store::replay(&log, &keys) {
+            Err(error) if error.kind() == io::ErrorKind::Unsupported => None,
+            store => Some(store?),
+        };
+        if store.as_ref().is_some_and(|store| !store.managers.contains_key(&log.owner.raft_id)) {
+            return Err(damaged("the raft log does not list its own node as a manager"));
+        }
+        Ok(Self { cluster_id, log, keys, store })
+    }
+}
+
+fn certificate(state: &Path, name: &str) -> io::Result<Certificate> {
+    let pem = fs::read(state.join("certificates").join(name))
+        .map_err(|error| damaged(format!("{name}: {error}")))?;
+    facts::parse::certificate_of_pem(&pem).map_err(|why| damaged(format!("{name}: {why}")))
+}

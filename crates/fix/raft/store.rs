@@ -1,0 +1,144 @@
+//! What a swarm consists of after the committed entries of its raft log.
+
+use super::messages::{
+    Action, MEMBER_CHANGE, Member, MemberChange, Node, Object, Objects, REMOVE_MEMBER, REMOVE_OBJECT,
+    Request, RootCa, SnapshotContent,
+};
+use super::{Log, RaftKeys};
+use prost::Message;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::io;
+
+/// Networks that each swarm has and that the engine does not list. Users cannot take these names.
+const PREDEFINED_NETWORKS: [&str; 2] = ["bridge", "host"];
+
+/// The kinds of objects that a restore has to bring back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum ObjectKind {
+    Service,
+    Network,
+    Secret,
+    Config,
+    Node,
+}
+
+impl ObjectKind {
+    pub(crate) fn noun(self) -> &'static str {
+        match self {
+            Self::Service => "service",
+            Self::Network => "network",
+            Self::Secret => "secret",
+            Self::Config => "config",
+            Self::Node => "node",
+        }
+    }
+}
+
+/// The contents of a swarm, without any secret.
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct Store {
+    /// The version of each object, by its ID.
+    pub(crate) objects: BTreeMap<ObjectKind, BTreeMap<String, u64>>,
+    /// The managers, by their raft ID.
+    pub(crate) managers: BTreeMap<u64, Member>,
+    /// The address of each node, by its ID.
+    pub(crate) node_addresses: BTreeMap<String, String>,
+    pub(crate) root_ca: RootCa,
+}
+
+impl Store {
+    /// Decrypts the log and applies it.
+    pub(crate) fn replay(log: &Log, keys: &RaftKeys) -> io::Result<Self> {
+        let mut store = Self::default();
+        if let Some(snapshot) = &log.snapshot {
+            store.load(SnapshotContent::decode(keys.decrypt(&snapshot.data)?.as_slice())?)?;
+        }
+        for entry in log.entries.iter().take_while(|entry| entry.index <= log.commit()) {
+            let plain = keys.decrypt(&entry.data)?;
+            if entry.kind == MEMBER_CHANGE {
+                store.change_member(MemberChange::decode(plain.as_slice())?);
+            } else {
+                Request::decode(plain.as_slice())?.actions.into_iter().for_each(|action| store.apply(action));
+            }
+        }
+        Ok(store)
+    }
+
+    /// Such as `2 services, 1 network, 3 nodes`.
+    pub(crate) fn summary(&self) -> String {
+        let mut counts = Vec::new();
+        for (kind, objects) in &self.objects {
+            let plural = if objects.len() == 1 { "" } else { "s" };
+            counts.push(format!("{} {}{plural}", objects.len(), kind.noun()));
+        }
+        counts.join(", ")
+    }
+
+    fn load(&mut self, snapshot: SnapshotContent) -> io::Result<()> {
+        self.managers.extend(snapshot.membership.members.into_iter().map(|member| (member.raft_id, member)));
+        let mut saved = Objects::decode(snapshot.objects.as_slice())?;
+        for (kind, objects) in [
+            (ObjectKind::Service, saved.services),
+            (ObjectKind::Network, saved.networks),
+            (ObjectKind::Secret, saved.secrets),
+            (ObjectKind::Config, saved.configs),
+        ] {
+            objects.into_iter().for_each(|object| self.put(kind, object));
+        }
+        saved.nodes.into_iter().for_each(|node| self.put_node(node));
+        self.root_ca = saved.clusters.pop().unwrap_or_default().root_ca;
+        Ok(())
+    }
+
+    fn change_member(&mut self, change: MemberChange) {
+        if change.kind == REMOVE_MEMBER {
+            self.managers.remove(&change.raft_id);
+        } else if let Some(member) = change.member {
+            self.managers.insert(change.raft_id, member);
+        }
+    }
+
+    fn apply(&mut self, action: Action) {
+        let removes = action.kind == REMOVE_OBJECT;
+        for (kind, object) in [
+            (ObjectKind::Service, action.service),
+            (ObjectKind::Network, action.network),
+            (ObjectKind::Secret, action.secret),
+            (ObjectKind::Config, action.config),
+        ] {
+            match object {
+                Some(object) if removes => self.remove(kind, &object.id),
+                Some(object) => self.put(kind, object),
+                None => {}
+            }
+        }
+        match action.node {
+            Some(node) if removes => self.remove(ObjectKind::Node, &node.id),
+            Some(node) => self.put_node(node),
+            None => {}
+        }
+        if let Some(cluster) = action.cluster {
+            self.root_ca = cluster.root_ca;
+        }
+    }
+
+    fn put(&mut self, kind: ObjectKind, object: Object) {
+        if kind != ObjectKind::Network
+            || !PREDEFINED_NETWORKS.contains(&object.spec.annotations.name.as_str())
+        {
+            self.objects.entry(kind).or_default().insert(object.id, object.meta.version.index);
+        }
+    }
+
+    fn put_node(&mut self, node: Node) {
+        self.node_addresses.insert(node.id.clone(), node.status.addr);
+        self.objects.entry(ObjectKind::Node).or_default().insert(node.id, node.meta.version.index);
+    }
+
+    fn remove(&mut self, kind: ObjectKind, id: &str) {
+        self.objects.entry(kind).or_default().remove(id);
+        self.node_addresses.remove(id);
+    }
+}

@@ -1,0 +1,184 @@
+//! Copying the swarm state of an engine. It holds keys, so that the copies are readable for root alone.
+
+use crate::error::{FixError, Result};
+use nix::sys::statvfs::statvfs;
+use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+/// The file without which an engine starts in no swarm and leaves the other files alone.
+const MEMBERSHIP: &str = "docker-state.json";
+/// The folder of fsck at the top of a file system.
+const LOST_AND_FOUND: &str = "lost+found";
+
+/// Copies a directory with all its regular files `except` one, and compares what was written with what was read.
+pub(super) fn copy(from: &Path, to: &Path, except: Option<&str>) -> Result<()> {
+    let failed = |error: io::Error| FixError::io("copy", from)(error);
+    // A copy that was interrupted never gets its name.
+    let partial = to.with_extension("partial");
+    for rest in [partial.as_path(), to] {
+        if rest.exists() {
+            fs::remove_dir_all(rest).map_err(FixError::io("remove", rest))?;
+        }
+    }
+    let mut files = files(from).map_err(failed)?;
+    files.retain(|path| except.is_none_or(|except| *path != from.join(except)));
+    let parent = to.parent().unwrap_or(Path::new("/"));
+    // As much again is left for the new state of the engine, should both be on one disk.
+    ensure_room(from, size(&files).saturating_mul(2), parent)?;
+    directory(&partial).map_err(failed)?;
+    for path in &files {
+        let place = partial.join(path.strip_prefix(from).unwrap_or(path));
+        directory(place.parent().unwrap_or(to)).map_err(failed)?;
+        one(path, &place).map_err(failed)?;
+    }
+    sync(&partial).and_then(|()| fs::rename(&partial, to)).map_err(FixError::io("write", to))?;
+    File::open(parent).and_then(|parent| parent.sync_all()).map_err(FixError::io("write", parent))
+}
+
+/// Replaces the contents of a swarm state with those of a copy. The directory itself stays, because it may be a mount point.
+/// After an interruption the engine starts in no swarm, and a second call finishes.
+pub(super) fn install(copy: &Path, place: &Path) -> Result<()> {
+    let new = files(copy).map_err(FixError::io("read", copy))?;
+    let old = directory(place).and_then(|()| files(place)).map_err(FixError::io("read", place))?;
+    ensure_room(copy, size(&new).saturating_sub(size(&old)), place)?;
+    replace_contents(copy, &new, place).map_err(FixError::io("replace", place))
+}
+
+fn replace_contents(copy: &Path, files: &[PathBuf], place: &Path) -> io::Result<()> {
+    let membership = place.join(MEMBERSHIP);
+    let pending = membership.with_extension("partial");
+    if membership.exists() {
+        fs::remove_file(&membership)?;
+        File::open(place)?.sync_all()?;
+    }
+    clear(place)?;
+    for path in files {
+        let target = place.join(path.strip_prefix(copy).map_err(io::Error::other)?);
+        directory(target.parent().unwrap_or(place))?;
+        // A copy of an interrupted installation may have the pending file.
+        if target != pending {
+            one(path, if target == membership { &pending } else { &target })?;
+        }
+    }
+    sync(place)?;
+    if pending.exists() {
+        fs::rename(pending, membership)?;
+    }
+    File::open(place)?.sync_all()?;
+    File::open(place.join(".."))?.sync_all()
+}
+
+fn clear(directory: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if !entry.file_type()?.is_dir() {
+            fs::remove_file(entry.path())?;
+        } else if entry.file_name() != LOST_AND_FOUND {
+            clear(&entry.path())?;
+            match fs::remove_dir(entry.path()) {
+                // The raft log alone can have a disk of its own.
+                Err(error) if error.kind() == io::ErrorKind::ResourceBusy => {}
+                removed => removed?,
+            }
+        }
+    }
+    Ok(())
+}
+
+fn size(files: &[PathBuf]) -> u64 {
+    files.iter().filter_map(|path| Some(path.metadata().ok()?.len())).sum()
+}
+
+fn ensure_room(from: &Path, needed: u64, folder: &Path) -> Result<()> {
+    let room = statvfs(folder).map_err(|error| FixError::io("read", folder)(error.into()))?;
+    let free = room.blocks_available().saturating_mul(room.fragment_size());
+    if free < needed {
+        let (from, folder) = (from.display(), folder.display());
+        return Err(FixError::Refused(format!(
+            "the copy of {from} needs {needed} bytes and {folder} has {free} free"
+        )));
+    }
+    Ok(())
+}
+
+/// Makes all names below a directory permanent.
+fn sync(directory: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            sync(&entry.path())?;
+        }
+    }
+    File::open(directory)?.sync_all()
+}
+
+fn one(from: &Path, to: &Path) -> io::Result<()> {
+    let mut old = File::open(from)?;
+    let mode = old.metadata()?.mode() & 0o700;
+    let mut new = OpenOptions::new().write(true).create_new(true).mode(mode | 0o600).open(to)?;
+    io::copy(&mut old, &mut new)?;
+    new.sync_all()?;
+    if fs::read(from)? != fs::read(to)? {
+        return Err(io::Error::other(format!("{} changed while it was copied", from.display())));
+    }
+    Ok(())
+}
+
+fn directory(path: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(path)
+}
+
+fn files(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        let kind = entry.file_type()?;
+        match (kind.is_dir(), kind.is_file()) {
+            (true, _) if entry.file_name() == LOST_AND_FOUND => {}
+            (true, _) => found.append(&mut files(&entry.path())?),
+            (_, true) => found.push(entry.path()),
+            // The control socket of the swarm component is created at every start.
+            _ => {}
+        }
+    }
+    Ok(found)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{copy, install};
+    use std::fs;
+    use std::os::unix::fs::MetadataExt;
+
+    #[test]
+    fn copies_everything_for_root_alone_and_puts_it_in_place() {
+        let directory = tempfile::tempdir().unwrap();
+        let (from, to) = (directory.path().join("swarm"), directory.path().join("kept/swarm"));
+        fs::create_dir_all(from.join("raft/snap")).unwrap();
+        fs::create_dir_all(directory.path().join("kept")).unwrap();
+        fs::create_dir_all(from.join("worker")).unwrap();
+        fs::write(from.join("worker/tasks.db"), "").unwrap();
+        fs::write(from.join("state.json"), "[]").unwrap();
+        fs::write(from.join("raft/snap/1"), [0; 9000]).unwrap();
+        copy(&from, &to, Some("worker/tasks.db")).unwrap();
+        // A second copy replaces what an interruption left of the first.
+        copy(&from, &to, Some("worker/tasks.db")).unwrap();
+        assert!(!to.join("worker").exists());
+        assert_eq!(fs::read(to.join("state.json")).unwrap(), b"[]");
+        assert_eq!(fs::read(to.join("raft/snap/1")).unwrap().len(), 9000);
+        assert_eq!(fs::metadata(to.join("raft")).unwrap().mode() & 0o777, 0o700);
+        assert_eq!(fs::metadata(to.join("state.json")).unwrap().mode() & 0o077, 0);
+        fs::write(from.join("state.json"), "[1]").unwrap();
+        let held = fs::File::open(&from).unwrap();
+        install(&to, &from).unwrap();
+        assert_eq!(fs::read(from.join("state.json")).unwrap(), b"[]");
+        assert!(!from.join("worker").exists());
+        assert_eq!(
+            held.metadata().unwrap().ino(),
+            from.metadata().unwrap().ino(),
+            "a mount point cannot be replaced"
+        );
+    }
+}

@@ -1,0 +1,12 @@
+//! What the settings of applications and proxies say.
+
+pub mod app_member;
+pub mod configured_hosts;
+pub mod host_scope;
+pub mod loopback_servers;
+pub mod single_server;
+pub mod stack_app;
+pub mod traefik;
+pub mod traefik_provider;
+pub mod traefik_rule;
+pub mod workload;

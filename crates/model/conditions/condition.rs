@@ -1,0 +1,179 @@
+//! What has to hold in a swarm, and what each condition needs. This is the only place that says how failures spread.
+
+/// Declares the conditions by layer, the lowest first:
+///
+/// ```text
+/// Name "what holds" [what it needs];
+/// ```
+///
+/// `seen` marks a condition that a check looks at wherever one of its needs is examined. Without a finding it holds, so a
+/// broken need of it explains nothing further up.
+macro_rules! conditions {
+    ($($layer:ident { $($name:ident $text:literal [$($need:ident),*] $($seen:ident)?;)* })*) => {
+        /// The parts of a swarm, each built on those before it.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        #[expect(missing_docs, reason = "the conditions of a layer describe it")]
+        pub enum Layer { $($layer),* }
+
+        /// One kind of thing that has to hold, for a node, a pair of nodes, a network or a service.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum Condition { $($(#[doc = $text] $name,)*)* }
+
+        impl Condition {
+            /// All of them, the lowest layer first.
+            pub const ALL: &'static [Self] = &[$($(Self::$name,)*)*];
+
+            /// The condition with this name, as a row of the catalogue writes it.
+            pub fn named(name: &str) -> Option<Self> {
+                match name { $($(stringify!($name) => Some(Self::$name),)*)* _ => None }
+            }
+
+            /// Its layer.
+            pub fn layer(self) -> Layer {
+                match self { $($(Self::$name => Layer::$layer,)*)* }
+            }
+
+            /// What is true where it holds.
+            pub fn text(self) -> &'static str {
+                match self { $($(Self::$name => $text,)*)* }
+            }
+
+            /// The conditions whose failure breaks this one.
+            pub fn needs(self) -> &'static [Self] {
+                match self { $($(Self::$name => &[$(Self::$need),*],)*)* }
+            }
+
+            /// Whether it holds wherever no finding says otherwise.
+            pub(super) fn is_seen(self) -> bool {
+                match self { $($(Self::$name => !concat!($(stringify!($seen))?).is_empty(),)*)* }
+            }
+        }
+    };
+}
+
+conditions! {
+    Host {
+        Modules "the kernel can load modules" [];
+        Netfilter "the kernel has netfilter" [Modules] seen;
+        Vxlan "the kernel has what overlay networks need" [Modules] seen;
+        Ipsec "the kernel encrypts overlay networks" [Modules] seen;
+        Ipvs "the kernel has IPVS" [Modules] seen;
+        TaskDatabase "the task database has a normal size" [];
+        DiskSpace "the data root has free space" [];
+        DiskIo "the disks answer" [];
+        Resources "memory and CPUs are available" [];
+        Clock "the clock is right" [];
+        Unique "no other host uses the identity of the node" [];
+        Address "the node has the address that it advertises" [Unique];
+        PortsFree "no service publishes a port of the swarm" [];
+        Firewall "the firewall passes what the node needs" [];
+    }
+    Engine {
+        ConfigSyntax "daemon.json is valid JSON" [];
+        ConfigOptions "dockerd accepts its options" [ConfigSyntax];
+        SwarmOptions "the options of dockerd allow swarm mode" [ConfigOptions] seen;
+        StateFiles "the state files are readable" [DiskSpace] seen;
+        Engine "dockerd runs and answers" [SwarmOptions, Netfilter, DiskSpace, DiskIo, StateFiles] seen;
+        Runtime "containerd answers" [DiskSpace] seen;
+        Chains "the firewall has the chains of the engine" [Firewall] seen;
+        Forwarding "the kernel forwards packets" [Engine] seen;
+        Bridge "the bridges of the engine are up" [];
+    }
+    Underlay {
+        Route "there is a route to the other nodes" [Address];
+        Link "packets reach the other nodes" [Route];
+        Quality "packets are neither lost nor delayed" [Link, Firewall] seen;
+        PathMtu "full-size packets reach the other nodes" [];
+        Source "overlay packets leave from the advertised address" [Route];
+        ManagerPort "2377/tcp is open" [Link];
+        GossipPort "7946 is open" [Link, Engine];
+        DataPort "the data path port is open" [Link, Source];
+    }
+    Control {
+        Outsider "the host is in no swarm yet" [];
+        OtherHost "the manager to join is another host" [Outsider];
+        JoinTarget "the manager to join answers" [OtherHost];
+        JoinTrust "the manager to join is trusted" [JoinTarget];
+        Membership "the engine remembers its swarm" [DiskSpace, StateFiles] seen;
+        Identity "the node is accepted as a member" [Membership, Unique];
+        Quorum "the managers have a leader" [Identity, Engine, Runtime, ManagerPort] seen;
+        Raft "the leader reaches the manager" [Identity, Engine, ManagerPort] seen;
+        RaftDisk "the raft log is written in time" [DiskSpace, DiskIo] seen;
+        Leader "the leader stays" [RaftDisk, DiskSpace, Quality, Raft, Quorum, ManagerPort];
+        Ready "the node is Ready" [Raft, Engine, Identity, ManagerPort, Address] seen;
+        Peer "the other node answers" [Ready, Raft, Quorum, Promotion, ManagerPort, GossipPort] seen;
+        Session "the node has a session with the managers" [Peer, Quorum, Identity, Engine, ManagerPort, Quality, PathMtu,
+            DiskSpace, StateFiles];
+        Steady "the session lasts" [Session, Leader, Ready, Quality, RaftDisk, Resources];
+        Join "the join succeeds" [JoinTrust, ManagerPort, DiskSpace, StateFiles, SwarmOptions, Quorum, Identity] seen;
+        Joined "the join is complete" [Join, Session, GossipJoin, Vxlan] seen;
+        Component "the swarm component runs" [Join, Joined, Identity, Quorum, ManagerPort, SwarmOptions, DiskSpace,
+            StateFiles] seen;
+        Commands "commands about the swarm are accepted" [Quorum, Raft, Identity, Join, Outsider, Address, SwarmOptions];
+        Promotion "a promotion completes" [ManagerPort, Join, Engine];
+        Renewal "the node certificate is renewed" [ManagerPort, Quorum];
+        GossipKeys "gossip comes only from this swarm" [Unique, Membership] seen;
+        Trust "other hosts accept the certificate" [Clock, Identity, GossipKeys];
+        GossipJoin "gossip connects to the other nodes" [GossipPort, Peer, Ready, Session];
+        Gossip "gossip knows each node" [GossipJoin];
+        GossipHealth "gossip runs without failures" [GossipJoin, Quality, PathMtu, Address];
+    }
+    Data {
+        Subnet "the network has a subnet" [Quorum];
+        FreeAddress "the network has a free address" [];
+        Attachment "containers get an address" [FreeAddress, Session] seen;
+        UniqueAddress "each endpoint has a unique address" [];
+        LocalSubnet "subnets on the node do not overlap" [];
+        Network "the node can create the network" [Vxlan, LocalSubnet] seen;
+        Ingress "the ingress network exists" [Network, Vxlan, Modules, DiskSpace, GossipPort, ManagerPort, Identity] seen;
+        IngressSandbox "the node has its ingress load balancer" [Ingress, Bridge];
+        MeshRules "the firewall has the rules of the routing mesh" [Chains, Ipvs, Ingress] seen;
+        Rules "iptables accepts the rules of the engine" [Modules, Netfilter, Chains, MeshRules, Ipvs];
+        Balancer "the load balancers forward" [Ipvs, Forwarding];
+        Stopped "unwanted containers are stopped" [Ready, Session, Runtime] seen;
+        Discovery "service discovery knows each task" [Gossip, GossipKeys, Stopped, Address];
+        Backends "the load balancers know each task" [Discovery, UniqueAddress, Ipvs];
+        Vip "the VIP answers" [Balancer, Backends, Ipvs] seen;
+        Devices "the bridge of the overlay connects its tasks" [];
+        Fdb "the overlay knows the node of each endpoint" [Gossip, Devices];
+        Overlay "packets pass over the overlay" [DataPort, Devices, Fdb, GossipPort, Ready, Peer, Address];
+        Encryption "encrypted packets pass" [Overlay, Ipsec, Address];
+        Payload "full-size TCP packets pass over the overlay" [Overlay] seen;
+        ForwardRules "the firewall forwards packets of containers" [Chains, Firewall, Membership] seen;
+        Egress "containers reach hosts outside the swarm" [ForwardRules, Forwarding, Chains, Firewall, Link, Bridge];
+        Upstream "the upstream DNS servers answer" [Egress] seen;
+        Resolver "the embedded DNS server answers" [Engine, Discovery] seen;
+        Records "the embedded DNS server returns the running tasks" [Discovery, Resolver, UniqueAddress];
+    }
+    Task {
+        Settings "the settings of the program are valid" [];
+        Bind "the program binds an address that it has" [Settings];
+        Advertise "the program advertises an address that its peers reach" [Bind];
+        Scheduled "a node is found for each task" [Ready, Address] seen;
+        Image "the nodes have the image" [] seen;
+        Started "the nodes start the containers" [Scheduled, FreeAddress, Attachment, Ingress] seen;
+        Sandbox "the node starts containers" [Started, Image, Ingress, Network, Vxlan, Ipsec, Modules, DiskSpace, Chains, FreeAddress,
+            Upstream, GossipPort, ManagerPort, Runtime] seen;
+        Healthy "the health check passes" [] seen;
+        Running "the program keeps running" [Healthy, Advertise, Name, Reach, Resolver] seen;
+        Containers "the containers on the node keep running" [Running, Healthy, Advertise, Reach, Resources, DiskSpace, Resolver,
+            Upstream, Sandbox] seen;
+        Update "the update goes on" [Scheduled, Image, Started, Running, Healthy] seen;
+        Replicas "the service runs its replicas" [Update, Scheduled, Image, Started, Running, Healthy, FreeAddress, Subnet, Ready,
+            Advertise, Name, Ingress] seen;
+        Progress "the update makes progress" [Replicas, Update, Scheduled, Image, Started, Running, Healthy, Ready];
+        Placement "the tasks stay where they belong" [Ready, Scheduled];
+        Working "the program does its work without errors" [Settings, Name] seen;
+        Listening "the program listens on its port" [Bind];
+        Data "the tasks of a database share their data" [];
+    }
+    Path {
+        Name "the names that it uses resolve" [] seen;
+        Reach "it reaches what it connects to" [] seen;
+        Published "the published port leads to a listener" [Listening];
+        Proxy "the proxy serves the route" [];
+        Access "the API port and SSH are open" [Firewall];
+        AppPeers "the members connect over a shared network" [Advertise];
+        AppCluster "the members form their cluster" [AppPeers, Name, Reach, Resolver, Overlay, Running, Replicas];
+    }
+}

@@ -1,0 +1,201 @@
+//! Connects findings through the conditions that they are about.
+
+use super::{Condition, edges};
+use crate::{Finding, Flow, Meta, Severity, Str, Subject};
+use facts::host::Protocol;
+use facts::swarm::GOSSIP_PORT;
+use facts::{NodeName, SignedDuration, Timestamp};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// The age from which log lines alone no longer prove that a condition is broken now.
+const PAST: SignedDuration = SignedDuration::from_mins(10);
+
+/// Findings, each with its position.
+type Listed<'a> = Vec<(usize, &'a Finding)>;
+
+/// The findings of one run, by the conditions that they say are broken.
+pub struct Graph<'a> {
+    found: &'a [Finding],
+    /// Grouped by check: its findings do not explain each other, and there may be thousands.
+    broken: BTreeMap<Condition, BTreeMap<&'a str, Listed<'a>>>,
+    by_check: BTreeMap<&'a str, Listed<'a>>,
+    now: Timestamp,
+}
+
+impl<'a> Graph<'a> {
+    /// The graph of what was found at that time.
+    pub fn of(found: &'a [Finding], now: Timestamp) -> Self {
+        let mut graph = Self { found, broken: BTreeMap::new(), by_check: BTreeMap::new(), now };
+        for (at, finding) in found.iter().enumerate() {
+            graph.by_check.entry(finding.check.as_ref()).or_default().push((at, finding));
+            for condition in finding.role.broken().filter(|condition| finding.breaks(*condition)) {
+                let checks = graph.broken.entry(condition).or_default();
+                checks.entry(finding.check.as_ref()).or_default().push((at, finding));
+            }
+        }
+        graph
+    }
+
+    /// The positions of the findings from which this one may follow, the best first: one about the same subject, then the
+    /// nearest condition, then an error of the service that it needs.
+    pub fn causes(&self, effect: &Finding) -> Vec<usize> {
+        let mut causes = Vec::new();
+        for (condition, distance) in below(&effect.check, effect.role.shows, &effect.rests_on) {
+            let checks = self.broken.get(&condition).into_iter().flatten();
+            let others = checks.filter(|(check, _)| **check != effect.check);
+            for &(at, cause) in others.flat_map(|(_, findings)| findings) {
+                // Two findings that only show the same condition do not explain each other.
+                let is_reason = distance > 0 || cause.role.explains.contains(&condition);
+                let is_effect = cause.role.shows.iter().any(|shown| effect.role.explains.contains(shown));
+                let is_near = distance <= self.range(cause, effect) && cause.meets(effect, condition);
+                if is_reason && !is_effect && is_near {
+                    let elsewhere = !cause.subject.overlaps(&effect.subject);
+                    causes.push((elsewhere, distance, Reverse(cause.severity), at));
+                }
+            }
+        }
+        causes.sort_unstable();
+        let of_needed = |needed| (0..self.found.len()).filter(move |at| self.found[*at].stops(needed));
+        // One that needs nothing further comes first: services may need each other in a ring.
+        let needed = effect.needs.iter().flat_map(of_needed).min_by_key(|at| self.found[*at].needs.is_some());
+        causes.into_iter().map(|(.., at)| at).chain(needed).collect()
+    }
+
+    /// The cause among the findings of the checks that a rule of a user names.
+    pub fn named(&self, effect: &Finding, checks: &[Str]) -> Option<usize> {
+        let mut of_checks = checks.iter().filter_map(|check| self.by_check.get(check.as_ref())).flatten();
+        of_checks.find(|(_, cause)| cause.reaches(effect)).map(|(at, _)| *at)
+    }
+
+    /// The same broken paths as another node reports them: the finding about most paths, and of these the first.
+    pub fn other_end(&self, finding: &Finding) -> Option<usize> {
+        let (node, peers) = finding.ends().filter(|(_, peers)| !peers.is_empty())?;
+        let alike = self.by_check.get(&*finding.check)?.iter().filter(|(_, it)| it.has_any(&finding.flows));
+        let alike: Vec<_> = alike.filter_map(|(at, it)| Some((*at, it.ends()?))).collect();
+        let whole: BTreeSet<_> = alike.iter().filter(|(_, it)| it.1.is_empty()).map(|(_, it)| it.0).collect();
+        let are_whole = peers.iter().all(|peer| whole.contains(peer));
+        let has_paths = |(other, theirs): (&NodeName, &[NodeName])| match peers {
+            [peer] if other == node => theirs.is_empty() || theirs.contains(peer),
+            _ if theirs.is_empty() => are_whole && peers.contains(other),
+            _ => theirs == peers || peers.contains(other) && theirs.contains(node),
+        };
+        let rank = |(node, peers): (_, &[NodeName])| (!peers.is_empty(), peers.len() == 1, node);
+        let before = alike.into_iter().filter(|(_, it)| rank(*it) < rank((node, peers)) && has_paths(*it));
+        before.min_by_key(|(_, ends)| rank(*ends)).map(|(at, _)| at)
+    }
+
+    /// Whether only old log lines speak for the finding.
+    pub fn is_past(&self, finding: &Finding) -> bool {
+        finding.last_logged().is_some_and(|at| self.now.duration_since(at) > PAST)
+    }
+
+    /// Over how many needs a finding explains another. What is only at risk, or was broken some time ago, does not spread.
+    fn range(&self, cause: &Finding, effect: &Finding) -> usize {
+        match cause.severity {
+            Severity::Error if !self.is_past(cause) || self.is_past(effect) => usize::MAX,
+            Severity::Info => 0,
+            _ => 1,
+        }
+    }
+}
+
+/// The conditions whose failure may lead to a finding of a check, each with the number of needs between them.
+fn below(check: &str, shown: &[Condition], rests_on: &[Condition]) -> BTreeMap<Condition, usize> {
+    let mut distances = BTreeMap::new();
+    let rests_on = edges::of(check).chain(rests_on.iter().copied());
+    let mut next: VecDeque<_> = shown.iter().map(|it| (*it, 0)).chain(rests_on.map(|it| (it, 1))).collect();
+    while let Some((condition, distance)) = next.pop_front() {
+        if distances.contains_key(&condition) {
+            continue;
+        }
+        distances.insert(condition, distance);
+        if distance == 0 || !condition.is_seen() {
+            next.extend(condition.needs().iter().map(|need| (*need, distance + 1)));
+        }
+    }
+    distances
+}
+
+/// The checks from whose findings those of this check may follow directly.
+pub fn possible_causes(check: &Meta, all: impl Iterator<Item = &'static Meta>) -> Vec<&str> {
+    let below = below(&check.id, check.role.shows, check.role.may_rest_on);
+    let is_cause = |other: &&Meta| {
+        let shown = other.role.shows.iter().any(|it| below.get(it).is_some_and(|distance| *distance > 0));
+        other.id != check.id && (shown || other.role.explains.iter().any(|it| below.contains_key(it)))
+    };
+    let named = check.caused_by.iter().map(AsRef::as_ref);
+    named.chain(all.filter(is_cause).map(|other| other.id.as_ref())).collect()
+}
+
+/// The condition that a flow between nodes belongs to.
+fn port_of(flow: Flow) -> Condition {
+    match (flow.protocol, flow.port) {
+        (_, GOSSIP_PORT) => Condition::GossipPort,
+        (Protocol::Tcp, _) => Condition::ManagerPort,
+        (Protocol::Esp, _) => Condition::Encryption,
+        _ => Condition::DataPort,
+    }
+}
+
+impl Finding {
+    /// Whether it breaks this condition of its check. A finding about some flows leaves the other ports open.
+    pub fn breaks(&self, condition: Condition) -> bool {
+        use Condition::{DataPort, Encryption, GossipPort, ManagerPort};
+        !matches!(condition, ManagerPort | GossipPort | DataPort | Encryption)
+            || self.flows.is_empty()
+            || self.flows.iter().any(|flow| port_of(*flow) == condition)
+    }
+
+    /// Whether it is an error of this service, or the reason for one.
+    fn stops(&self, service: &Subject) -> bool {
+        let is_reason = !self.role.explains.is_empty() && self.places().any(|it| it == service);
+        self.severity == Severity::Error && (self.subject == *service || is_reason)
+    }
+
+    /// The node at which the paths begin that it shows broken, and those at which they end; none for all.
+    pub fn ends(&self) -> Option<(&NodeName, &[NodeName])> {
+        match &self.subject {
+            // Each node has its own reason, such as a firewall rule, whatever the paths are.
+            Subject::Node(node) => Some((node, if self.role.shows.is_empty() { &[] } else { &self.peers })),
+            Subject::Link { from, to } => Some((from, std::slice::from_ref(to))),
+            _ => None,
+        }
+    }
+
+    /// Whether it is about one of these flows. None stands for all.
+    fn has_any(&self, flows: &[Flow]) -> bool {
+        self.flows.is_empty() || flows.is_empty() || flows.iter().any(|flow| self.flows.contains(flow))
+    }
+
+    /// Whether both are about a common node, network or service, and a path of the other one is among its own.
+    fn reaches(&self, other: &Self) -> bool {
+        let is_own = |one, another| {
+            self.subject == Subject::Node(NodeName::clone(one)) && self.peers.contains(another)
+        };
+        let is_other_path =
+            matches!(&other.subject, Subject::Link { from, to } if !is_own(from, to) && !is_own(to, from));
+        (self.peers.is_empty() || !is_other_path)
+            && self.places().any(|it| other.places().any(|its| it.overlaps(its)))
+    }
+
+    /// Whether both are about the same nodes, network or service, and the same flow.
+    fn meets(&self, effect: &Self, condition: Condition) -> bool {
+        let flows_of = |port| Vec::from_iter(effect.flows.iter().copied().filter(|it| port_of(*it) == port));
+        // Without its datagrams gossip goes on over TCP, so the nodes keep each other's forwarding entries.
+        let goes_on = condition == Condition::GossipPort && !self.has_any(&[Flow::tcp(GOSSIP_PORT)]);
+        if !self.has_any(&flows_of(condition)) || goes_on && !flows_of(Condition::DataPort).is_empty() {
+            return false;
+        }
+        let on = |node: &NodeName| effect.on_nodes.contains(node);
+        // A service is affected by the nodes that it runs on, and by the path between them.
+        let hosts_it = match &self.subject {
+            Subject::Node(node) => on(node),
+            Subject::Link { from, to } => {
+                on(from) && on(to) || effect.on_nodes.len() == 1 && (on(from) || on(to))
+            }
+            _ => matches!(&effect.subject, Subject::Node(node) if self.on_nodes.contains(node)),
+        };
+        hosts_it || self.reaches(effect)
+    }
+}

@@ -1,0 +1,12 @@
+//! Whether the engine found IPVS in the kernel.
+
+use facts::join_progress::since_start;
+use facts::log::{Line, Log};
+
+/// The engine logs this when the kernel has no IPVS after the engine tried to load the module.
+const UNKNOWN_FAMILY: &str = "Could not get ipvs family information from the kernel";
+
+/// The last line since the start of the engine with which it reports that.
+pub fn unknown_family(log: &Log) -> Option<&Line> {
+    since_start(log).iter().rev().find(|line| line.message.starts_with(UNKNOWN_FAMILY))
+}

@@ -1,0 +1,85 @@
+//! Look-ups in the lists of a manager, built once, so that judging takes time in proportion to the swarm.
+
+use crate::View;
+use facts::app::Program;
+use facts::service::{Service, Task};
+use facts::{Fact, ServiceId, TaskId};
+use std::collections::HashMap;
+use std::hash::Hash;
+use std::sync::OnceLock;
+
+/// Positions in the lists of one snapshot. Each table is built at its first use.
+#[derive(Default)]
+pub struct Index {
+    tasks_by_service: Table<ServiceId>,
+    services_by_id: Table<ServiceId>,
+    services_by_name: Table<String>,
+    /// The services that run a known clustered program.
+    pub programs: OnceLock<Vec<(usize, &'static Program)>>,
+}
+
+type Table<K> = OnceLock<HashMap<K, Vec<usize>>>;
+
+/// A list that was not collected is empty here. Checks read the fact itself first, to get its gap.
+fn listed<T>(fact: &Fact<Vec<T>>) -> &[T] {
+    match fact {
+        Fact::Seen(list) => list,
+        Fact::Unseen(_) => &[],
+    }
+}
+
+/// The items of the list that have the key, in their order.
+fn look_up<'t, 'a, T, K: Eq + Hash, I: IntoIterator<Item = K>>(
+    table: &'t Table<K>,
+    list: &'a [T],
+    keys: fn(&'a T) -> I,
+    key: &K,
+) -> impl Iterator<Item = &'a T> + Clone + use<'t, 'a, T, K, I> {
+    let table = table.get_or_init(|| {
+        let mut table: HashMap<K, Vec<usize>> = HashMap::new();
+        for (at, key) in
+            list.iter().enumerate().flat_map(|(at, item)| keys(item).into_iter().map(move |key| (at, key)))
+        {
+            let places = table.entry(key).or_default();
+            if places.last() != Some(&at) {
+                places.push(at);
+            }
+        }
+        table
+    });
+    table.get(key).map_or(&[][..], Vec::as_slice).iter().filter_map(|at| list.get(*at))
+}
+
+impl<'a> View<'a> {
+    /// The tasks of a service, also those that ended.
+    pub fn tasks_of<'v>(&'v self, service: &Service) -> impl Iterator<Item = &'a Task> + Clone + use<'v, 'a> {
+        let tasks = listed(&self.snapshot.tasks);
+        look_up(&self.index.tasks_by_service, tasks, |task| [task.service.clone()], &service.id)
+    }
+
+    /// The task with this id. The list is sorted by id.
+    pub fn task(&self, id: &TaskId) -> Option<&'a Task> {
+        let tasks = listed(&self.snapshot.tasks);
+        tasks.get(tasks.binary_search_by(|task| task.id.cmp(id)).ok()?)
+    }
+
+    /// The service with this id.
+    pub fn service(&self, id: &ServiceId) -> Option<&'a Service> {
+        let services = listed(&self.snapshot.services);
+        look_up(&self.index.services_by_id, services, |service| [service.id.clone()], id).next()
+    }
+
+    /// The services with this name or alias on any network, in any letter case.
+    pub fn services_called<'v>(
+        &'v self,
+        name: &str,
+    ) -> impl Iterator<Item = &'a Service> + Clone + use<'v, 'a> {
+        let names = |service: &'a Service| service.names().map(str::to_ascii_lowercase);
+        look_up(
+            &self.index.services_by_name,
+            listed(&self.snapshot.services),
+            names,
+            &name.to_ascii_lowercase(),
+        )
+    }
+}

@@ -1,0 +1,56 @@
+//! What has to work in a swarm, and the terms in which checks report on it.
+//!
+//! [`conditions`] decides what is a root cause. The modules named after parts of a swarm work out from the facts what several
+//! checks need to know. No check is here.
+
+#![expect(missing_docs, reason = "the crate is internal, and a field that its name explains has no comment")]
+
+#[macro_use]
+pub mod remedies;
+
+mod check;
+mod finding;
+mod firewall_change;
+mod index;
+mod steps;
+mod target;
+mod thresholds;
+mod view;
+mod withhold;
+
+pub mod apps;
+pub mod conditions;
+pub mod engine;
+pub mod file_edit;
+pub mod links;
+pub mod members;
+pub mod networks;
+pub mod paths;
+pub mod phrase;
+pub mod placement;
+pub mod port_option;
+pub mod program_output;
+pub mod remedy;
+pub mod service_change;
+pub mod service_edit;
+pub mod service_value;
+pub mod tasks;
+pub mod workloads;
+
+pub use catalogue::claim::{Claim, Logged, ValueOrigin};
+pub use catalogue::{Risk, Severity, shell_quote};
+pub use check::{BuiltIn, Check, Judged, Meta, Run, Str};
+pub use conditions::{Condition, Role};
+pub use facts::JsonRepair;
+pub use finding::{Confidence, Evidence, Finding, Findings, Flow, Subject};
+pub use firewall_change::FirewallChange;
+pub use index::Index;
+pub use links::overlay_echo::OverlayEcho;
+pub use links::table::{Path, paths};
+pub use remedies::fit::fit_remedies;
+pub use remedy::Remedy;
+pub use service_change::ServiceChange;
+pub use steps::{Command, Effect, Instruction, KnownRemedy, SYSCTL_FILE, Step};
+pub use target::Target;
+pub use thresholds::Thresholds;
+pub use view::View;

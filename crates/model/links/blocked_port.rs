@@ -1,0 +1,49 @@
+//! A blocked TCP port: on one node, or on every node that was probed.
+
+use super::extent::{ends, grouped};
+use super::open_port::{Direction, open_on_the_way, open_port};
+use super::reachability::{Reach, describe_outcome};
+use crate::{Confidence, Evidence, Findings, Flow, Remedy, View};
+use facts::Host;
+use facts::link::Outcome;
+
+/// Reports the nodes on which a port is blocked, of so many that were `probed`: each one, or this node if they are all. `finish` adds
+/// what has to follow once the port is open.
+pub fn report(
+    host: &Host,
+    view: &View<'_>,
+    number: u16,
+    probed: usize,
+    blocked: &[(&Reach<'_>, &Outcome)],
+    finish: impl Fn(Remedy) -> Remedy,
+    out: &mut Findings<'_>,
+) {
+    let Ok(probes) = host.probes.get() else { return };
+    let (here, port) = (&host.name, Flow::tcp(number));
+    let all = blocked.len() > 1 && blocked.len() == probed;
+    for (&(reach, outcome), group) in grouped(blocked, all) {
+        let to = view.name_of_peer(reach.peer);
+        let (subject, peers) = ends(host, &to, all);
+        let manager = if reach.peer.manager_port == Some(number) { "manager " } else { "" };
+        let summary = match all {
+            true => format!("{port} of {peers} is unreachable from {here}"),
+            false => format!("{port} from {here} to {manager}{to} is {}", describe_outcome(outcome)),
+        };
+        let evidence = group.iter().take(2).map(|(reach, _)| Evidence::value(probes, reach.describe()));
+        let Some(finding) = out.report_all(subject, summary, evidence) else { continue };
+        // Where the rules of this node were read, `host/firewall-drops-swarm` reports those that block the port.
+        let is_kept = group.iter().any(|(_, outcome)| matches!(outcome, Outcome::NotSent { .. }));
+        let is_here = is_kept || all && host.firewall.get().is_err();
+        let remedy = match (is_here, all) {
+            (true, _) => open_port(here.clone(), port, Direction::Out, host),
+            (false, true) => open_on_the_way(here, port),
+            (false, false) => open_port(to, port, Direction::InOnPeer, host),
+        };
+        if all && is_here {
+            finding.suspect(format!("the firewall of {here} is the first suspect"));
+        }
+        let confidence =
+            if !all && reach.is_blocked(outcome) { Confidence::High } else { Confidence::Medium };
+        finding.about(port).confidence(confidence).remedy(finish(remedy));
+    }
+}

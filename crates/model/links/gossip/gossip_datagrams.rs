@@ -1,0 +1,217 @@
+//! Gossip over UDP: the complaints in the engine's log, and the captured datagrams.
+
+use super::gossip_members::event;
+use crate::links::extent::{ends, grouped};
+use crate::links::open_port::{Direction, open_port};
+use crate::links::reachability::by_peer;
+use crate::{Confidence, Evidence, Findings, Flow, Remedy, Subject, View};
+use catalogue::{Kind, sign};
+use facts::gossip_capture::{Gossip, PeerCapture};
+use facts::join_progress::since_gossip_start;
+use facts::link::Outcome;
+use facts::log::{Line, Log};
+use facts::swarm::{GOSSIP_PORT, LocalState};
+use facts::{Host, NodeName, Seen};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+/// memberlist probes one node each second, so that it repeats its complaint every 1 to 5 seconds in a small swarm, and
+/// less often in a large one. Complaints of the last three rounds count, and of this many seconds at least.
+const FRESH_SECONDS: i64 = 20;
+const ROUNDS: i64 = 3;
+/// How many of the last statistics are read: there is one for each network, and each network has fewer nodes than the swarm.
+const STATISTICS: usize = 50;
+/// Complaints that stopped for longer than this many of their own longest intervals are over.
+const MISSED_INTERVALS: i64 = 2;
+/// How many seconds a complaint may be late on a busy node.
+const LATE_SECONDS: i64 = 2;
+
+/// Evidence that datagrams are lost between this node and another.
+#[derive(Default)]
+struct Cut<'a> {
+    /// The complaints of the log, oldest first.
+    lines: Vec<&'a Line>,
+    /// The captured datagrams, and the verdict on them.
+    heard: Option<(&'a PeerCapture, Gossip)>,
+}
+
+/// Reports the nodes to which TCP passes and UDP does not.
+pub fn report(host: &Host, view: &View<'_>, out: &mut Findings<'_>) {
+    let (log, capture) = (host.log.get().ok(), host.gossip_capture.get().ok());
+    // A node that left the swarm complains while it leaves.
+    if host.info.get().is_ok_and(|info| info.swarm.state == LocalState::Inactive) {
+        return;
+    }
+    let reaches = host.probes.get().map(|probes| by_peer(&probes.value)).unwrap_or_default();
+    let verdict = |addr| capture.and_then(|all| all.with(addr).map(|heard| (heard, all.gossip(heard))));
+    // Where TCP is blocked as well, the fault is not limited to UDP. The capture is newer than the log.
+    let is_cleared = |addr: IpAddr| {
+        let tcp = reaches.iter().find(|reach| reach.peer.addr == addr).and_then(|reach| reach.gossip());
+        tcp.is_some_and(|it| *it != Outcome::Open) || matches!(verdict(addr), Some((_, Gossip::Proven)))
+    };
+    let logged = log.and_then(|log| members_by_log(log)).unwrap_or_default();
+    let members = i64::try_from(logged.max(reaches.len() + 1)).unwrap_or(i64::MAX);
+    let recent = FRESH_SECONDS.max(members.saturating_mul(ROUNDS));
+    let mut cuts: BTreeMap<NodeName, Cut<'_>> = BTreeMap::new();
+    for (member, lines) in log.map(|log| complaints(log, view, recent)).unwrap_or_default() {
+        let addr = log.and_then(|log| addr_of(log, &member));
+        if !addr.is_some_and(is_cleared) {
+            let to = addr.map_or_else(|| member.as_str().into(), |addr| view.name_of(addr));
+            cuts.entry(to).or_default().lines.extend(lines);
+        }
+    }
+    let captured = capture.iter().flat_map(|capture| &capture.peers).filter_map(|it| verdict(it.addr));
+    for heard in captured.filter(|(it, verdict)| !is_cleared(it.addr) && *verdict != Gossip::NoProof) {
+        cuts.entry(view.name_of(heard.0.addr)).or_default().heard = Some(heard);
+    }
+    let (once, cuts): (Vec<_>, Vec<_>) =
+        cuts.iter().partition(|(_, it)| it.heard.is_none() && it.lines.len() == 1);
+    // The gap leaves the question open, so that `--wait` runs again.
+    for (to, cut) in once {
+        let Some(log) = log else { break };
+        let what = "memberlist complained once, which a busy host may cause; run again";
+        out.inconclusive(
+            Subject::link(host, to.clone()),
+            log.undecidable(format!("{what}: {}", cut.lines[0].message)),
+        );
+    }
+    let all = cuts.len() > 1 && cuts.len() >= reaches.len();
+    let evidence = |(_, cut): &(_, &Cut<'_>)| {
+        let heard =
+            capture.zip(cut.heard).map(|(all, it)| Evidence::value(all, describe(it.0, all.listened_ms)));
+        heard.into_iter().chain(cut.lines.last().zip(log).map(|(line, log)| Evidence::log(log, line)))
+    };
+    for (&(to, cut), group) in grouped(&cuts, all) {
+        let (subject, peers) = ends(host, to, all);
+        let (here, port) = (&host.name, Flow::udp(GOSSIP_PORT));
+        let (summary, remedy) = match all {
+            true => (
+                format!("{port} is blocked between {here} and {peers}, while {GOSSIP_PORT}/tcp is open"),
+                open_port(here.clone(), port, Direction::In, host),
+            ),
+            false => of_one_path(host, to, cut, recent),
+        };
+        let Some(finding) = out.report_all(subject, summary, group.iter().flat_map(evidence)) else {
+            continue;
+        };
+        let confidence = if cut.heard.is_some() { Confidence::High } else { Confidence::Medium };
+        finding.about(port).confidence(confidence).remedy(remedy);
+        if all {
+            finding.suspect(format!("the firewall of {here} is the first suspect"));
+        }
+    }
+}
+
+/// The summary and the remedy for the path to one node.
+fn of_one_path(host: &Host, to: &NodeName, cut: &Cut<'_>, recent: i64) -> (String, Remedy) {
+    let (here, port) = (&host.name, Flow::udp(GOSSIP_PORT));
+    let while_tcp = format!("while {GOSSIP_PORT}/tcp is open");
+    let blocked = format!("{port} between {here} and {to} is blocked {while_tcp}");
+    let unanswered = format!("datagrams from {here} get no reply");
+    let verdict = cut.heard.map(|(_, verdict)| verdict);
+    let summary = match verdict {
+        None => format!("{blocked}: memberlist logged it {} times in the last {recent} s", cut.lines.len()),
+        Some(Gossip::Refused) => {
+            format!("{port} from {here} to {to} is rejected with an ICMP error {while_tcp}")
+        }
+        Some(Gossip::DeafHere) => format!("{blocked}: datagrams from {to} arrive, and {here} sends no reply"),
+        Some(Gossip::Deaf) => format!("{blocked}: datagrams from {to} arrive, and {unanswered}"),
+        Some(_) => format!("{blocked}: no datagram from {to} arrives, and {unanswered}"),
+    };
+    let own = open_port(here.clone(), port, Direction::In, host);
+    let theirs = open_port(to.clone(), port, Direction::InOnPeer, host);
+    let remedy = match verdict {
+        _ if to == here => own,
+        Some(Gossip::DeafHere) => own,
+        None => theirs,
+        // A capture on one end does not show which end drops the packets.
+        Some(_) => {
+            Remedy { title: format!("Open {port} between {here} and {to}").into(), ..theirs.then(own.steps) }
+        }
+    };
+    (summary, remedy)
+}
+
+/// The captured datagrams, on one line.
+fn describe(heard: &PeerCapture, listened_ms: u64) -> String {
+    let PeerCapture { addr, received, sent, answers, answered, unanswered, ignored, refused, .. } = heard;
+    let refused = if *refused { ", ICMP port unreachable received" } else { "" };
+    format!(
+        "{GOSSIP_PORT}/udp with {addr}, captured for {}.{} s: {received} received ({answers} replies; {ignored} got no reply), \
+         {sent} sent ({answered} replies; {unanswered} got no reply){refused}",
+        listened_ms / 1000,
+        listened_ms % 1000 / 100,
+    )
+}
+
+/// How many nodes gossip knew when it last logged its statistics, which it does every five minutes: `NetworkDB stats
+/// node1(3a5f0c2b7d11) - netID:... leaving:false netPeers:30 entries:212 ...`.
+fn members_by_log(log: &Log) -> Option<usize> {
+    let peers = |line: &Line| {
+        let rest = line.message.strip_prefix("NetworkDB stats ")?.split_once("netPeers:")?.1;
+        rest.split(' ').next()?.parse().ok()
+    };
+    since_gossip_start(log).iter().rev().filter_map(peers).take(STATISTICS).max()
+}
+
+/// memberlist's complaints that TCP passes and UDP does not, by member, where they go on.
+fn complaints<'a>(log: &'a Seen<Log>, view: &View<'_>, recent: i64) -> BTreeMap<String, Vec<&'a Line>> {
+    let now = log.now(view.snapshot.taken).as_second();
+    let fresh = |line: &&Line| line.at.is_none_or(|at| now - at.as_second() <= recent);
+    let mut complaints: BTreeMap<String, Vec<&Line>> = BTreeMap::new();
+    for line in since_gossip_start(log).iter().filter(fresh) {
+        if let Some(member) = member_without_udp(&line.message) {
+            complaints.entry(member).or_default().push(line);
+        }
+    }
+    complaints.retain(|_, lines| {
+        let times: Vec<i64> = lines.iter().filter_map(|line| Some(line.at?.as_second())).collect();
+        goes_on(&times, now)
+    });
+    complaints
+}
+
+/// Whether the next complaint is not overdue: a fault that was fixed leaves its lines in the log.
+fn goes_on(times: &[i64], now: i64) -> bool {
+    let longest = times.windows(2).map(|pair| pair[1] - pair[0]).max();
+    match (longest, times.last()) {
+        (Some(longest), Some(last)) => now - last <= longest * MISSED_INTERVALS + LATE_SECONDS,
+        _ => true,
+    }
+}
+
+/// The member that is reachable by TCP and not by UDP, if the line says so.
+pub fn member_without_udp(message: &str) -> Option<String> {
+    sign(Kind::WithoutUdp, message)?.value("member").map(str::to_owned)
+}
+
+/// The address of a member. Gossip names members by 12 hex digits, and logs the address when one joins or leaves.
+fn addr_of(log: &Log, member: &str) -> Option<IpAddr> {
+    let mut events = log.lines.iter().rev().filter_map(|line| event(&line.message));
+    events.find(|event| event.member == member).map(|event| event.addr)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_the_complaint_of_every_version() {
+        let lines = [
+            "memberlist: Was able to reach node2-5f via TCP but not UDP, network may be misconfigured and not allowing bidirectional UDP",
+            "memberlist: Was able to connect to node2-5f but other probes failed, network may be misconfigured",
+            "memberlist: Was able to connect to node2-5f over TCP but UDP probes failed, network may be misconfigured",
+        ];
+        for line in lines {
+            assert_eq!(member_without_udp(line).as_deref(), Some("node2-5f"), "{line}");
+        }
+        assert_eq!(member_without_udp("memberlist: Suspect node2-5f has failed, no acks received"), None);
+    }
+
+    #[test]
+    fn complaints_that_stopped_are_over() {
+        assert!(goes_on(&[100, 102, 105], 107) && goes_on(&[100, 102, 105], 113));
+        assert!(!goes_on(&[100, 102, 105], 114));
+        assert!(goes_on(&[100], 119), "one line has no interval");
+    }
+}

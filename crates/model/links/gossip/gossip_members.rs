@@ -1,0 +1,53 @@
+//! The names that nodes have in gossip.
+
+use facts::Host;
+use facts::log::Line;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+/// A node joined or left gossip: `Node 5f0c/192.0.2.1, joined gossip cluster`.
+pub struct Event<'a> {
+    /// Its name in gossip.
+    pub member: &'a str,
+    pub addr: IpAddr,
+    pub joined: bool,
+}
+
+/// The event that a message of the engine reports.
+pub fn event(message: &str) -> Option<Event<'_>> {
+    let (node, what) = message.strip_prefix("Node ")?.split_once(", ")?;
+    let joined = what.starts_with("joined gossip cluster");
+    if !joined && !what.starts_with("left gossip cluster") {
+        return None;
+    }
+    let (member, addr) = node.split_once('/')?;
+    Some(Event { member, addr: addr.parse().ok()?, joined })
+}
+
+/// The address of the node, if the message reports that it joined.
+pub fn joined_addr(message: &str) -> Option<IpAddr> {
+    event(message).filter(|it| it.joined).map(|it| it.addr)
+}
+
+/// Addresses by gossip name, from the peers of networks and from the log.
+pub fn addresses<'a>(host: &'a Host, lines: &'a [Line]) -> BTreeMap<&'a str, IpAddr> {
+    let joined = lines
+        .iter()
+        .filter_map(|line| event(&line.message))
+        .filter(|it| it.joined)
+        .map(|it| (it.member, it.addr));
+    let networks = host.networks.items();
+    let peers = networks.iter().flat_map(|network| network.peers.iter().flatten());
+    joined.chain(peers.map(|peer| (peer.name.as_str(), peer.addr))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_the_node_that_joined() {
+        assert_eq!(joined_addr("Node 5f0c/192.0.2.1, joined gossip cluster"), "192.0.2.1".parse().ok());
+        assert_eq!(joined_addr("Node 5f0c/192.0.2.1, left gossip cluster"), None);
+    }
+}

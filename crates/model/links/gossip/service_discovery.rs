@@ -1,0 +1,209 @@
+//! The endpoints that the managers expect on a network, and the records of them in NetworkDB of one node.
+
+use crate::{Findings, View};
+use catalogue::engine_version::EngineVersion;
+use facts::container::{Container, Netns};
+use facts::network::{EndpointRecord, Network};
+use facts::service::{Service, Task};
+use facts::swarm::{Node, NodeState};
+use facts::{Host, NodeId, Seen, TaskId, TaskState, Timestamp};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+/// For how many seconds a state must have lasted until every node has to know it. Gossip sends a change within seconds;
+/// what it loses is repaired by the bulk sync, which each node does with one other node every 30 s.
+pub const SETTLED_SECONDS: i64 = 60;
+
+/// How far apart the manager and a node may have been examined, in seconds, to compare the node with the task list.
+const SAME_TIME_SECONDS: i64 = 5;
+
+/// Whether a node and the lists of the manager were examined at the same time.
+pub fn taken_at_once(host: &Host, view: &View<'_>) -> bool {
+    let apart = host.taken.as_second() - view.snapshot.taken.as_second();
+    apart.abs() <= SAME_TIME_SECONDS
+}
+
+/// What the managers know.
+pub struct Expected<'a> {
+    pub tasks: &'a Seen<Vec<Task>>,
+    pub services: &'a Seen<Vec<Service>>,
+    taken: Timestamp,
+    /// Where to find an entry, because each of many hosts is compared with all lists.
+    services_by_id: BTreeMap<&'a facts::ServiceId, &'a Service>,
+    tasks_by_id: BTreeMap<&'a TaskId, &'a Task>,
+    ready: BTreeMap<&'a NodeId, &'a Node>,
+    node_addresses: BTreeSet<IpAddr>,
+}
+
+/// The containers whose namespace was examined, with their node; the others are unknown.
+pub fn examined_containers<'a>(
+    view: &View<'a>,
+    out: &mut Findings<'_>,
+) -> Vec<(&'a Host, &'a Container, &'a Seen<Netns>)> {
+    let mut examined = Vec::new();
+    for host in &view.snapshot.hosts {
+        let Some(containers) = out.known(host, host.containers.get()) else { continue };
+        for container in &containers.value {
+            examined
+                .extend(out.known(container, container.netns.get()).map(|netns| (host, container, netns)));
+        }
+    }
+    examined
+}
+
+impl<'a> Expected<'a> {
+    pub fn of(view: &View<'a>) -> Result<Self, facts::Gap> {
+        let snapshot = view.snapshot;
+        let (tasks, services) = (snapshot.tasks.get()?, snapshot.services.get()?);
+        let nodes = snapshot.nodes.get()?;
+        let ready = nodes.iter().filter(|node| node.state == NodeState::Ready);
+        Ok(Self {
+            tasks,
+            services,
+            taken: snapshot.taken,
+            services_by_id: services.iter().map(|service| (&service.id, service)).collect(),
+            tasks_by_id: tasks.iter().map(|task| (&task.id, task)).collect(),
+            ready: ready.map(|node| (&node.id, node)).collect(),
+            node_addresses: nodes.iter().flat_map(addresses).collect(),
+        })
+    }
+
+    /// Whether the task list may be newer or as old as what was collected on the node, but not older.
+    pub fn covers(&self, host: &Host) -> bool {
+        host.taken.as_second() - self.taken.as_second() <= SAME_TIME_SECONDS
+    }
+
+    pub fn task(&self, id: &TaskId) -> Option<&'a Task> {
+        self.tasks_by_id.get(id).copied()
+    }
+
+    pub fn service_of(&self, task: &Task) -> Option<&'a Service> {
+        self.services_by_id.get(&task.service).copied()
+    }
+
+    /// The node, if it is Ready.
+    pub fn ready_node(&self, id: Option<&NodeId>) -> Option<&'a Node> {
+        self.ready.get(id?).copied()
+    }
+
+    /// The node with this address, if it is Ready.
+    pub fn ready_node_at(&self, addr: IpAddr) -> Option<&'a Node> {
+        self.ready.values().copied().find(|node| addresses(node).any(|it| it == addr))
+    }
+
+    /// Whether a service and all its tasks have been unchanged for long enough when `host` was examined.
+    pub fn is_settled(&self, service: &Service, host: &Host) -> bool {
+        let since = |at: Option<Timestamp>| lasted(at, host) >= SETTLED_SECONDS;
+        let mut tasks = self.tasks.value.iter().filter(|task| task.service == service.id);
+        since(service.updated) && tasks.all(|task| since(task.since))
+    }
+
+    /// The running tasks that every node has to know when `host` was examined.
+    pub fn settled(&self, host: &Host) -> impl Iterator<Item = &'a Task> {
+        let settled = |task: &&Task| {
+            task.state == TaskState::Running
+                && task.desired == TaskState::Running
+                && lasted(task.since, host) >= SETTLED_SECONDS
+        };
+        let tasks = self.tasks.value.iter().filter(settled);
+        tasks.filter(|task| self.ready_node(task.node.as_ref()).is_some())
+    }
+
+    /// Those with an address on the network.
+    pub fn running_on(&self, network: &Network, host: &Host) -> impl Iterator<Item = &'a Task> {
+        self.settled(host).filter(|task| {
+            task.attachments.iter().any(|it| it.network == network.id && !it.addresses.is_empty())
+        })
+    }
+
+    /// Whether a node in the node list has the address.
+    pub fn lists_address(&self, addr: IpAddr) -> bool {
+        self.node_addresses.contains(&addr)
+    }
+
+    /// The data path addresses in records of live tasks. The node list may have others.
+    pub fn data_path_addresses(&self, records: &[EndpointRecord]) -> BTreeSet<IpAddr> {
+        let of_live = records.iter().filter_map(|record| {
+            self.task(&record.task()?).filter(|task| is_live(task))?;
+            record.host
+        });
+        of_live.collect()
+    }
+}
+
+/// The addresses of a node in the node list.
+pub fn addresses(node: &Node) -> impl Iterator<Item = IpAddr> {
+    let manager = node.manager.as_ref().and_then(|manager| manager.addr).map(|addr| addr.ip());
+    node.addr.into_iter().chain(manager).filter(|addr| !addr.is_unspecified() && !addr.is_loopback())
+}
+
+/// Whether the container of the task may still exist.
+pub fn is_live(task: &Task) -> bool {
+    !matches!(
+        task.state,
+        TaskState::Complete
+            | TaskState::Shutdown
+            | TaskState::Failed
+            | TaskState::Rejected
+            | TaskState::Remove
+            | TaskState::Orphaned
+    )
+}
+
+/// How long a state had lasted when `host` was examined, in seconds; 0 where its begin is not known.
+pub fn lasted(since: Option<Timestamp>, host: &Host) -> i64 {
+    since.map_or(0, |since| host.taken.as_second() - since.as_second())
+}
+
+/// The overlays of a node that have been in use there long enough, with their records.
+pub fn settled_overlays<'a>(
+    host: &Host,
+    networks: &'a [Network],
+) -> impl Iterator<Item = (&'a Network, &'a [EndpointRecord])> {
+    networks
+        .iter()
+        .filter(|network| network.driver == "overlay" && lasted(network.created, host) >= SETTLED_SECONDS)
+        .filter_map(|network| Some((network, network.records.as_deref()?)))
+}
+
+/// The tasks by the name of their service.
+pub fn by_service<'a>(
+    tasks: impl IntoIterator<Item = &'a Task>,
+    expected: &Expected<'a>,
+) -> BTreeMap<&'a str, Vec<&'a Task>> {
+    let mut services: BTreeMap<&str, Vec<&Task>> = BTreeMap::new();
+    for task in tasks {
+        if let Some(service) = expected.service_of(task) {
+            services.entry(&service.name).or_default().push(task);
+        }
+    }
+    services
+}
+
+/// Whether NetworkDB has a record of a task.
+pub fn has_record(task: &Task, records: &[EndpointRecord]) -> bool {
+    records
+        .iter()
+        .any(|record| record.task().as_ref() == Some(&task.id) || task.addresses.contains(&record.addr))
+}
+
+/// Whether NetworkDB of this engine forgets the networks of a node that failed for a moment (moby#53141).
+pub fn forgets_failed_nodes(version: &str) -> bool {
+    let affected = EngineVersion(29, 0, 0)..=EngineVersion(29, 7, 2);
+    EngineVersion::parse(version).is_some_and(|version| affected.contains(&version))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::forgets_failed_nodes;
+
+    #[test]
+    fn the_versions_with_the_fault_are_recognised() {
+        for version in ["29.0.0", "29.6.2", "29.7.2", "29.0.0-rc.1"] {
+            assert!(forgets_failed_nodes(version), "{version}");
+        }
+        for version in ["28.5.2", "20.10.24+dfsg1", "29.8.0", "30.0.0", ""] {
+            assert!(!forgets_failed_nodes(version), "{version}");
+        }
+    }
+}

@@ -1,0 +1,11 @@
+//! What probes show about the paths between nodes.
+
+pub mod blocked_port;
+pub mod bursts;
+pub mod extent;
+pub mod gossip;
+pub mod open_port;
+pub mod overlay_echo;
+pub mod reachability;
+pub mod swarm_ports;
+pub mod table;

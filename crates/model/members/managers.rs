@@ -1,0 +1,176 @@
+//! The managers as one node sees them: which of them answer, and what is wrong with the others.
+
+use crate::links::reachability::tested;
+use crate::{Command, Effect, Step, Target};
+use facts::engine::EngineAction;
+use facts::host::Protocol;
+use facts::link::{Attempt, Outcome};
+use facts::swarm::GOSSIP_PORT;
+use facts::{Gap, Host, NodeId};
+
+/// The managers that a node knows.
+pub struct Managers {
+    /// The managers other than this node.
+    pub others: Vec<Manager>,
+    /// 1 where this node is itself a manager, else 0.
+    own: usize,
+}
+
+/// Another manager.
+pub struct Manager {
+    /// Its hostname, else its address.
+    pub label: String,
+    /// Its node id, where it is known.
+    pub id: Option<NodeId>,
+    /// What the probes of it showed.
+    pub standing: Standing,
+}
+
+/// What the probes of a manager showed.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Standing {
+    /// Its manager port accepts connections.
+    Answers,
+    /// Its ports accept connections, as the kernel does for a hanging program, and gossip has lost it.
+    Hangs,
+    /// Only its manager port accepts no connection.
+    PortShut,
+    /// The host answers, and nothing listens on its swarm ports.
+    EngineOff,
+    /// Nothing answers.
+    Silent,
+}
+
+impl Standing {
+    /// The state as a clause.
+    pub fn story(self) -> &'static str {
+        match self {
+            Self::Answers => "its manager port accepts connections",
+            Self::Hangs => {
+                "its ports accept connections and dockerd does not answer: dockerd is stopped or hangs"
+            }
+            Self::PortShut => "dockerd runs there and its manager port accepts no connection",
+            Self::EngineOff => "the host answers and nothing listens on its swarm ports",
+            Self::Silent => "neither the host nor its swarm ports answer",
+        }
+    }
+
+    /// What to do on that node after `swarm-doctor run` there.
+    pub fn advice(self, node: impl Into<Target>) -> Step {
+        let (effect, text, commands): (_, _, Vec<Command>) = match self {
+            Self::Answers => (
+                Effect::Varies,
+                "run swarm-doctor there: it shows whether dockerd hangs and whether it reaches the other managers on \
+                 2377/tcp",
+                Vec::new(),
+            ),
+            Self::Hangs => (
+                Effect::RestartsEngine,
+                "run swarm-doctor there; resume a stopped dockerd, restart one that hangs",
+                vec!["kill -CONT $(pidof dockerd)".into(), EngineAction::Restart.into()],
+            ),
+            Self::PortShut => (
+                Effect::Configures,
+                "run swarm-doctor there; open 2377/tcp in its firewall",
+                vec!["iptables -S INPUT".into()],
+            ),
+            Self::EngineOff => (
+                Effect::StartsTasks,
+                "run swarm-doctor there; start dockerd",
+                vec![EngineAction::Start.into()],
+            ),
+            Self::Silent => (
+                Effect::Varies,
+                "check the power and the network of the host; once it is up, run swarm-doctor there",
+                vec![EngineAction::Status.into()],
+            ),
+        };
+        Step::manual(node, effect, text, ["sudo swarm-doctor run".to_owned()]).running(commands)
+    }
+}
+
+impl Managers {
+    /// The other managers by their probes; `own` is 1 where this node is a manager.
+    ///
+    /// Fails if a manager port was not tested: a manager that counts as lost is a reason to force a new cluster.
+    pub fn seen_from(host: &Host, own: usize) -> Result<Self, Gap> {
+        let probes = host.probes.get()?;
+        let mut others = Vec::new();
+        let tcp = |port| Attempt::Connect { protocol: Protocol::Tcp, port };
+        for probe in probes.iter() {
+            let Some(port) = probe.peer.manager_port.filter(|&port| tcp(port) == probe.attempt) else {
+                continue;
+            };
+            tested(probes, (probe.peer.addr, port).into(), &probe.outcome)?;
+            let of_peer: Vec<_> = probes.iter().filter(|other| other.peer == probe.peer).collect();
+            let gossip = of_peer.iter().find(|other| other.attempt == tcp(GOSSIP_PORT));
+            let gossips = gossip.is_some_and(|gossip| gossip.outcome == Outcome::Open);
+            let host_answers =
+                of_peer.iter().any(|p| matches!(p.outcome, Outcome::Open | Outcome::Refused { .. }));
+            let standing = match &probe.outcome {
+                Outcome::Open if gossips && lost_from_gossip(host, probe.peer.addr) => Standing::Hangs,
+                Outcome::Open => Standing::Answers,
+                _ if gossips => Standing::PortShut,
+                _ if host_answers => Standing::EngineOff,
+                _ => Standing::Silent,
+            };
+            others.push(Manager { label: probe.peer.label(), id: probe.peer.node_id.clone(), standing });
+        }
+        Ok(Self { others, own })
+    }
+
+    /// The number of all managers.
+    pub fn known(&self) -> usize {
+        self.own + self.others.len()
+    }
+
+    /// The majority that raft needs.
+    pub fn needed(&self) -> usize {
+        self.known() / 2 + 1
+    }
+
+    /// The number of managers that answer, this node included where it is one.
+    pub fn present(&self) -> usize {
+        self.own + self.others.iter().filter(|other| other.standing == Standing::Answers).count()
+    }
+
+    /// The managers that do not answer.
+    pub fn silent(&self) -> impl Iterator<Item = &Manager> {
+        self.others.iter().filter(|other| other.standing != Standing::Answers)
+    }
+
+    /// The number of unreachable managers whose host is up.
+    pub fn recoverable(&self) -> usize {
+        self.silent().filter(|other| other.standing != Standing::Silent).count()
+    }
+
+    /// `1 of 3 managers answer and 2 are needed; unreachable: node2, node3`.
+    pub fn count(&self) -> String {
+        let silent: Vec<_> = self.silent().map(|other| other.label.as_str()).collect();
+        format!(
+            "{} of {} managers answer and {} are needed; unreachable: {}",
+            self.present(),
+            self.known(),
+            self.needed(),
+            silent.join(", ")
+        )
+    }
+
+    /// Each of the other managers with its state.
+    pub fn states(&self) -> String {
+        let one = |other: &Manager| format!("{}: {}", other.label, other.standing.story());
+        if self.others.is_empty() {
+            "this node knows no other manager".to_owned()
+        } else {
+            self.others.iter().map(one).collect::<Vec<_>>().join("; ")
+        }
+    }
+}
+
+/// Whether the gossip cluster, which works otherwise, no longer lists an address among its peers.
+fn lost_from_gossip(host: &Host, addr: std::net::IpAddr) -> bool {
+    let Ok(networks) = host.networks.get() else { return false };
+    let mut peers =
+        networks.iter().filter(|network| network.ingress).filter_map(|network| network.peers.as_ref());
+    peers.any(|peers| !peers.is_empty() && !peers.iter().any(|peer| peer.addr == addr))
+}

@@ -1,0 +1,11 @@
+//! Managers, workers, their addresses and their joins.
+
+pub mod join_evidence;
+pub mod join_failure;
+pub mod local_addresses;
+pub mod managers;
+pub mod moved_manager;
+pub mod moved_worker;
+pub mod node_entries;
+pub mod refused_requests;
+pub mod state_files;

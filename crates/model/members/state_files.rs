@@ -1,0 +1,168 @@
+//! Which file of the engine's state an error is about.
+
+use catalogue::{Kind, shows, sign};
+use facts::join_progress::since_start;
+use facts::log::{Level, Line, Log, Program};
+use facts::{Fact, Gap, Host, Why};
+
+/// A state file, or a group of them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StateFile {
+    /// The node's certificate or its key.
+    Certificate,
+    /// The root CA certificate.
+    Root,
+    /// The certificates are intact and have another root CA than the managers.
+    OtherRootCa,
+    /// The raft log and snapshots.
+    Raft,
+    /// The last record of the raft log, which was written only in part.
+    RaftEnd,
+    /// How the node joined, and its addresses.
+    DockerState,
+    /// The managers that the node knows.
+    Managers,
+    /// The tasks of this node.
+    Tasks,
+    /// The local networks of the engine.
+    Networks,
+    /// The local volumes of the engine.
+    Volumes,
+    /// The build cache.
+    BuildCache,
+    /// The containers of the containerd that dockerd starts.
+    Containerd,
+}
+
+impl StateFile {
+    /// Its path relative to the data root.
+    pub fn path(self) -> &'static str {
+        match self {
+            Self::Certificate => "swarm/certificates/swarm-node.crt or .key",
+            Self::Root | Self::OtherRootCa => "swarm/certificates/swarm-root-ca.crt",
+            Self::Raft | Self::RaftEnd => "swarm/raft",
+            Self::DockerState => "swarm/docker-state.json",
+            Self::Managers => "swarm/state.json",
+            Self::Tasks => "swarm/worker/tasks.db",
+            Self::Networks => "network/files/local-kv.db",
+            Self::Volumes => "volumes/metadata.db",
+            Self::BuildCache => "buildkit",
+            Self::Containerd => "containerd/daemon/io.containerd.metadata.v1.bolt/meta.db",
+        }
+    }
+
+    /// Whether the engine re-creates it when it is missing.
+    pub(crate) fn is_rebuilt(self) -> bool {
+        matches!(self, Self::Tasks | Self::Networks | Self::Volumes | Self::BuildCache | Self::Containerd)
+    }
+}
+
+/// The file that made the swarm component exit, by its error, with the problem as a clause.
+pub fn damaged_file(error: &str, host: &Host) -> Result<Option<(StateFile, String)>, Gap> {
+    let innermost = match error.split_once("wal: ") {
+        Some((_, why)) => why,
+        None => error.rsplit(": ").next().unwrap_or(error),
+    };
+    let signs = [
+        (Kind::NodeCertificateDamaged, StateFile::Certificate),
+        (Kind::RootCertificateDamaged, StateFile::Root),
+        (Kind::RaftEndIncomplete, StateFile::RaftEnd),
+        (Kind::RaftDamaged, StateFile::Raft),
+        (Kind::TaskDatabaseInvalid, StateFile::Tasks),
+    ];
+    for (kind, file) in signs {
+        if let Some(found) = sign(kind, error) {
+            return Ok(Some((file, found.with("file", file.path()).with("why", innermost).cause())));
+        }
+    }
+    if !shows(Kind::OtherRootCa, error) {
+        return Ok(None);
+    }
+    // On a first join the error means the wrong manager, and no file is lost.
+    if host.swarm_state.get()?.value.as_ref().is_none_or(|state| state.join_in_progress) {
+        return Ok(None);
+    }
+    let why = "the node certificates have another root CA than the managers; dockerd creates one if its certificate or key is missing";
+    Ok(Some((StateFile::OtherRootCa, why.to_owned())))
+}
+
+/// The last error about a state file of an engine that does not start.
+pub fn start_error<'a>(log: &'a Log, host: &Host) -> Option<(StateFile, &'a Line)> {
+    // The error does not name which of the two files it read.
+    let json =
+        if malformed(&host.remembered_managers) { StateFile::Managers } else { StateFile::DockerState };
+    let signs = [
+        (Kind::StateJsonInvalid, json),
+        (Kind::NetworkDatabaseDamaged, StateFile::Networks),
+        (Kind::RaftBehind, StateFile::Raft),
+        (Kind::VolumeDatabaseInvalid, StateFile::Volumes),
+        (Kind::BuildCacheInvalid, StateFile::BuildCache),
+    ];
+    let by_engine =
+        |line: &&Line| line.program == Program::Engine && !(Level::Trace..=Level::Info).contains(&line.level);
+    since_start(log).iter().rev().filter(by_engine).find_map(|line| {
+        let (_, file) = signs.iter().find(|(kind, _)| shows(*kind, &line.message))?;
+        Some((*file, line))
+    })
+}
+
+fn malformed<T>(fact: &Fact<T>) -> bool {
+    fact.get().is_err_and(|gap| matches!(gap.why, Why::Malformed { .. }))
+}
+
+/// Whether the Go runtime ended a program because threads or memory ran out. Its stack traces are those of any of its goroutines.
+pub fn is_exhaustion(line: &Line) -> bool {
+    line.level == Level::Unknown && shows(Kind::Exhaustion, &line.message)
+}
+
+/// Whether the Go runtime was asked for more memory at once than a host has. Such a length was read from a damaged file.
+///
+/// Source: Go `runtime/mheap.go`; bbolt `freelist.go`, which takes the number of free pages from the file.
+fn asks_impossible_size(line: &Line) -> bool {
+    const TEBIBYTE: u64 = 1 << 40;
+    let rest = line.message.strip_prefix("runtime: out of memory: cannot allocate ");
+    rest.and_then(|rest| rest.split_once("-byte")?.0.parse::<u64>().ok())
+        .is_some_and(|bytes| bytes >= TEBIBYTE)
+}
+
+/// The file that crashed the engine, by the packages in the first stack trace.
+pub fn crash(log: &Log) -> Option<(StateFile, &Line)> {
+    let life = since_start(log);
+    // A containerd that systemd starts has its own log and its own data.
+    let is_crash = |line: &Line| {
+        let first = line.message.starts_with("panic: ") || line.message.starts_with("fatal error: ");
+        line.program == Program::Engine && (first && !is_exhaustion(line) || asks_impossible_size(line))
+    };
+    let at = life.iter().rposition(is_crash)?;
+    let (first, rest) = life.get(at..)?.split_first()?;
+    let running = |line: &&Line| line.message.starts_with("goroutine ");
+    let stack: Vec<&str> = rest
+        .iter()
+        .skip_while(|line| !running(line))
+        .skip(1)
+        .take_while(|line| !running(line))
+        .map(|line| line.message.as_str())
+        .collect();
+    let through = |package: &str| stack.iter().any(|frame| frame.contains(package));
+    let raft = ["/manager/state/raft.", "/etcd/raft.", "/raft/v3."];
+    let file = if raft.iter().any(|package| through(package)) {
+        StateFile::Raft
+    } else if !through("bbolt.") && !through("boltdb") {
+        return None;
+    } else if through("/moby/buildkit/") {
+        StateFile::BuildCache
+    } else if through("github.com/containerd/containerd") {
+        StateFile::Containerd
+    } else if through("libnetwork") {
+        StateFile::Networks
+    } else if through("swarmkit") {
+        StateFile::Tasks
+    } else if through("volume/") {
+        StateFile::Volumes
+    } else {
+        return None;
+    };
+    // A panic raised through the logger has its message in the line before.
+    let before = at.checked_sub(1).and_then(|at| life.get(at)).filter(|line| line.level == Level::Panic);
+    Some((file, before.unwrap_or(first)))
+}

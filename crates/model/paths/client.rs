@@ -1,0 +1,187 @@
+//! Who connects: a service or a plain container, with its dependencies.
+
+use crate::networks::network_names::network_name;
+use crate::tasks::task_slots::seconds_since;
+use crate::{Evidence, Target, View};
+use facts::connection::{
+    Client, Dependency, FAILED_WITHIN, Line, Origin, add_failures, of_settings, sockets,
+};
+use facts::host::Protocol;
+use facts::service::Service;
+use facts::{Gap, NodeName, Source, TaskState};
+use std::collections::BTreeSet;
+
+/// A service, seen through one of its containers or only by its specification; or a plain container.
+pub struct Caller<'a> {
+    pub name: &'a str,
+    /// Its specification, where it is a service and a manager was examined.
+    pub service: Option<&'a Service>,
+    /// The container that was examined from inside, with its node.
+    pub container: Option<(&'a Client, &'a NodeName)>,
+    /// The same, else a container elsewhere whose output was read.
+    pub read: Option<(&'a Client, &'a NodeName)>,
+    pub dependencies: Vec<Dependency>,
+    /// Whether a container of it exited a moment ago.
+    pub exits: bool,
+    source: Source,
+}
+
+impl<'a> Caller<'a> {
+    /// A container that the node `seen_from` examined.
+    fn of(client: &'a Client, seen_from: &'a NodeName, source: &Source, view: &View<'a>) -> Self {
+        let task = client.elsewhere.as_ref().and_then(|task| view.task(task));
+        let node = task.and_then(|task| view.node(task.node.as_ref()?).ok()?);
+        let mut caller = Self {
+            name: client.label(),
+            service: view.services_called(&client.service).find(|it| it.name == client.service),
+            container: client.elsewhere.is_none().then_some((client, seen_from)),
+            read: Some((client, node.map_or(seen_from, |node| &node.name))),
+            dependencies: client.dependencies.clone(),
+            exits: task.is_some_and(|task| task.state == TaskState::Failed),
+            source: source.clone(),
+        };
+        // A program that needs no port may have recovered without a word.
+        if seconds_since(client.silent_since, view) > FAILED_WITHIN && !caller.fails_to_listen(view) {
+            caller.dependencies.retain(|it| it.origin != Origin::Output);
+            caller.dependencies.iter_mut().for_each(|it| it.failure = None);
+        }
+        caller
+    }
+
+    /// Whether it listens on no port, although one is published, routed to, or named by another container. Without root the sockets
+    /// of all containers look so.
+    pub fn fails_to_listen(&self, view: &View<'a>) -> bool {
+        let Some((client, _)) = self.container.filter(|(it, _)| sockets(&it.listeners).next().is_none())
+        else {
+            return false;
+        };
+        let is_it = |it: &Dependency| {
+            let name = it.host.trim_start_matches("tasks.");
+            (name == self.name || self.service.is_some_and(|service| service.is_called(name)))
+                && it.port.is_some_and(|port| client.listeners.iter().all(|own| own.port != port))
+        };
+        let all = view.snapshot.hosts.iter().filter_map(|host| host.clients.get().ok());
+        let mut others = all.flat_map(|it| &it.value).filter(|it| it.label() != self.name);
+        let is_offered = |service: &Service| {
+            service.traefik_port().is_some()
+                || service.ports.iter().any(|it| it.protocol == Some(Protocol::Tcp))
+        };
+        self.service.is_some_and(is_offered) || others.any(|it| it.dependencies.iter().any(is_it))
+    }
+
+    /// A service of which no container was examined.
+    fn specified(service: &'a Service, source: &Source) -> Self {
+        let env = service.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        Self {
+            name: &service.name,
+            service: Some(service),
+            container: None,
+            read: None,
+            dependencies: of_settings(env, service.command.iter().chain(&service.args)),
+            exits: false,
+            source: source.clone(),
+        }
+    }
+
+    /// A service as well as it was seen.
+    pub fn of_service(service: &'a Service, view: &View<'a>) -> Option<Self> {
+        let specified = || Some(Self::specified(service, &view.snapshot.services.get().ok()?.source));
+        Self::called(&service.name, view).or_else(specified)
+    }
+
+    /// The service with this name, where the output of one of its containers was read.
+    pub fn called(name: &str, view: &View<'a>) -> Option<Self> {
+        let hosts =
+            view.snapshot.hosts.iter().filter_map(|host| Some((&host.name, host.clients.get().ok()?)));
+        let all = hosts.flat_map(|(node, clients)| clients.iter().map(move |it| (it, node, &clients.source)));
+        let (client, node, source) =
+            all.filter(|(it, ..)| it.service == name).min_by_key(|(it, ..)| it.elsewhere.is_some())?;
+        Some(Self::of(client, node, source, view))
+    }
+
+    /// Whether it is a container outside any service.
+    pub fn is_plain(&self) -> bool {
+        self.container.is_some_and(|(client, _)| client.service.is_empty())
+    }
+
+    /// Where the files of its container are.
+    pub fn node(&self) -> Target {
+        self.read.map_or(Target::AnyManager, |(_, node)| node.into())
+    }
+
+    /// The ids of its networks.
+    pub fn networks(&self) -> Vec<&'a str> {
+        match (self.container, self.service) {
+            (Some((client, _)), _) => client.attachments.iter().map(|it| it.network.as_str()).collect(),
+            (None, service) => service.iter().flat_map(|it| &it.networks).map(String::as_str).collect(),
+        }
+    }
+
+    /// Whether it has the network of its node, where no service name resolves.
+    pub fn is_on_host(&self, view: &View<'_>) -> bool {
+        self.networks().iter().any(|id| network_name(id, view) == "host")
+    }
+
+    /// Evidence from where its dependencies were read.
+    pub fn evidence(&self, shown: String) -> Evidence {
+        Evidence::Value { source: self.source.clone(), shown }
+    }
+}
+
+/// The examined containers, then the services without one. `unseen` gets what could not be examined.
+pub fn callers<'a>(view: &View<'a>, mut unseen: impl FnMut(&NodeName, Gap)) -> Vec<Caller<'a>> {
+    let mut callers = Vec::new();
+    for host in &view.snapshot.hosts {
+        let Ok(clients) = host.clients.get().map_err(|gap| unseen(&host.name, gap)) else { continue };
+        for client in &clients.value {
+            match client.unseen.clone() {
+                Some(why) => unseen(&host.name, Gap { source: clients.source.clone(), why }),
+                None => callers.push(Caller::of(client, &host.name, &clients.source, view)),
+            }
+        }
+    }
+    // A look from inside shows more than the output alone.
+    callers.sort_by_key(|caller| caller.container.is_none());
+    let mut examined = BTreeSet::new();
+    callers.retain(|caller| examined.insert(caller.name) || caller.container.is_some());
+    if let Ok(services) = view.snapshot.services.get() {
+        let others = services
+            .iter()
+            .filter(|it| it.replicas != Some(0) && !it.job && !examined.contains(it.name.as_str()));
+        callers.extend(others.map(|service| Caller::specified(service, &services.source)));
+    }
+    let all_apps = view.snapshot.hosts.iter().filter_map(|host| host.apps.get().ok());
+    // A program that ignores SIGTERM is killed when an update replaces its task.
+    for exited in all_apps.flat_map(|apps| &apps.exited) {
+        if exited.exit_code == 0 || view.task(&exited.task).is_some_and(|it| it.state == TaskState::Shutdown)
+        {
+            continue;
+        }
+        let of_it = |caller: &&mut Caller<'_>| caller.service.is_some_and(|it| it.id == exited.service);
+        for caller in callers.iter_mut().filter(of_it) {
+            // A task that has been running for a while has left the failure of its predecessor behind.
+            let mut running = caller
+                .service
+                .into_iter()
+                .flat_map(|it| view.tasks_of(it))
+                .filter(|it| it.state == TaskState::Running);
+            if running.any(|task| seconds_since(task.since, view) > RECOVERED) {
+                continue;
+            }
+            caller.exits = true;
+            let addresses = |host: &str| {
+                let of_tasks =
+                    |service| view.tasks_of(service).flat_map(|task| task.addresses.iter().copied());
+                let all =
+                    |service: &'a Service| service.vips.iter().map(|(_, vip)| *vip).chain(of_tasks(service));
+                view.services_called(host).flat_map(all).collect()
+            };
+            let lines = exited.lines.iter().rev().map(|text| Line { at: None, text });
+            add_failures(&mut caller.dependencies, lines, addresses);
+        }
+    }
+    callers
+}
+
+/// After how many seconds a running task shows that its service starts.
+const RECOVERED: i64 = 60;

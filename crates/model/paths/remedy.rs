@@ -1,0 +1,293 @@
+//! The remedy for a broken path, with the values of this swarm.
+
+use super::edit::{edit, restart};
+use super::listening::{self, Deaf};
+use super::target::networks;
+use super::{Fault, Server, Trace};
+use crate::networks::free_subnet::free_subnet;
+use crate::networks::network_names::network_name;
+use crate::remedies::larger_subnet::with_subnet;
+use crate::remedy::{shell_line, shell_quote};
+use crate::service_value::ServiceValue;
+use crate::{Effect, Remedy, ServiceChange, Step, Target, View};
+use facts::connection::{FileLine, Origin, Proxy};
+use facts::host::Address;
+use facts::service::Service;
+
+pub(super) fn is_scaled_down(trace: &Trace<'_, '_>) -> bool {
+    trace.server.as_ref().and_then(|server| server.service).is_some_and(|service| service.replicas == Some(0))
+}
+
+pub fn is_internal(trace: &Trace<'_, '_>, view: &View<'_>) -> bool {
+    let own = trace.caller.networks();
+    !own.is_empty() && own.iter().all(|id| networks(view).any(|it| it.id.as_str() == *id && it.internal))
+}
+
+/// The network of the server to which the client should be attached: an attachable one, where there is one.
+pub(super) fn network_of(trace: &Trace<'_, '_>, view: &View<'_>) -> Option<String> {
+    let service = trace.server.as_ref()?.service?;
+    let name = trace.dependency.host.trim_start_matches("tasks.");
+    let fits = |id: &&String| {
+        (service.goes_by(name, id), networks(view).any(|it| it.id.as_str() == *id && it.attachable))
+    };
+    service.networks.iter().rev().max_by_key(fits).map(|id| network_name(id, view))
+}
+
+/// Whether only the output of the client says that it needs what the remedy would give it.
+pub(super) fn rests_on_claim(trace: &Trace<'_, '_>, fault: &Fault<'_>) -> bool {
+    let dependency = trace.dependency;
+    match fault {
+        // The engine confirms that the address is vacant, and the remedy has no value of the line.
+        Fault::Gone(..) => false,
+        _ if dependency.origin == Origin::Output => true,
+        // These remedies open a port.
+        Fault::OfNode(_) => dependency.port_is_logged,
+        // A server with a single port can only be meant to be reached there. One of several may be for its administrator.
+        Fault::Refused(task, Some(Deaf::Elsewhere(_))) if dependency.port_is_logged => {
+            let announced = trace.server.as_ref().map_or(&[][..], |server| server.announced);
+            let listeners = task.netns.map_or(announced, |netns| &netns.listeners);
+            listening::sockets(listeners).any(|socket| Some(socket.port) != dependency.port)
+        }
+        _ => false,
+    }
+}
+
+pub(super) fn remedy(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
+    let remedy = cure(trace, fault, view);
+    if rests_on_claim(trace, fault) { remedy.on_claim() } else { remedy }
+}
+
+fn cure(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
+    let (client, to) = (trace.caller.name, trace.dependency);
+    let (server, service) =
+        trace.server.as_ref().map_or(("", None), |Server { name, service, .. }| (*name, *service));
+    let port = to.port.unwrap_or_default();
+    match fault {
+        Fault::Itself(Some(meant)) => {
+            let target = meant.ports.iter().find(|it| it.published == port).map(|it| it.target);
+            readdress(trace, &meant.name, target.or(to.port), view)
+        }
+        Fault::NoSuchName(Some(meant)) => {
+            match (readdress(trace, &meant.name, to.port, view), alias(trace, meant, view)) {
+                (edit, Some(alias)) if edit.steps.iter().all(|step| step.commands().is_empty()) => alias,
+                (edit, _) => edit,
+            }
+        }
+        Fault::Itself(None) | Fault::NoSuchName(None) => {
+            remedy!("paths/name-a-service", Target::AnyManager, client, host = to.host)
+        }
+        Fault::DesktopName => {
+            let text = "add it under extra_hosts. It then leads to the node of each task, where the server has to listen on more than 127.0.0.1";
+            let step = Step::update(
+                client,
+                text,
+                [ServiceChange::HostEntry(to.host.clone(), "host-gateway".into())],
+            );
+            Remedy::restarting_tasks(format!("Define {} for {client}", to.host), vec![step])
+        }
+        Fault::NoSharedNetwork => attach(trace, view),
+        Fault::NoTask if is_scaled_down(trace) => {
+            remedy!("service/scale-up", Target::AnyManager, service = server)
+        }
+        Fault::NoTask => remedy!("paths/ask-about-server", Target::AnyManager, server),
+        Fault::NoRecord | Fault::Vip => {
+            remedy!("dns/announce-tasks-again", Target::AnyManager, service = server)
+        }
+        Fault::Overridden(addr) => crate::remedies::host_entry::remove_entry(client, &to.host, *addr, view),
+        Fault::Gone(meant, _) => {
+            let again = match trace
+                .caller
+                .dependencies
+                .iter()
+                .any(|it| matches!(it.origin, Origin::File { proxy: Some(Proxy::Nginx), .. }))
+            {
+                true => {
+                    "; for the future set `resolver 127.0.0.11 valid=10s;` and put the address into a variable"
+                }
+                false => "; for the future let it resolve the name for each connection",
+            };
+            let text = format!("restart it, so that it resolves {} again{again}", meant.name);
+            Remedy::restarting_tasks(format!("Restart {client}"), vec![restart(trace.caller, text)])
+        }
+        Fault::GaveUp(_) => {
+            let text = "restart it, unless its log shows that it is still starting; swarm has no order of starts, so let it try again or exit";
+            Remedy::restarting_tasks(format!("Restart {client}"), vec![restart(trace.caller, text.into())])
+        }
+        Fault::OnlyInHosts(addr) => readdress(trace, &addr.to_string(), to.port, view),
+        Fault::OfNode(port) => port.remedy(client),
+        Fault::Unanswered(_) => remedy!("paths/test-overlay", Target::AnyManager, client, server),
+        Fault::Refused(task, Some(Deaf::Elsewhere(_))) => {
+            let program =
+                task.netns.map(|netns| listening::owner(&netns.listeners, port)).unwrap_or_default();
+            listening::listen_everywhere(server, service, program, port, view)
+        }
+        Fault::Refused(_, Some(Deaf::OtherPorts(ports))) => {
+            let published = service
+                .iter()
+                .flat_map(|it| &it.ports)
+                .find(|it| it.published == port && ports.contains(&it.target));
+            readdress(trace, &to.host, published.map(|it| it.target).or(ports.first().copied()), view)
+        }
+        Fault::Refused(task, None) => {
+            remedy!("paths/see-sockets", Target::manager(task.node.clone()), client, server, port)
+        }
+        Fault::Refused(_, Some(Deaf::Silent)) => {
+            remedy!("paths/read-server-output", Target::AnyManager, server)
+        }
+        Fault::Shadowed(network, addr) => {
+            let all: Vec<_> = networks(view).cloned().collect();
+            // Its neighbours are likely to be in use outside the swarm, too.
+            let subnet = free_subnet(&all, &[Address { addr: *addr, prefix: 16 }], 24);
+            let title = format!("Move {} to a subnet that is not used outside the swarm", network.name);
+            with_subnet(title, network, subnet, "set the subnet under ipam in the stack file too", view)
+        }
+        Fault::Outside(_) if is_internal(trace, view) => {
+            remedy!("paths/attach-to-gateway", Target::AnyManager, client)
+        }
+        Fault::Outside(outcome) => {
+            if let Some(alias) = own_proxy(trace, view).and_then(|proxy| alias(trace, proxy, view)) {
+                return alias;
+            }
+            let host = shell_quote(&to.host);
+            let command = if outcome.is_some() {
+                format!("nc -vz -w 3 {host} {port}")
+            } else {
+                format!("getent hosts {host}")
+            };
+            remedy!("paths/try-from-node", trace.caller.node(), client, to)
+                .running((to.origin != Origin::Output).then_some(command))
+        }
+    }
+}
+
+fn attach(trace: &Trace<'_, '_>, view: &View<'_>) -> Remedy {
+    let (client, server) = (trace.caller.name, trace.server.as_ref().map_or("", |server| server.name));
+    let is_usable = |name: &String| {
+        !trace.caller.is_plain() || networks(view).any(|it| it.name == *name && it.attachable)
+    };
+    let usable = network_of(trace, view).filter(is_usable);
+    let network = usable.clone().unwrap_or_else(|| "shared".to_owned());
+    let attachment = format!("name={network},alias={}", trace.dependency.host.trim_start_matches("tasks."));
+    let create = usable
+        .is_none()
+        .then(|| step!("paths/create-network", Target::AnyManager, client, server, network, attachment));
+    let plain = trace.caller.container.filter(|_| trace.caller.is_plain());
+    let attach = match plain {
+        Some((_, node)) => step!("paths/attach-container", node, client, network),
+        None => Step::update(client, "attach the service", [ServiceChange::Network(network.clone())]),
+    };
+    let (title, steps) =
+        (format!("Attach {client} to the network {network}"), create.into_iter().chain([attach]).collect());
+    match (plain, usable) {
+        (Some(_), Some(_)) => {
+            Remedy::new(title, format!("{client} can then reach everything on {network}."), steps)
+        }
+        _ => Remedy::restarting_tasks(title, steps),
+    }
+}
+
+/// The proxy of this swarm that serves a public name. From inside, that name often does not resolve, or does not come back through NAT.
+fn own_proxy<'a>(trace: &Trace<'_, '_>, view: &View<'a>) -> Option<&'a Service> {
+    let (host, port) = (&trace.dependency.host, trace.dependency.port?);
+    let services = &view.snapshot.services.get().ok()?.value;
+    let names_it = |text: &String| text.split(['`', ',', ' ']).any(|word| word.eq_ignore_ascii_case(host));
+    let is_routed = |it: &Service| it.labels.values().chain(it.env.get("VIRTUAL_HOST")).any(names_it);
+    let mut proxies =
+        services.iter().filter(|it| it.ports.iter().any(|it| (it.published, it.target) == (port, port)));
+    proxies.next().filter(|_| host.parse::<std::net::IpAddr>().is_err() && services.iter().any(is_routed))
+}
+
+/// Gives the server the name that the client uses, which works wherever that name is written.
+fn alias(trace: &Trace<'_, '_>, server: &Service, view: &View<'_>) -> Option<Remedy> {
+    let (own, host) = (trace.caller.networks(), trace.dependency.host.trim_start_matches("tasks."));
+    // A name that only the output has could be that of any other host, whose traffic the server would then get.
+    let is_own_name = server.name.ends_with(&format!("_{host}"));
+    if trace.dependency.origin == Origin::Output && !is_own_name {
+        return None;
+    }
+    let id = server.networks.iter().find(|id| own.contains(&id.as_str()))?;
+    let present = server.network_aliases.iter().filter(|(on, _)| on == id).map(|(_, alias)| alias.as_str());
+    let aliases: String = present.chain([host]).map(|alias| format!(",alias={alias}")).collect();
+    let network = network_name(id, view);
+    let attachment = format!("name={network}{aliases}");
+    Some(remedy!("paths/add-alias", Target::AnyManager, server = server.name, host, network, attachment))
+}
+
+/// Changes the address where the client has it.
+pub fn readdress(trace: &Trace<'_, '_>, host: &str, port: Option<u16>, view: &View<'_>) -> Remedy {
+    let (client, old) = (trace.caller.name, trace.dependency);
+    let new = port.map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
+    let service = trace.caller.service;
+    let steps = match &old.origin {
+        Origin::Variable { variable, port_variable } => {
+            let set = |name: &String, value| ServiceChange::Environment { name: name.clone(), value };
+            let change = service.and_then(|service| match port_variable {
+                Some(of_port) if host == old.host => Some(set(of_port, port?.to_string())),
+                Some(_) => Some(set(variable, replaced(service.env.get(variable)?, trace, host, None)?)),
+                None => Some(set(variable, replaced(service.env.get(variable)?, trace, host, port)?)),
+            });
+            vec![Step::update(client, format!("write {new} in {variable}"), Vec::from_iter(change))]
+        }
+        Origin::Argument => {
+            let option = service.and_then(|service| replaced(&shell_line(&service.args), trace, host, port));
+            let option = option.and_then(|line| ServiceValue::Arguments.option(service?, &line));
+            vec![Step::update_by_hand(
+                client,
+                format!("write {new} in its command, in the stack file too"),
+                option,
+            )]
+        }
+        Origin::File { at, port_line: Some(line), .. } if host == old.host => {
+            let of_port =
+                FileLine { line: *line, written: old.port.unwrap_or_default().to_string(), ..at.clone() };
+            edit(trace.caller, &of_port, &port.unwrap_or_default().to_string(), view)
+        }
+        Origin::File { at, .. } => {
+            edit(trace.caller, at, if at.written == old.host && port == old.port { host } else { &new }, view)
+        }
+        Origin::Label => {
+            let server = trace
+                .server
+                .as_ref()
+                .and_then(|server| Some((server.name, server.service?.traefik_port()?.0)));
+            let (name, label) = server.unzip();
+            let change =
+                label.zip(port).map(|(label, port)| ServiceChange::Label(label.to_owned(), port.to_string()));
+            vec![Step::update(name.unwrap_or_default(), "set the port in the label", Vec::from_iter(change))]
+        }
+        Origin::Output | Origin::Socket | Origin::Asked => {
+            vec![Step::on_manager(
+                Effect::RestartsTasks,
+                format!("write {new} where the configuration of {client} has {old}"),
+                None,
+            )]
+        }
+    };
+    Remedy::restarting_tasks(format!("Point {client} at {new}"), steps)
+}
+
+/// A setting with the new address. `None` where it has a secret, or where the place of the address is not certain.
+fn replaced(text: &str, trace: &Trace<'_, '_>, host: &str, port: Option<u16>) -> Option<String> {
+    let old = trace.dependency;
+    let with_port = |host: &str| port.map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
+    let is_part = |char: char| char.is_ascii_alphanumeric() || "-_.".contains(char);
+    let stands_alone = |at: &usize, written: &str| {
+        let (before, after) = (&text[..*at], &text[at + written.len()..]);
+        let is_path = before.ends_with('/') && !before.ends_with("//");
+        !before.ends_with(is_part)
+            && !after.starts_with(is_part)
+            && !after.starts_with([':', '@'])
+            && !is_path
+    };
+    let only = |written: &str| {
+        let mut places = text.match_indices(written).map(|(at, _)| at).filter(|at| stands_alone(at, written));
+        places.next().filter(|_| places.next().is_none()).map(|at| (at, written.len()))
+    };
+    let (at, length, new) = match (only(&old.to_string()).filter(|_| old.port.is_some()), only(&old.host)) {
+        (Some((at, length)), _) => (at, length, with_port(host)),
+        (None, Some((at, length))) if port.is_none() || port == old.port => (at, length, host.to_owned()),
+        (None, Some((at, length))) if text.contains("://") => (at, length, with_port(host)),
+        _ => return None,
+    };
+    (!text.contains("***")).then(|| format!("{}{new}{}", &text[..at], &text[at + length..]))
+}

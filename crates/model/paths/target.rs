@@ -1,0 +1,187 @@
+//! What a name or an address stands for: a service, and its tasks with their sockets.
+
+use super::Caller;
+use crate::View;
+use crate::tasks::task_slots::{is_on_down_node, seconds_since};
+use facts::container::{Container, Netns};
+use facts::host::{Listener, Protocol};
+use facts::network::{EndpointRecord, Network};
+use facts::service::Service;
+use facts::{NodeName, Seen, TaskId, TaskState};
+use std::net::IpAddr;
+
+/// The service that a client connects to.
+pub struct Server<'a> {
+    pub name: &'a str,
+    /// Its specification, where a manager was examined.
+    pub service: Option<&'a Service>,
+    /// The id of a network that it shares with the client.
+    pub network: Option<&'a str>,
+    /// Its running tasks.
+    pub instances: Vec<Instance<'a>>,
+    /// Where it says that it listens, for tasks whose sockets were not seen.
+    pub announced: &'a [Listener],
+}
+
+/// One running task.
+#[derive(Clone)]
+pub struct Instance<'a> {
+    /// Its addresses on the networks of the client.
+    pub addrs: Vec<IpAddr>,
+    pub node: Option<NodeName>,
+    /// For how many seconds it has been running, where that is known.
+    pub age: Option<i64>,
+    /// Its network namespace, where its node was examined.
+    pub netns: Option<&'a Seen<Netns>>,
+}
+
+impl<'a> Server<'a> {
+    /// The service behind a host: on a network of the client, else on any.
+    pub fn behind(host: &str, caller: &Caller<'a>, view: &View<'a>) -> Option<Self> {
+        let own = caller.networks();
+        let name = host.strip_prefix("tasks.").unwrap_or(host);
+        let addr = host.parse::<IpAddr>().ok();
+        let Ok(services) = view.snapshot.services.get() else {
+            return Self::recorded(name, addr, &own, view);
+        };
+        let found = match addr {
+            Some(addr) => services.iter().find(|service| {
+                let mut running = view.tasks_of(service).filter(|task| task.state == TaskState::Running);
+                service.vips.iter().any(|(_, vip)| *vip == addr)
+                    || running.any(|task| task.addresses.contains(&addr))
+            }),
+            None => {
+                let mut called = view.services_called(name);
+                let shared = called.clone().find(|service| own.iter().any(|id| service.goes_by(name, id)));
+                // Many stacks have a db.
+                let stack = caller.service.and_then(Service::stack);
+                let of_stack = called.clone().find(|service| stack.is_some() && service.stack() == stack);
+                let is_near = |it: &Service| it.networks.iter().any(|id| own.contains(&id.as_str()));
+                let by_hostname = || services.iter().find(|it| it.has_hostname(host) && is_near(it));
+                shared.or_else(by_hostname).or(of_stack).or_else(|| called.next())
+            }
+        };
+        let service = found?;
+        let shares = |id: &&str| {
+            if addr.is_some() || service.has_hostname(host) {
+                service.networks.iter().any(|it| it == id)
+            } else {
+                service.goes_by(name, id)
+            }
+        };
+        Some(Self { network: own.iter().copied().find(shares), ..Self::of(service, &own, view) })
+    }
+
+    /// A service with the addresses of its tasks on these networks.
+    pub fn of(service: &'a Service, networks: &[&str], view: &View<'a>) -> Self {
+        let nodes = view.snapshot.nodes.get().map(|nodes| nodes.as_slice()).unwrap_or_default();
+        let running = view
+            .tasks_of(service)
+            .filter(|it| it.state == TaskState::Running && it.desired == TaskState::Running);
+        let instances = running.filter(|task| !is_on_down_node(task, nodes)).map(|task| {
+            let shared =
+                task.attachments.iter().filter(|it| !it.ingress && networks.contains(&it.network.as_str()));
+            Instance {
+                addrs: shared.flat_map(|it| it.addresses.iter().copied()).collect(),
+                node: nodes
+                    .iter()
+                    .find(|node| Some(&node.id) == task.node.as_ref())
+                    .map(|node| node.name.clone()),
+                age: Some(seconds_since(task.since, view)),
+                netns: container(&task.id, view).and_then(|it| it.netns.get().ok()),
+            }
+        });
+        let read = Caller::called(&service.name, view).and_then(|it| it.read);
+        let announced = read.map_or(&[][..], |(client, _)| &client.announced);
+        Self {
+            name: &service.name,
+            service: Some(service),
+            network: None,
+            instances: instances.collect(),
+            announced,
+        }
+    }
+
+    /// The port on which it serves: by its sockets, its output, its published ports or its image. Of several, a usual one of HTTP.
+    pub fn likely_port(&self) -> Option<u16> {
+        const OF_HTTP: [u16; 6] = [8080, 80, 3000, 8000, 5000, 9000];
+        let seen = self
+            .instances
+            .iter()
+            .filter_map(|it| it.netns)
+            .flat_map(|it| &it.listeners)
+            .chain(self.announced);
+        let open = seen.filter(|it| it.protocol == Protocol::Tcp && !it.addr.is_loopback()).map(|it| it.port);
+        let published = self.service.into_iter().flat_map(|it| &it.ports).map(|it| it.target);
+        let ports = [open.collect::<Vec<u16>>(), published.collect()].into_iter().find(|it| !it.is_empty());
+        let best =
+            ports.and_then(|all| OF_HTTP.into_iter().find(|it| all.contains(it)).or(all.first().copied()));
+        best.or_else(|| usual_port(&self.service?.image))
+    }
+
+    /// The same from service discovery, which is all that a worker knows.
+    fn recorded(name: &str, addr: Option<IpAddr>, own: &[&str], view: &View<'a>) -> Option<Self> {
+        let networks = view.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok());
+        let is_it =
+            |it: &&EndpointRecord| !it.service.is_empty() && (Some(it.addr) == addr || it.may_go_by(name));
+        let has = |network: &'a Network| Some((network, network.records.iter().flatten().find(is_it)?));
+        let shared =
+            networks.flat_map(|it| &it.value).filter(|it| !it.ingress && own.contains(&it.id.as_str()));
+        let (network, first) = shared.into_iter().find_map(has)?;
+        let records = network.records.iter().flatten().filter(|it| it.service == first.service);
+        let instances = records.map(|record| {
+            let container = record.task().and_then(|task| container(&task, view));
+            Instance {
+                addrs: vec![record.addr],
+                node: record.host.map(|addr| view.name_of(addr)),
+                age: container.map(|it| seconds_since(it.created, view)),
+                netns: container.and_then(|it| it.netns.get().ok()),
+            }
+        });
+        let network = Some(network.id.as_str());
+        Some(Self {
+            name: &first.service,
+            service: None,
+            network,
+            instances: instances.collect(),
+            announced: &[],
+        })
+    }
+}
+
+fn container<'a>(task: &TaskId, view: &View<'a>) -> Option<&'a Container> {
+    let all = view.snapshot.hosts.iter().filter_map(|host| host.containers.get().ok());
+    all.flat_map(|containers| &containers.value).find(|container| container.task == *task)
+}
+
+/// The networks that the examined nodes know.
+pub(super) fn networks<'a>(view: &View<'a>) -> impl Iterator<Item = &'a Network> + use<'a> {
+    view.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok()).flat_map(|list| &list.value)
+}
+
+/// The usual ports of the servers that the words of a name, joined by `_`, stand for.
+pub(super) fn implied_ports(name: &str) -> Vec<u16> {
+    let images = name.split('_').flat_map(|word| match word {
+        "db" | "database" | "sql" => vec!["postgres", "mysql", "mongo"],
+        "cache" => vec!["redis"],
+        word => vec![word],
+    });
+    images.filter_map(usual_port).collect()
+}
+
+/// The port of a well-known image.
+pub(super) fn usual_port(image: &str) -> Option<u16> {
+    Some(match facts::service::base_name(image) {
+        "postgres" | "postgresql" | "postgis" | "timescaledb" => 5432,
+        "mysql" | "mariadb" => 3306,
+        "redis" | "valkey" => 6379,
+        "mongo" | "mongodb" => 27017,
+        "rabbitmq" => 5672,
+        "elasticsearch" | "opensearch" => 9200,
+        "memcached" => 11211,
+        "nginx" | "httpd" | "whoami" | "wordpress" | "nextcloud" => 80,
+        "grafana" => 3000,
+        "prometheus" => 9090,
+        _ => return None,
+    })
+}

@@ -1,0 +1,438 @@
+//! Follows one dependency to the first hop that is broken.
+
+use super::listening::{Deaf, deaf, names_loopback};
+use super::node::NodePort;
+use super::target::{implied_ports, networks, usual_port};
+use super::{Caller, Instance, Server};
+use crate::View;
+use crate::apps::workload::{base_name, is_stateful};
+use crate::tasks::task_slots::seconds_since;
+use facts::connection::{Dependency, Error, Failure, Origin, Probe, Proxy};
+use facts::container::Connect;
+use facts::host::Protocol;
+use facts::link::Outcome;
+use facts::network::{EndpointRecord, Network};
+use facts::service::{Service, Task};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+/// For how many seconds after its start a server may refuse connections.
+const STARTING: i64 = 15;
+
+/// After how many seconds each node knows a new task.
+const SETTLED: i64 = 3;
+
+/// The age in seconds up to which a line of output shows the present.
+const RECENT: i64 = 45;
+
+/// The path of one dependency.
+pub struct Trace<'a, 't> {
+    pub caller: &'t Caller<'a>,
+    pub dependency: &'t Dependency,
+    /// The service behind the host.
+    pub server: Option<Server<'a>>,
+    /// The first broken hop; `None` where none is seen to be broken.
+    pub fault: Option<Fault<'a>>,
+}
+
+/// How a path is broken.
+pub enum Fault<'a> {
+    /// The host is the client itself. A service that has the port may be meant.
+    Itself(Option<&'a Service>),
+    /// No service has the name. One with a similar name may be meant.
+    NoSuchName(Option<&'a Service>),
+    /// The name is that of Docker Desktop for its host, which the engine does not define.
+    DesktopName,
+    /// The server is on no network of the client.
+    NoSharedNetwork,
+    /// No task of the server runs.
+    NoTask,
+    /// The server runs, and its name does not resolve.
+    NoRecord,
+    /// The name leads to this address, which is not the server's and does not accept the connection.
+    Overridden(IpAddr),
+    /// Only the hosts file has the name, with this address, and the program asks DNS alone, as the `resolver` of nginx does.
+    OnlyInHosts(IpAddr),
+    /// The client keeps using an address that the service no longer has: that of an ended task, or an earlier VIP.
+    Gone(&'a Service, IpAddr),
+    /// A task does not answer.
+    Unanswered(Instance<'a>),
+    /// The tasks answer, and the VIP does not.
+    Vip,
+    /// A task refuses the connection; with the reason, where its sockets or its specification show it.
+    Refused(Instance<'a>, Option<Deaf>),
+    /// The address of a host outside the swarm is in the subnet of this overlay of the client, so packets stay on it.
+    Shadowed(&'a Network, IpAddr),
+    /// The address is that of the client's own node.
+    OfNode(NodePort<'a>),
+    /// The server answers now. The client failed this many seconds ago, has not tried again, and has opened no port.
+    GaveUp(i64),
+    /// A host outside the swarm does not resolve (`None`), or does not accept the connection.
+    Outside(Option<Outcome>),
+}
+
+impl Fault<'_> {
+    /// The error that the program gets.
+    fn fits(&self, error: Error) -> bool {
+        match self {
+            // Only a fault that was seen otherwise shows that it is about the network.
+            _ if error == Error::Unspecified => !matches!(self, Self::Gone(..) | Self::GaveUp(_)),
+            Self::NoSuchName(_)
+            | Self::DesktopName
+            | Self::OnlyInHosts(_)
+            | Self::NoRecord
+            | Self::Outside(None) => error == Error::Unresolved,
+            Self::Itself(_) | Self::Refused(..) | Self::Outside(Some(Outcome::Refused { .. })) => {
+                error == Error::Refused
+            }
+            Self::Unanswered(_) | Self::Shadowed(..) | Self::Outside(_) => error == Error::Unanswered,
+            Self::Overridden(_) | Self::Gone(..) | Self::Vip | Self::OfNode(_) => error != Error::Unresolved,
+            Self::NoSharedNetwork | Self::NoTask | Self::GaveUp(_) => true,
+        }
+    }
+}
+
+impl<'a, 't> Trace<'a, 't> {
+    /// Follows a dependency of the caller.
+    pub fn of(caller: &'t Caller<'a>, dependency: &'t Dependency, view: &View<'a>) -> Self {
+        let server =
+            if dependency.is_loopback() { None } else { Server::behind(&dependency.host, caller, view) };
+        let mut trace = Self { caller, dependency, server, fault: None };
+        // A name that resolves without a shared network is that of a host outside the swarm.
+        if trace.resolved().is_some()
+            && trace.address().is_none()
+            && trace.server.as_ref().is_some_and(|it| it.network.is_none())
+        {
+            trace.server = None;
+        }
+        trace.fault = match &trace.server {
+            Some(server) if trace.is_open() => {
+                trace.kept_address(server, view).or_else(|| trace.gave_up(view))
+            }
+            _ if trace.is_open() => trace.only_in_hosts().or_else(|| trace.gave_up(view)),
+            _ if dependency.is_loopback() => trace.itself(view),
+            Some(server) => trace.to_service(server, view),
+            None => trace.to_other(view),
+        };
+        trace
+    }
+
+    fn probe(&self) -> Option<&'t Probe> {
+        self.dependency.probe.as_ref()
+    }
+
+    fn address(&self) -> Option<IpAddr> {
+        self.dependency.host.parse().ok()
+    }
+
+    /// The addresses that the client gets for the host.
+    pub fn resolved(&self) -> Option<&'t [IpAddr]> {
+        self.probe()?.resolved.as_deref().ok().filter(|addrs| !addrs.is_empty())
+    }
+
+    /// The connections that show something about the path.
+    pub fn connects(&self) -> impl Iterator<Item = &'t Connect> + use<'t> {
+        self.probe().into_iter().flat_map(|probe| &probe.connects).filter(|it| !it.outcome.is_untested())
+    }
+
+    /// Whether each probe was accepted.
+    pub fn is_open(&self) -> bool {
+        self.resolved().is_some()
+            && self.connects().next().is_some()
+            && self.connects().all(|it| it.outcome == Outcome::Open)
+    }
+
+    /// Whether the program was seen to fail in the way that the fault explains, or is known to try.
+    pub fn is_tried(&self) -> bool {
+        let fits =
+            |fault: &Fault<'_>| self.dependency.failure.as_ref().is_some_and(|it| fault.fits(it.error));
+        self.fault.as_ref().is_some_and(|fault| self.dependency.is_polled() || fits(fault))
+    }
+
+    fn itself(&self, view: &View<'a>) -> Option<Fault<'a>> {
+        let port = self.dependency.port?;
+        let own = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
+        let listens =
+            self.caller.container.is_some_and(|(client, _)| deaf(&client.listeners, &own, port).is_none());
+        let announces =
+            self.caller.read.is_some_and(|(client, _)| client.announced.iter().any(|it| it.port == port));
+        if listens
+            || announces
+            || self.connects().any(|it| it.outcome == Outcome::Open)
+            || self.caller.is_on_host(view)
+        {
+            return None;
+        }
+        let networks = self.caller.networks();
+        let has_port = |service: &&'a Service| {
+            let server = Server::of(service, &networks, view);
+            let accepts =
+                |it: &Instance<'_>| it.netns.is_some_and(|ns| deaf(&ns.listeners, &it.addrs, port).is_none());
+            let is_known = usual_port(&service.image) == Some(port)
+                || service.ports.iter().any(|it| it.published == port || it.target == port);
+            is_known
+                || server.announced.iter().any(|it| it.port == port)
+                || server.instances.iter().any(accepts)
+        };
+        let meant = self.neighbours(view).find(has_port);
+        (meant.is_some() || self.caller.container.is_some() || self.lasts(view))
+            .then_some(Fault::Itself(meant))
+    }
+
+    /// The other services on the networks of the client.
+    fn neighbours(&self, view: &View<'a>) -> impl Iterator<Item = &'a Service> + use<'a> {
+        let (networks, name) = (self.caller.networks(), self.caller.name);
+        let services = view.snapshot.services.get().into_iter().flat_map(|services| &services.value);
+        services
+            .filter(move |it| it.name != name && it.networks.iter().any(|id| networks.contains(&id.as_str())))
+    }
+
+    fn to_service(&self, server: &Server<'a>, view: &View<'a>) -> Option<Fault<'a>> {
+        if server.network.is_none() {
+            return Some(Fault::NoSharedNetwork);
+        }
+        if server.instances.is_empty() {
+            return Some(Fault::NoTask);
+        }
+        if self.probe().is_some() && self.resolved().is_none() {
+            // A worker only guesses that the name is an alias.
+            return server.service.map(|_| Fault::NoRecord);
+        }
+        let port = self.dependency.port?;
+        if self.probe().is_some_and(|probe| probe.from_hosts_file)
+            && let Some(addr) = self.resolved().and_then(|all| all.first().copied())
+            && server.instances.iter().all(|it| !it.addrs.contains(&addr))
+            && self.connects().any(|it| it.addr == addr && it.outcome != Outcome::Open)
+        {
+            return Some(Fault::Overridden(addr));
+        }
+        let outcome = |instance: &Instance<'_>| {
+            self.connects().find(|it| instance.addrs.contains(&it.addr)).map(|it| &it.outcome)
+        };
+        let broken = |instance: &Instance<'a>| {
+            let seen = instance.netns.map(|netns| deaf(&netns.listeners, &instance.addrs, port));
+            match (outcome(instance), seen) {
+                (None, None) if self.probe().is_none() => self.by_output(server, instance, port, view),
+                (Some(Outcome::Open), _) | (None, None | Some(None)) => None,
+                // Its socket was opened after the probe.
+                (Some(Outcome::Refused { .. }), Some(None)) => None,
+                (Some(Outcome::Refused { .. }) | None, Some(why)) => {
+                    Some(Fault::Refused(instance.clone(), why))
+                }
+                (Some(Outcome::Refused { .. }), None) => {
+                    Some(Fault::Refused(instance.clone(), unseen_reason(server, instance, port)))
+                }
+                (Some(_), _) => Some(Fault::Unanswered(instance.clone())),
+            }
+        };
+        // The task that is known best stands for all.
+        let known = |fault: &Fault<'_>| match fault {
+            Fault::Refused(it, _) | Fault::Unanswered(it) => (it.netns.is_some(), it.age),
+            _ => (false, None),
+        };
+        let is_vip = |it: &Connect| {
+            server.service.is_some_and(|service| service.vips.iter().any(|(_, vip)| *vip == it.addr))
+        };
+        let vip =
+            || self.connects().any(|it| is_vip(it) && it.outcome != Outcome::Open).then_some(Fault::Vip);
+        server.instances.iter().filter_map(broken).max_by_key(known).or_else(vip)
+    }
+
+    /// What the output of the client shows where neither end was examined from inside. A failure counts only if the task of the
+    /// server had started by then, and if a second fact explains it or it lasts.
+    fn by_output(
+        &self,
+        server: &Server<'a>,
+        task: &Instance<'a>,
+        port: u16,
+        view: &View<'a>,
+    ) -> Option<Fault<'a>> {
+        let failure = self.dependency.failure.as_ref()?;
+        let age = failure.at.map_or(0, |at| seconds_since(Some(at), view));
+        if task.age? - age < STARTING {
+            return None;
+        }
+        match (failure.error, unseen_reason(server, task, port)) {
+            (Error::Refused, why) if why.is_some() || self.lasts(view) => {
+                Some(Fault::Refused(task.clone(), why))
+            }
+            (Error::Unspecified, Some(why)) => Some(Fault::Refused(task.clone(), Some(why))),
+            (Error::Unanswered, _) if self.lasts(view) => Some(Fault::Unanswered(task.clone())),
+            _ => None,
+        }
+    }
+
+    /// Whether the program failed again and again, up to a moment ago.
+    fn lasts(&self, view: &View<'a>) -> bool {
+        let is_recent =
+            |it: &Failure| it.earlier >= 2 && it.at.is_some_and(|at| seconds_since(Some(at), view) <= RECENT);
+        self.dependency.failure.as_ref().is_some_and(|it| self.caller.exits || is_recent(it))
+    }
+
+    fn to_other(&self, view: &View<'a>) -> Option<Fault<'a>> {
+        let host = self.dependency.host.as_str();
+        let logged = self
+            .dependency
+            .failure
+            .as_ref()
+            .filter(|it| it.error == Error::Unresolved && self.address().is_none());
+        let logged = logged
+            .filter(|_| self.caller.service.is_some() && (self.lasts(view) || self.similar(view).is_some()));
+        let unresolved = self.probe().map(|_| self.resolved().is_none()).or(logged.map(|_| true));
+        match (unresolved, self.address()) {
+            (Some(true), _) if host.ends_with(".docker.internal") => Some(Fault::DesktopName),
+            (Some(true), _) if host.trim_start_matches("tasks.").contains('.') => Some(Fault::Outside(None)),
+            (Some(true), _) => Some(Fault::NoSuchName(self.similar(view))),
+            (Some(false), _) if self.connects().any(|it| it.outcome == Outcome::Open) => None,
+            (None, _) if !self.lasts(view) => None,
+            (_, addr) => {
+                // The members of a cluster go on trying one that has ended.
+                let is_inside = addr.is_some_and(|addr| self.is_vacant(addr, view));
+                let outside = || {
+                    Some(Fault::Outside(Some(self.connects().next().filter(|_| !is_inside)?.outcome.clone())))
+                };
+                addr.and_then(|addr| Some(Fault::Gone(self.former_owner(addr, view)?, addr)))
+                    .or_else(|| NodePort::of(self, view).map(Fault::OfNode))
+                    .or_else(|| self.shadowed(view))
+                    .or_else(outside)
+            }
+        }
+    }
+
+    /// The name leads to the server, and the program still fails at what the name led to before: it resolved the name once.
+    fn kept_address(&self, server: &Server<'a>, view: &View<'a>) -> Option<Fault<'a>> {
+        let (failure, service) = (self.dependency.failure.as_ref()?, server.service?);
+        let addr = failure.address().filter(|addr| self.is_vacant(*addr, view))?;
+        let age = seconds_since(Some(failure.at?), view);
+        // During an update any client may meet a task that has just ended.
+        let is_after_update = server.instances.iter().all(|it| it.age.is_some_and(|of| of - age >= SETTLED));
+        let for_good = matches!(self.dependency.origin, Origin::File { proxy: Some(Proxy::Nginx), .. });
+        (is_after_update && (age <= RECENT || for_good && failure.earlier > 0))
+            .then_some(Fault::Gone(service, addr))
+    }
+
+    /// The hosts file of a container does not change, so a program that read it would never have missed the name.
+    fn only_in_hosts(&self) -> Option<Fault<'a>> {
+        let failure = self.dependency.failure.as_ref().filter(|it| it.error == Error::Unresolved)?;
+        let is_named = failure.line.contains(&self.dependency.host) && !self.dependency.is_loopback();
+        let addr = *self.resolved().filter(|_| is_named)?.first()?;
+        self.probe()?.from_hosts_file.then_some(Fault::OnlyInHosts(addr))
+    }
+
+    /// A program that started before its server, and neither tries again nor exits.
+    fn gave_up(&self, view: &View<'a>) -> Option<Fault<'a>> {
+        let age = seconds_since(Some(self.dependency.failure.as_ref()?.at?), view);
+        let has_stopped = age > RECENT || self.caller.container?.0.silent_since.is_some();
+        (has_stopped && !self.caller.is_plain() && self.caller.fails_to_listen(view))
+            .then_some(Fault::GaveUp(age))
+    }
+
+    /// Whether the address is in an overlay of the client, and no endpoint or VIP has it.
+    fn is_vacant(&self, addr: IpAddr, view: &View<'a>) -> bool {
+        let own = self.caller.networks();
+        let is_free = |all: &Vec<EndpointRecord>| all.iter().all(|it| it.addr != addr);
+        let mut shared =
+            networks(view).filter(|it| own.contains(&it.id.as_str()) && it.subnet_of(addr).is_some());
+        shared.any(|it| it.records.as_ref().is_some_and(is_free))
+            && Server::behind(&addr.to_string(), self.caller, view).is_none()
+    }
+
+    /// The service that had the address: by its ended tasks, else the one that the settings of the client name with this port.
+    fn former_owner(&self, addr: IpAddr, view: &View<'a>) -> Option<&'a Service> {
+        let had = |service: &&Service| view.tasks_of(service).any(|task| task.addresses.contains(&addr));
+        // A connection that began while the task ended waits for its timeout, and says nothing about the next one.
+        let has_just_ended =
+            |task: &Task| task.addresses.contains(&addr) && seconds_since(task.since, view) <= RECENT;
+        if self.dependency.origin == Origin::Socket
+            && self.neighbours(view).flat_map(|it| view.tasks_of(it)).any(has_just_ended)
+        {
+            return None;
+        }
+        let named = || {
+            let is_meant =
+                |it: &&Dependency| it.port == self.dependency.port && it.host != self.dependency.host;
+            let mut servers = self.caller.dependencies.iter().filter(is_meant);
+            let server = servers.find_map(|it| Server::behind(&it.host, self.caller, view)?.service)?;
+            let is_logged = matches!(self.dependency.origin, Origin::Output | Origin::Socket);
+            let is_of_name = |it: &Dependency| {
+                it.probe.as_ref().is_some_and(|it| it.resolved.as_ref().is_ok_and(|all| all.contains(&addr)))
+                    && it.host != self.dependency.host
+            };
+            (is_logged && self.is_vacant(addr, view) && !self.caller.dependencies.iter().any(is_of_name))
+                .then_some(server)
+        };
+        self.neighbours(view).find(had).or_else(named)
+    }
+
+    /// An address that only the output names may be that of a task which the managers have forgotten.
+    fn shadowed(&self, view: &View<'a>) -> Option<Fault<'a>> {
+        let failure = self.dependency.failure.as_ref();
+        let logged = || {
+            let words = failure?.line.split(|char: char| !char.is_ascii_digit() && char != '.');
+            words.filter_map(|word| word.parse().ok()).next_back()
+        };
+        let is_configured = !matches!(self.dependency.origin, Origin::Output | Origin::Socket);
+        let addr = self.connects().next().map(|it| it.addr).or(self.address()).or_else(logged)?;
+        let own = self.caller.networks();
+        let is_in_mesh = self.caller.service.is_some_and(|it| it.ports.iter().any(|port| port.ingress));
+        let is_own = |it: &&Network| own.contains(&it.id.as_str()) || (it.ingress && is_in_mesh);
+        let network = networks(view)
+            .filter(is_own)
+            .find(|it| it.driver == "overlay" && it.subnet_of(addr).is_some())?;
+        let is_endpoint = network.records.iter().flatten().any(|record| record.addr == addr);
+        let is_refused = self.connects().any(|it| matches!(it.outcome, Outcome::Refused { .. }));
+        let is_outside = match self.address() {
+            Some(_) => is_configured && !is_endpoint,
+            None if self.dependency.host.contains('.') => !is_endpoint || is_refused,
+            // A short name may come from a search domain or the hosts file.
+            None => self.resolved().is_some() && network.records.is_some() && !is_endpoint,
+        };
+        is_outside.then_some(Fault::Shadowed(network, addr))
+    }
+
+    /// Whether the client is a proxy, which needs a server to forward to.
+    fn is_upstream(&self) -> bool {
+        let is_proxy = |it: &Service| ["nginx", "caddy", "haproxy"].contains(&base_name(&it.image));
+        matches!(self.dependency.origin, Origin::File { proxy: Some(_), .. })
+            || self.caller.service.is_some_and(is_proxy)
+            || self.dependency.failure.as_ref().is_some_and(|it| it.line.contains("upstream"))
+    }
+
+    /// The service on a network of the client that a wrong name may stand for.
+    fn similar(&self, view: &View<'a>) -> Option<&'a Service> {
+        let plain = |name: &str| name.to_ascii_lowercase().replace(['-', '.'], "_");
+        let host = plain(self.dependency.host.trim_start_matches("tasks."));
+        // Compose calls a container `shop_db_1`; swarm ignores `container_name`.
+        let host = host.trim_end_matches(|char: char| char.is_ascii_digit()).trim_end_matches('_');
+        let is_near = |name: &str| {
+            let name = plain(name);
+            name.ends_with(&format!("_{host}"))
+                || host.ends_with(&format!("_{name}"))
+                || strsim::osa_distance(&name, host) <= host.len() / 4
+        };
+        let by_name = self.neighbours(view).find(|service| service.names().any(is_near));
+        // Without a port the name tells the kind of server: `mysql` for a MariaDB, `database` for any.
+        let ports = self.dependency.port.map_or_else(|| implied_ports(host), |port| vec![port]);
+        let has_port = |it: &&Service| usual_port(&it.image).is_some_and(|port| ports.contains(&port));
+        let mut by_port = self.neighbours(view).filter(has_port);
+        // Swarm ignores `links`, whose aliases have no likeness to a name.
+        let stack = self.caller.service.and_then(Service::stack);
+        let may_be = |it: &&Service| stack.is_some() && it.stack() == stack && !is_stateful(&it.image);
+        let mut of_stack = self.neighbours(view).filter(may_be);
+        let only = |all: &mut dyn Iterator<Item = &'a Service>| all.next().filter(|_| all.next().is_none());
+        by_name.or_else(|| only(&mut by_port)).or_else(|| only(&mut of_stack).filter(|_| self.is_upstream()))
+    }
+}
+
+/// Why a task whose sockets were not seen refuses a connection: by what it wrote at its start, else by its specification.
+fn unseen_reason(server: &Server<'_>, task: &Instance<'_>, port: u16) -> Option<Deaf> {
+    let announced = deaf(server.announced, &task.addrs, port).filter(|why| *why != Deaf::Silent);
+    let on_loopback =
+        || server.service.filter(|it| names_loopback(it, port)).map(|_| vec![Ipv4Addr::LOCALHOST.into()]);
+    announced.or_else(|| published_as(server, port)).or_else(|| on_loopback().map(Deaf::Elsewhere))
+}
+
+/// Clients on an overlay often use the port that is published on the nodes.
+fn published_as(server: &Server<'_>, port: u16) -> Option<Deaf> {
+    let mut ports = server.service?.ports.iter().filter(|it| it.protocol == Some(Protocol::Tcp));
+    ports.find(|it| it.published == port && it.target != port).map(|it| Deaf::OtherPorts(vec![it.target]))
+}

@@ -1,0 +1,30 @@
+//! Values as they stand in a sentence.
+
+use facts::Timestamp;
+use std::fmt::Display;
+
+/// `a, b, c`.
+pub fn joined(items: impl IntoIterator<Item: Display>) -> String {
+    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
+}
+
+/// `1 line`, `2 lines`.
+pub fn counted<N: Display + PartialEq + From<u8>>(number: N, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == N::from(1) { "" } else { "s" })
+}
+
+/// `2026-03-05 21:12 UTC`.
+pub fn minute(at: Timestamp) -> String {
+    at.strftime("%Y-%m-%d %H:%M UTC").to_string()
+}
+
+/// `2026-03-05 21:12:07 UTC`.
+pub fn second(at: Timestamp) -> String {
+    at.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
+}
+
+/// The innermost error of nested gRPC errors.
+pub fn innermost(error: &str) -> &str {
+    let inner = error.rsplit("desc = ").next().unwrap_or(error);
+    inner.trim_matches(['"', '\\', ' '])
+}

@@ -1,0 +1,124 @@
+//! A published port as the value of an option of `docker service update`.
+//!
+//! Source: docker/cli `cli/command/service/update.go`, `updatePorts`.
+
+use crate::View;
+use crate::service_change::update_command;
+use facts::host::Protocol;
+use facts::network::MeshPort;
+use facts::service::PublishedPort;
+use std::fmt::Display;
+
+/// The commands that remove one published port, and add the port `new` in its place. `all` are the ports of the service.
+///
+/// The other ports with the same target go, too. They need a second update, because docker skips a port that the service had before.
+pub fn replace(
+    service: &str,
+    old: &PublishedPort,
+    new: Option<String>,
+    all: &[PublishedPort],
+) -> Vec<String> {
+    let add = new.map(|new| format!(" --publish-add {new}")).unwrap_or_default();
+    let mut options = vec![format!("--publish-rm {}{add}", removed(old))];
+    options.extend(add_all(removed_with(old, all)));
+    options.iter().map(|options| update_command(options, service)).collect()
+}
+
+/// The other ports that `--publish-rm` removes along with this one.
+pub(crate) fn removed_with(
+    port: &PublishedPort,
+    all: &[PublishedPort],
+) -> impl Iterator<Item = PublishedPort> {
+    let key = |port: &PublishedPort| (port.target, port.ingress, port.protocol);
+    all.iter().filter(move |other| other.published != port.published && key(other) == key(port)).cloned()
+}
+
+/// The options that publish these ports; `None` without any.
+pub(crate) fn add_all(ports: impl Iterator<Item = PublishedPort>) -> Option<String> {
+    let options: Vec<String> = ports.map(|port| format!("--publish-add {}", added(&port))).collect();
+    (!options.is_empty()).then(|| options.join(" "))
+}
+
+/// The ports that a service publishes. A worker knows only those of the routing mesh, without their protocol.
+pub fn ports_of(service: &str, view: &View<'_>) -> Vec<PublishedPort> {
+    if let Some(listed) = view.services_called(service).find(|listed| listed.name == service) {
+        return listed.ports.clone();
+    }
+    let mut networks =
+        view.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok()).flat_map(|all| all.iter());
+    let of_mesh = networks.find(|network| network.ingress).into_iter().flat_map(|network| &network.ports);
+    of_mesh.filter(|port| port.service == service).map(in_mesh).collect()
+}
+
+/// A port of the routing mesh as a specification has it. TCP is the default.
+pub fn in_mesh(port: &MeshPort) -> PublishedPort {
+    PublishedPort {
+        protocol: Some(Protocol::Tcp),
+        published: port.published,
+        target: port.target,
+        ingress: true,
+    }
+}
+
+/// The value of `--publish-rm`, which removes all ports with the same target, mode and protocol.
+pub fn removed(port: &PublishedPort) -> String {
+    match (mode(port), protocol(port)) {
+        ("", "") => port.target.to_string(),
+        (mode, protocol) => format!("{mode}target={}{protocol}", port.target),
+    }
+}
+
+/// The value of `--publish-add`, in the short syntax for TCP through the routing mesh.
+pub fn added(port: &PublishedPort) -> String {
+    match (mode(port), protocol(port)) {
+        ("", "") => format!("{}:{}", port.published, port.target),
+        _ => added_at(port, port.published),
+    }
+}
+
+/// The value of `--publish-add` with another published port, which may be a placeholder.
+pub fn added_at(port: &PublishedPort, published: impl Display) -> String {
+    format!("{}published={published},target={}{}", mode(port), port.target, protocol(port))
+}
+
+fn mode(port: &PublishedPort) -> &'static str {
+    if port.ingress { "" } else { "mode=host," }
+}
+
+fn protocol(port: &PublishedPort) -> &'static str {
+    match port.protocol {
+        Some(Protocol::Udp) => ",protocol=udp",
+        Some(_) => "",
+        None => ",protocol=sctp",
+    }
+}
+
+/// A port in place of one that is taken: the next that is not in use, from 8080 for 80.
+pub fn free_port(taken: u16, in_use: impl Iterator<Item = u16> + Clone) -> u16 {
+    let first = if taken < 1024 { taken + 8000 } else { taken.wrapping_add(1).max(1024) };
+    (first..=u16::MAX).find(|port| in_use.clone().all(|used| used != *port)).unwrap_or(first)
+}
+
+/// The ports that services publish.
+pub fn published(services: &[facts::service::Service]) -> impl Iterator<Item = u16> + Clone {
+    services.iter().flat_map(|it| &it.ports).map(|it| it.published)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_port_keeps_its_mode_and_protocol() {
+        for (ingress, protocol, old, new) in [
+            (true, Some(Protocol::Tcp), "53", "54:53"),
+            (true, Some(Protocol::Udp), "target=53,protocol=udp", "published=54,target=53,protocol=udp"),
+            (true, None, "target=53,protocol=sctp", "published=54,target=53,protocol=sctp"),
+            (false, Some(Protocol::Tcp), "mode=host,target=53", "mode=host,published=54,target=53"),
+        ] {
+            let port = PublishedPort { protocol, published: 54, target: 53, ingress };
+            assert_eq!(removed(&port), old);
+            assert_eq!(added(&port), new);
+        }
+    }
+}

@@ -1,0 +1,25 @@
+//! An overlay gets another subnet: a larger one, or one that is free.
+
+use super::remove_network::{about_services, create_again_in_use};
+use crate::networks::free_subnet::free_subnet;
+use crate::{Remedy, Target, View};
+use facts::network::Network;
+
+/// Re-creates the network with more addresses.
+pub fn larger_subnet(network: &Network, all: &[Network], view: &View<'_>) -> Remedy {
+    let title = format!("Re-create {} with a larger subnet", network.name);
+    let text = "re-create it with an address for each task, service and node, in the stack file too";
+    with_subnet(title, network, free_subnet(all, &[], 22), text, view)
+}
+
+/// Re-creates the network with this subnet.
+pub fn with_subnet(title: String, network: &Network, subnet: String, text: &str, view: &View<'_>) -> Remedy {
+    remedy!(
+        "shared/enlarge-subnet",
+        Target::manager(view.manager()),
+        title,
+        text,
+        services = about_services(view)
+    )
+    .running(create_again_in_use(&[Network { subnets: vec![subnet], ..network.clone() }], view))
+}

@@ -1,0 +1,33 @@
+//! How a member of a swarm leaves it to join another.
+
+use crate::remedies::BACKUP;
+use crate::{Effect, Remedy, Step, Target};
+use facts::Host;
+use facts::swarm::LocalState;
+
+/// Leaves in the way that fits the role of the host. The only manager stays: its swarm would end with it.
+pub fn leave_first(host: &Host) -> Remedy {
+    let name = &host.name;
+    let swarm = host.info.get().ok().map(|info| &info.value.swarm);
+    let is_manager = swarm.is_some_and(|it| it.control_available);
+    if is_manager && swarm.is_some_and(|it| it.managers.len() <= 1) {
+        return remedy!("shared/keep-swarm", name.clone(), shell_backup = BACKUP);
+    }
+    let mut steps = Vec::new();
+    if is_manager {
+        steps.push(step!("shared/demote-before-leaving", Target::OtherManager, name));
+    }
+    // The engine refuses until it has become a worker, and without `--force` if its swarm component does not run.
+    let leave = match swarm.is_some_and(|it| it.state != LocalState::Active) {
+        true => "docker swarm leave --force".to_owned(),
+        false if is_manager => super::retried("docker swarm leave"),
+        false => "docker swarm leave".to_owned(),
+    };
+    steps.push(Step::manual(
+        name,
+        Effect::ResetsMembership,
+        "leave, then repeat the command that was refused",
+        [leave],
+    ));
+    remedy!("shared/leave-present-swarm", host, name).then(steps)
+}

@@ -1,0 +1,116 @@
+//! How a host gets an address back that it lost.
+
+use crate::members::local_addresses::uplink_address;
+use crate::remedy::shell_quote;
+use crate::{Evidence, Remedy, Step, View};
+use facts::host::{Address, Interface, NeighbourState};
+use facts::{Host, NodeName};
+use std::net::IpAddr;
+
+/// Another machine that answers ARP for an address.
+pub struct Holder {
+    /// The node, where another of its addresses shows which one it is; else the MAC address.
+    pub name: String,
+    /// The entry of the neighbour table.
+    pub evidence: Evidence,
+}
+
+/// The machine that has `addr` now, if another one than this host answers for it: a floating address has moved, or a new
+/// machine got the address.
+pub fn holder_of(host: &Host, addr: IpAddr, view: &View<'_>) -> Option<Holder> {
+    let neighbours = host.neighbours.get().ok()?;
+    let answers = |state| matches!(state, NeighbourState::Reachable | NeighbourState::Stale);
+    let entry =
+        neighbours.iter().find(|one| one.addr == addr && !one.mac.is_empty() && answers(one.state))?;
+    let same_machine = neighbours.iter().filter(|one| one.mac == entry.mac && one.addr != addr);
+    let node = same_machine.map(|one| (one.addr, view.name_of(one.addr)));
+    let mut named = node.filter(|(addr, name)| name.as_str() != addr.to_string());
+    let name = named.next().map(|(_, name)| name.to_string());
+    let name = name.unwrap_or_else(|| format!("the machine with the MAC address {}", entry.mac));
+    let shown = format!("{addr} dev {} lladdr {}", entry.interface, entry.mac);
+    Some(Holder { name, evidence: Evidence::value(neighbours, shown) })
+}
+
+/// Adds `addr` to `device` again. Without a known device or prefix length a person has to fill them in.
+pub fn restore_address(host: &Host, addr: IpAddr, device: Option<&str>, view: &View<'_>) -> Remedy {
+    let node = host.name.clone();
+    let step = match (device, prefix_length(host, addr, view)) {
+        (Some(device), Some(prefix)) => {
+            Step::AddAddress { node: node.into(), device: device.to_owned(), addr, prefix }
+        }
+        (device, prefix) => {
+            // Beside an address that has the routes, the old one needs no network.
+            let has_routes = host.interfaces.get().is_ok_and(|all| uplink_address(all).is_some());
+            let alone = (has_routes && device.is_some() && addr.is_ipv4()).then_some(32);
+            let prefix = prefix.or(alone).map_or_else(|| "PREFIX".to_owned(), |prefix| prefix.to_string());
+            let device = device.map_or_else(|| "INTERFACE".to_owned(), shell_quote);
+            step!("shared/start-address-source", node.clone(), addr, prefix, shell_device = device)
+        }
+    };
+    let place =
+        device.map_or_else(|| format!("to {}", host.name), |device| format!("to {device} of {}", host.name));
+    remedy!("shared/add-address-again", host, addr, place)
+        .then(std::iter::once(step).chain(make_source(host, addr, view)))
+}
+
+/// A second address in one subnet is not the source of packets, and the other nodes accept overlay packets only from this one.
+fn make_source(host: &Host, addr: IpAddr, view: &View<'_>) -> Option<Step> {
+    let has_others = view.snapshot.nodes.get().is_ok_and(|nodes| nodes.len() > 1);
+    let interfaces = host.interfaces.get().ok().filter(|_| has_others)?;
+    let interface = interfaces.iter().find(|it| it.addresses.iter().any(|own| own.covers(addr)))?;
+    let (IpAddr::V4(own), prefix) = (addr, interface.addresses.iter().find(|own| own.covers(addr))?.prefix)
+    else {
+        return None;
+    };
+    let network = std::net::Ipv4Addr::from_bits(
+        own.to_bits() & u32::MAX.checked_shl(32_u32.saturating_sub(prefix.into()))?,
+    );
+    Some(step!("shared/set-source-address", host, network, prefix, interface = interface.name, addr))
+}
+
+/// Connects the host to the network of the nodes again, in which it had `addr`; `stopped` is the interface that is down.
+pub fn restore_network(host: &Host, addr: IpAddr, stopped: Option<&Interface>, view: &View<'_>) -> Remedy {
+    let Some(stopped) = stopped else { return restore_address(host, addr, None, view) };
+    remedy!("shared/start-interface", host, stopped = stopped.name, addr)
+}
+
+/// Moves `addr` back from another machine. To add it while that one has it would cut off both.
+pub fn move_address_back(
+    host: &Host,
+    addr: IpAddr,
+    holder: &Holder,
+    device: &str,
+    view: &View<'_>,
+) -> Remedy {
+    let prefix = prefix_length(host, addr, view).map_or_else(|| "PREFIX".to_owned(), |it| it.to_string());
+    let device = shell_quote(device);
+    remedy!("shared/move-address-back", host, addr, holder = holder.name, shell_device = device, prefix)
+}
+
+/// Gives each of these hosts its old address. To swap addresses by commands would cut off whoever types them.
+pub fn give_addresses_back(moved: impl IntoIterator<Item = (NodeName, IpAddr)>) -> Remedy {
+    Remedy::new(
+        "Give each node the address that it joined with",
+        "The hosts restart. The managers keep their state, and elect a leader once most have their old address.",
+        moved.into_iter().map(|(node, addr)| step!("shared/give-address-back", node, addr)).collect(),
+    )
+}
+
+/// The prefix length of the network of `addr`: from an interface in that network, here or on another examined host; else 24
+/// where every manager that the host knows is in the same /24.
+fn prefix_length(host: &Host, addr: IpAddr, view: &View<'_>) -> Option<u8> {
+    let here = std::iter::once(host);
+    let hosts = here.chain(view.snapshot.hosts.iter().filter(|other| other.name != host.name));
+    let mut interfaces = hosts.filter_map(|host| host.interfaces.get().ok()).flat_map(|all| all.iter());
+    let covering = interfaces.find_map(|interface| {
+        interface.addresses.iter().find(|own| own.addr.is_ipv4() == addr.is_ipv4() && own.covers(addr))
+    });
+    if let Some(own) = covering {
+        return Some(own.prefix);
+    }
+    let network = Address { addr, prefix: 24 };
+    let info = host.info.get().ok()?;
+    let mut others = info.swarm.managers.iter().filter(|manager| manager.addr.ip() != addr).peekable();
+    let near = others.peek().is_some() && others.all(|manager| network.covers(manager.addr.ip()));
+    (addr.is_ipv4() && near).then_some(24)
+}

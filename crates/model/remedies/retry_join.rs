@@ -1,0 +1,65 @@
+//! The next attempt after a failed join.
+
+use super::rejoin::join_command;
+use crate::KnownRemedy as _;
+use crate::links::open_port::{Frontend, allow, node_ports};
+use crate::members::join_failure::JoinFailure;
+use crate::{Effect, Flow, Remedy, Step, Target};
+use catalogue::{Kind, Node};
+use facts::Host;
+use facts::swarm::{DATA_PATH_PORT, LocalState};
+use std::net::SocketAddr;
+
+/// Removes the cause and prepares the next join. A copied log has no `state`.
+pub fn retry_join(
+    host: &Host,
+    state: Option<&LocalState>,
+    manager: Option<&str>,
+    failure: &JoinFailure,
+) -> Remedy {
+    let address = manager.map(|addr| addr.rsplit_once(':').map_or(addr, |(addr, _)| addr));
+    let on = match failure.error.row.on {
+        Node::Manager => {
+            address.map_or(Target::Described("the manager"), |addr| Target::Peer(addr.to_owned()))
+        }
+        Node::Node => host.into(),
+    };
+    let port = manager.and_then(|addr| addr.rsplit_once(':')).and_then(|(_, port)| port.parse().ok());
+    // A firewall that lacks the port of the managers usually lacks the others, too: the node would join, and reach no task.
+    let others = || node_ports(DATA_PATH_PORT).map(|port| allow(port, host));
+    let is_blocked = failure.error.is(Kind::BlockedPort);
+    let first = if is_blocked {
+        let commands = [allow(Flow::tcp(port.unwrap_or(2377)), host)].into_iter().chain(others());
+        Step::manual(on, Effect::Configures, failure.error.remedy(), commands)
+    } else {
+        failure.error.step_on(on)
+    };
+    let leaves = matches!(state, Some(LocalState::Pending | LocalState::Error));
+    // With another error the address that was dialled may be the mistake.
+    let through = manager.filter(|_| is_blocked).and_then(|addr| addr.parse().ok());
+    let mut steps = vec![first];
+    if is_blocked && failure.error.row.on == Node::Manager && Frontend::of(host).is_some() {
+        steps.push(Step::manual(
+            host,
+            Effect::Configures,
+            "open the ports of a node in the firewall here",
+            others(),
+        ));
+    }
+    steps.extend(join_again(host, leaves, through, failure.as_manager));
+    let mut remedy = Remedy::from_steps("Fix the cause, then join again", steps);
+    if leaves {
+        remedy.warn("Leaving stops the tasks of this node and deletes its swarm state.");
+    }
+    remedy
+}
+
+/// Joins once more. A host that `leaves` first still has the state of its failed join.
+pub fn join_again(host: &Host, leaves: bool, through: Option<SocketAddr>, as_manager: bool) -> Vec<Step> {
+    let role = if as_manager { "manager" } else { "worker" };
+    let text = format!(
+        "join with the token and the address that `docker swarm join-token {role}` prints on a manager"
+    );
+    let join = Step::manual(host, Effect::StartsTasks, text, [join_command(None, through)]);
+    leaves.then(|| step!("shared/end-failed-join", host)).into_iter().chain([join]).collect()
+}

@@ -1,0 +1,74 @@
+//! The way back from an update whose tasks fail.
+
+use crate::tasks::last_update::{NEAR, SuspectUpdate};
+use crate::tasks::task_slots::{listed, seconds_since};
+use crate::{Remedy, Target, View};
+use facts::TaskState;
+use facts::service::{Changed, Service, SpecPart};
+
+pub fn roll_back(service: &Service) -> Remedy {
+    remedy!("service/undo-update", Target::AnyManager, service = service.name, reverts = reverts(service))
+}
+
+/// A sentence that names all that `docker service rollback` does: it restores the whole specification.
+pub fn reverts(service: &Service) -> String {
+    let mut settings: Vec<String> = service.changed.iter().map(ToString::to_string).collect();
+    // Two redacted values look the same.
+    let is_named = |(name, _): &(String, usize)| service.changed.contains(&Changed::Variable(name.clone()));
+    if service.hidden.login_changed && !service.hidden.logins.iter().any(is_named) {
+        settings.push("a password".to_owned());
+    }
+    settings.extend(service.changed_parts.iter().map(ToString::to_string));
+    match service.job {
+        true => format!("The rollback reverts {}, and runs the job again", listed(&settings)),
+        false => format!("The rollback reverts {}", listed(&settings)),
+    }
+}
+
+/// Whether a rollback leads to other tasks than those that fail.
+///
+/// Swarm keeps one previous specification. Each update overwrites it, also `--force`, scaling and a repeated deployment.
+pub fn has_way_back(service: &Service, view: &View<'_>) -> bool {
+    use SpecPart::{EndpointMode, Logging, Networks, Placement, Ports, Resources};
+    let can_fail_tasks =
+        |part: &SpecPart| matches!(part, EndpointMode | Logging | Networks | Placement | Ports | Resources);
+    let differs = !service.changed.is_empty()
+        || service.hidden.login_changed
+        || service.changed_parts.iter().any(can_fail_tasks);
+    differs && !previous_failed_too(service, view)
+}
+
+/// Whether the previous specification has no task that runs, and one that failed shortly before the update or after it.
+fn previous_failed_too(service: &Service, view: &View<'_>) -> bool {
+    // After a change of ports or of a redacted value, old and new tasks look the same.
+    if service.previous_template == service.template {
+        return false;
+    }
+    let update_age = seconds_since(service.update.as_ref().and_then(|update| update.started), view);
+    let mut failed = false;
+    for task in view.tasks_of(service).filter(|task| task.template == service.previous_template) {
+        match task.state {
+            TaskState::Running => return false,
+            TaskState::Failed | TaskState::Rejected => {
+                failed |= seconds_since(task.since, view) - update_age <= NEAR
+            }
+            _ => {}
+        }
+    }
+    failed
+}
+
+/// Adds the rollback as another way, where the failures may have begun with an update.
+pub fn or_roll_back(mut remedy: Remedy, service: &Service, view: &View<'_>) -> Remedy {
+    let step = step!(
+        "service/return-to-settings",
+        Target::AnyManager,
+        name = service.name,
+        reverts = reverts(service)
+    );
+    let is_offered = remedy.steps.iter().any(|other| other.commands() == step.commands());
+    let is_paused = service.update.as_ref().is_some_and(|update| update.state == "paused");
+    let may_help = (is_paused || SuspectUpdate::of(service, view).is_some()) && has_way_back(service, view);
+    remedy.steps.extend((may_help && !is_offered).then(|| step.instead()));
+    remedy
+}

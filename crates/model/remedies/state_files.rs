@@ -1,0 +1,106 @@
+//! What to do about a damaged file of the engine's state.
+
+use super::rejoin::{demote, join_command, join_target, remove_old_entry};
+use crate::engine::data_root::root;
+use crate::members::local_addresses::uplink_address;
+use crate::members::state_files::StateFile;
+use crate::{Remedy, View};
+use facts::Host;
+
+/// The remedy for a file that cannot be used.
+pub fn replace_state_file(host: &Host, file: StateFile, view: &View<'_>) -> Remedy {
+    match file {
+        StateFile::Managers => write_managers(host, view),
+        file if file.is_rebuilt() => rebuild(host, file),
+        StateFile::DockerState => write_docker_state(host),
+        StateFile::RaftEnd if join_target(&host.name, view).is_none() => repair_by_upgrade(host, view),
+        _ => rejoin(host, was_manager(host) && file != StateFile::OtherRootCa, view),
+    }
+}
+
+fn tasks_restart(host: &Host) -> String {
+    format!("All tasks on {} restart.", host.name)
+}
+
+/// The engine re-creates the file.
+fn rebuild(host: &Host, file: StateFile) -> Remedy {
+    let path = format!("{}/{}", root(host), file.path());
+    let restart = tasks_restart(host);
+    let (outcome, impact) = match file {
+        StateFile::Tasks => ("the managers send the node its tasks again", restart),
+        StateFile::BuildCache => ("only the build cache is lost", restart),
+        StateFile::Containerd => ("dockerd starts its containers from its own records", restart),
+        StateFile::Networks => (
+            "the engine re-creates docker0 and docker_gwbridge, and the swarm its own networks; local networks that were \
+             created by hand have to be created again",
+            format!("{restart} Local networks are lost."),
+        ),
+        _ => (
+            "the engine finds the local volumes by their directories; their driver options are lost",
+            restart,
+        ),
+    };
+    let (file, broken) = (file.path(), format!("{path}.broken"));
+    remedy!("shared/move-state-file-aside", host, file, impact, root = root(host), outcome, path, broken)
+}
+
+/// The file holds only a list of managers. One address is enough: the node learns the others from that manager.
+fn write_managers(host: &Host, view: &View<'_>) -> Remedy {
+    let file = StateFile::Managers.path();
+    let path = format!("{}/{file}", root(host));
+    let saved = host.swarm_state.get().ok().and_then(|state| state.value.as_ref());
+    let joined = saved
+        .and_then(|it| [&it.remote_addr, &it.advertise_addr].into_iter().find_map(|addr| addr.parse().ok()));
+    let manager = join_target(&host.name, view)
+        .or(joined)
+        .map_or_else(|| "MANAGER:2377".to_owned(), |it| it.to_string());
+    let line = format!(r#"[{{"addr":"{manager}"}}]"#);
+    remedy!("shared/write-managers", host, file, path, impact = tasks_restart(host), manager, line)
+}
+
+/// A member needs its own address in the file; the other keys have defaults.
+fn write_docker_state(host: &Host) -> Remedy {
+    let file = StateFile::DockerState.path();
+    let (path, swarm) = (format!("{}/{file}", root(host)), format!("{}/swarm", root(host)));
+    let uplink = host.interfaces.get().ok().and_then(|all| uplink_address(&all.value));
+    let addr = uplink.map_or_else(|| "ADDRESS".to_owned(), |(_, address)| address.addr.to_string());
+    remedy!("shared/write-docker-state", host, file, path, swarm, addr, impact = tasks_restart(host))
+}
+
+/// For the only manager, which has no other copy of the log: a later engine repairs it, and a backup is the last resort.
+fn repair_by_upgrade(host: &Host, view: &View<'_>) -> Remedy {
+    let swarm = format!("{}/swarm", root(host));
+    let upgrade = step!("shared/upgrade-to-repair-raft", host, root = root(host), swarm);
+    let mut remedy = rejoin(host, true, view);
+    remedy.title = format!("Let a newer engine repair the raft log of {}", host.name).into();
+    remedy.impact = format!("The last change of the swarm is lost. {}", tasks_restart(host)).into();
+    remedy.steps.insert(0, upgrade);
+    remedy
+}
+
+/// The node gives up its identity and joins with a new one.
+fn rejoin(host: &Host, manager: bool, view: &View<'_>) -> Remedy {
+    let swarm = format!("{}/swarm", root(host));
+    let role = if manager { "manager" } else { "worker" };
+    let through = join_target(&host.name, view);
+    if manager && through.is_none() {
+        return remedy!("shared/restore-swarm-state", host, swarm);
+    }
+    let shell_join = join_command(None, through);
+    let join = step!("shared/back-up-and-join", host, role, root = root(host), swarm, shell_join);
+    let remove = remove_old_entry(&host.name, view);
+    if !manager {
+        return remedy!("shared/rejoin-with-new-identity", host).then([join, remove]);
+    }
+    let restore = step!("shared/restore-from-backup", host, swarm);
+    remedy!("shared/rejoin-or-restore-manager", host).then([demote(&host.name, view), join, remove, restore])
+}
+
+/// Whether the node was a manager, by its certificate or by the error.
+fn was_manager(host: &Host) -> bool {
+    let by_error = host
+        .info
+        .get()
+        .is_ok_and(|info| info.swarm.error.contains("raft") || info.swarm.error.contains("WAL"));
+    host.certified_manager().unwrap_or(false) || by_error
+}

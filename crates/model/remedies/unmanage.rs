@@ -1,0 +1,13 @@
+//! How to keep the network manager of a host away from the interfaces of Docker.
+
+use crate::Step;
+use facts::NodeName;
+use facts::host::Interface;
+
+/// The commands for systemd-networkd where it manages this interface, else the setting of each network manager.
+pub fn unmanage(node: &NodeName, interface: &Interface) -> Step {
+    match interface.network_file {
+        Some(_) => step!("shared/unmanage-in-networkd", node),
+        None => step!("shared/unmanage-in-network-manager", node),
+    }
+}

@@ -1,0 +1,93 @@
+//! What to do about a finding. Checks describe it; nothing in this crate carries it out.
+
+use crate::{Command, Effect, Step, Str, Target};
+use catalogue::Risk;
+pub use catalogue::quote::{shell_line, shell_quote};
+
+/// A proposed change, with its steps.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Remedy {
+    /// An imperative.
+    pub title: Str,
+    /// What it breaks or exposes, in a sentence or two.
+    pub impact: Str,
+    /// In order.
+    pub steps: Vec<Step>,
+}
+
+impl Remedy {
+    pub fn new(title: impl Into<Str>, impact: impl Into<Str>, steps: Vec<Step>) -> Self {
+        Self { title: title.into(), impact: impact.into(), steps }
+    }
+
+    /// A change of a service, after which swarm replaces its tasks.
+    pub fn restarting_tasks(title: impl Into<Str>, steps: Vec<Step>) -> Self {
+        Self::new(title, "The tasks of the service restart.", steps)
+    }
+
+    /// A restart of the engine of one node.
+    pub fn restarting_engine(title: impl Into<Str>, node: impl Into<Target>) -> Self {
+        Self::new(title, "All tasks on this node restart.", vec![Step::restart_engine(node)])
+    }
+
+    /// The same, with a title that says nothing more.
+    pub fn plain_restart(node: &facts::NodeName) -> Self {
+        Self::restarting_engine(format!("Restart the engine of {node}"), node)
+    }
+
+    /// A remedy whose impact is all in the effects of its steps.
+    pub fn from_steps(title: impl Into<Str>, steps: Vec<Step>) -> Self {
+        Self::new(title, "", steps)
+    }
+
+    /// The gravest effect of its steps. An alternative is another way, with a risk of its own.
+    pub fn effect(&self) -> Effect {
+        self.steps.iter().filter(|step| !step.is_alternative()).map(Step::effect).max().unwrap_or_default()
+    }
+
+    /// The risk of following its steps.
+    pub fn risk(&self) -> Risk {
+        self.effect().risk()
+    }
+
+    /// Adds commands that a check computes to the first step.
+    pub fn running(mut self, more: impl IntoIterator<Item = String>) -> Self {
+        if let Some(Step::Manual(first)) = self.steps.first_mut() {
+            first.commands.extend(more.into_iter().map(Command::Shell));
+        }
+        self
+    }
+
+    /// Adds steps that a check computes, or that `--fix` can apply.
+    pub fn then(mut self, more: impl IntoIterator<Item = Step>) -> Self {
+        self.steps.extend(more);
+        self
+    }
+
+    /// Adds a sentence to its impact.
+    pub fn warn(&mut self, sentence: &str) {
+        self.impact = format!("{} {sentence}", self.impact).trim_start().to_owned().into();
+    }
+
+    /// The same remedy where `--fix` must not apply it.
+    pub fn not_automatic(self, is_doubtful: bool) -> Self {
+        if is_doubtful {
+            Self { steps: self.steps.iter().map(Step::by_hand).collect(), ..self }
+        } else {
+            self
+        }
+    }
+
+    /// The same remedy where only the output of a program asks for it. `--fix` leaves it alone, and if it would widen access, it is
+    /// advice without commands.
+    pub fn on_claim(self) -> Self {
+        let mut remedy = self.not_automatic(true);
+        if remedy.steps.iter().any(|step| step.effect() == Effect::GrantsAccess) {
+            remedy.steps = remedy.steps.into_iter().map(Step::without_commands).collect();
+            remedy.warn(
+                "Only the program's own output asks for this, and its clients may be able to write there, so no command is given.",
+            );
+        }
+        remedy
+    }
+}

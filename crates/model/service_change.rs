@@ -1,0 +1,198 @@
+//! One change of the specification of a service, as an option of `docker service update`.
+
+use crate::remedy::shell_quote;
+use crate::{Effect, Step, Target, View, port_option};
+use facts::host::Protocol;
+use facts::service::PublishedPort;
+use std::fmt::Display;
+
+/// One change of the specification of a service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ServiceChange {
+    /// Set the hostname of the tasks (`--hostname`); may be a template.
+    Hostname(String),
+    /// Set an environment variable of the tasks (`--env-add`).
+    Environment {
+        /// The variable.
+        name: String,
+        /// Its value, which may be a template.
+        value: String,
+    },
+    /// Remove an entry from the hosts files of the tasks (`--host-rm`).
+    HostEntryGone {
+        /// The hostname of the entry.
+        name: String,
+        /// The address of the entry.
+        addr: String,
+    },
+    /// Change the target port of a published TCP port (`--publish-rm`, `--publish-add`).
+    Port {
+        /// The published port.
+        published: u16,
+        /// The current target port.
+        from: u16,
+        /// The new target port.
+        to: u16,
+        /// Whether it goes through the routing mesh.
+        ingress: bool,
+        /// The other published ports with the same target and mode, which stay.
+        beside: Vec<u16>,
+    },
+    /// Replace the tasks, although nothing else changes (`--force`).
+    Force,
+    /// Add a placement constraint (`--constraint-add`).
+    Constraint(String),
+    /// Remove a placement constraint (`--constraint-rm`).
+    ConstraintGone(String),
+    /// Set a label of the service to a value (`--label-add`).
+    Label(String, String),
+    /// Remove a label of the service (`--label-rm`).
+    LabelGone(String),
+    /// Attach the tasks to the network with this name (`--network-add`).
+    Network(String),
+    /// Add a hostname with its address to the hosts files of the tasks (`--host-add`).
+    HostEntry(String, String),
+    /// Set the memory limit, in MiB (`--limit-memory`).
+    MemoryLimit(i64),
+    /// Replace each task that ends (`--restart-condition any`).
+    RestartAny,
+    /// Remove the limit of restart attempts (`--restart-max-attempts 0`).
+    AttemptsUnlimited,
+    /// Set the health check to a line for a shell (`--health-cmd`).
+    HealthCommand(String),
+    /// Let updates stop the old task before they start the new one (`--update-order stop-first`).
+    StopFirst,
+    /// A change whose value may have a secret.
+    Unprinted {
+        /// The change, with the whole value.
+        change: Box<Self>,
+        /// An option with the same result, which reads the value from the service.
+        option: String,
+    },
+}
+
+impl ServiceChange {
+    /// The change that leads a published TCP port to another target. `all` are the ports of the service.
+    pub fn retarget(port: &PublishedPort, to: u16, all: &[PublishedPort]) -> Self {
+        let beside = port_option::removed_with(port, all).map(|other| other.published).collect();
+        Self::Port { published: port.published, from: port.target, to, ingress: port.ingress, beside }
+    }
+
+    pub fn effect(&self) -> Effect {
+        match self {
+            // No task restarts, but a proxy routes by the labels.
+            Self::Label(..) | Self::LabelGone(_) => Effect::ChangesTraffic,
+            Self::Network(_) | Self::Port { .. } => Effect::GrantsAccess,
+            Self::Unprinted { change, .. } => change.effect(),
+            _ => Effect::RestartsTasks,
+        }
+    }
+
+    /// The free text that it writes into the specification.
+    pub fn text(&self) -> Option<&str> {
+        match self {
+            Self::Hostname(text)
+            | Self::Environment { value: text, .. }
+            | Self::Constraint(text)
+            | Self::ConstraintGone(text)
+            | Self::Label(_, text)
+            | Self::HealthCommand(text) => Some(text),
+            Self::Unprinted { change, .. } => change.text(),
+            _ => None,
+        }
+    }
+
+    /// The options of a second update, which put back what [`Self::flag`] cannot help removing.
+    pub(crate) fn later_flag(&self) -> Option<String> {
+        let Self::Port { from, ingress, beside, .. } = self else { return None };
+        let port = |published: &u16| PublishedPort {
+            protocol: Some(Protocol::Tcp),
+            published: *published,
+            target: *from,
+            ingress: *ingress,
+        };
+        port_option::add_all(beside.iter().map(port))
+    }
+
+    /// The options of `docker service update`.
+    pub fn flag(&self) -> String {
+        let option = |name: &str, value: &str| format!("{name} {}", shell_quote(value));
+        match self {
+            Self::Hostname(name) => option("--hostname", name),
+            Self::Environment { name, value } => option("--env-add", &format!("{name}={value}")),
+            Self::HostEntry(name, addr) => option("--host-add", &format!("{name}:{addr}")),
+            Self::HostEntryGone { name, addr } => option("--host-rm", &format!("{name}:{addr}")),
+            Self::Unprinted { option, .. } => option.clone(),
+            Self::Force => "--force".to_owned(),
+            Self::Constraint(text) => option("--constraint-add", text),
+            Self::ConstraintGone(text) => option("--constraint-rm", text),
+            Self::Label(name, value) => option("--label-add", &format!("{name}={value}")),
+            Self::LabelGone(name) => option("--label-rm", name),
+            Self::Network(name) => option("--network-add", name),
+            Self::MemoryLimit(mib) => format!("--limit-memory {mib}M"),
+            Self::RestartAny => option("--restart-condition", "any"),
+            Self::AttemptsUnlimited => option("--restart-max-attempts", "0"),
+            Self::HealthCommand(line) => option("--health-cmd", line),
+            Self::StopFirst => option("--update-order", "stop-first"),
+            Self::Port { published, from, to, ingress, .. } => {
+                let old = PublishedPort {
+                    protocol: Some(Protocol::Tcp),
+                    published: *published,
+                    target: *from,
+                    ingress: *ingress,
+                };
+                let new = PublishedPort { target: *to, ..old };
+                format!(
+                    "--publish-rm {} --publish-add {}",
+                    port_option::removed(&old),
+                    port_option::added(&new)
+                )
+            }
+        }
+    }
+}
+
+/// The command that changes a service; the options are quoted already.
+pub fn update_command(options: impl Display, service: &str) -> String {
+    format!("docker service update {options} {}", shell_quote(service))
+}
+
+impl Step {
+    /// Changes of a service that `--fix` can apply. With a redacted value, or without a change, only the text remains.
+    pub fn update(service: &str, text: impl Into<String>, changes: impl Into<Vec<ServiceChange>>) -> Self {
+        let (text, changes) = (text.into(), changes.into());
+        if changes.is_empty()
+            || changes.iter().filter_map(ServiceChange::text).any(|text| text.contains("***"))
+        {
+            return Self::on_manager(Effect::RestartsTasks, text, None);
+        }
+        Self::UpdateService { node: Target::AnyManager, service: service.to_owned(), text, changes }
+    }
+
+    /// A change of a service on which a person has to decide. Without options only the text remains.
+    pub fn update_by_hand(
+        service: &str,
+        text: impl Into<String>,
+        options: impl Into<Option<String>>,
+    ) -> Self {
+        Self::on_manager(
+            Effect::RestartsTasks,
+            text,
+            options.into().map(|options| update_command(options, service)),
+        )
+    }
+
+    /// Moves a change of a service to the examined manager, and names the stack whose next deployment takes it back.
+    pub(crate) fn fit_update(&mut self, view: &View<'_>) {
+        let Self::UpdateService { node, service, text, changes } = self else { return };
+        let lasts = *changes != [ServiceChange::Force];
+        let Some(listed) = view.services_called(service).find(|it| it.name == *service) else {
+            return text.push_str(if lasts { ", in the stack file too" } else { "" });
+        };
+        *node = Target::manager(view.manager());
+        if let Some(stack) = listed.stack().filter(|_| lasts) {
+            *text =
+                format!("{text}; and in the file of the stack {stack}, or its next deployment takes it back");
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! Steps that a person carries out.
+
+use super::{Effect, Step};
+use crate::{Logged, Target};
+use catalogue::Command;
+use facts::engine::EngineAction;
+
+/// What a person is asked to do on one node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Instruction {
+    /// Where.
+    pub node: Target,
+    /// What it does to the swarm.
+    pub effect: Effect,
+    /// An imperative.
+    pub text: String,
+    /// The commands for it, possibly none.
+    pub commands: Vec<Command>,
+    /// The values in the commands that were read from a message. All others come from the engine's API or from the kernel.
+    pub logged: Vec<Logged>,
+}
+
+impl Step {
+    /// An instruction for a person.
+    pub fn manual(
+        node: impl Into<Target>,
+        effect: Effect,
+        text: impl Into<String>,
+        commands: impl IntoIterator<Item = String>,
+    ) -> Self {
+        let commands = commands.into_iter().map(Command::Shell).collect();
+        Self::Manual(Instruction {
+            node: node.into(),
+            effect,
+            text: text.into(),
+            commands,
+            logged: Vec::new(),
+        })
+    }
+
+    /// An instruction for a person on any manager.
+    pub fn on_manager(
+        effect: Effect,
+        text: impl Into<String>,
+        commands: impl IntoIterator<Item = String>,
+    ) -> Self {
+        Self::manual(Target::AnyManager, effect, text, commands)
+    }
+
+    /// The same step as another way, in place of the steps before it.
+    pub fn instead(self) -> Self {
+        let instruction = self.into_instruction();
+        Self::Alternative(Instruction { text: format!("or {}", instruction.text), ..instruction })
+    }
+
+    /// The same step, on which a person has to decide.
+    pub fn by_hand(&self) -> Self {
+        self.clone().edited(|_| ())
+    }
+
+    /// Adds commands that a check computes.
+    pub fn running(self, more: impl IntoIterator<Item: Into<Command>>) -> Self {
+        self.edited(|instruction| instruction.commands.extend(more.into_iter().map(Into::into)))
+    }
+
+    /// Declares that it has this effect, too.
+    pub fn with_effect(self, effect: Effect) -> Self {
+        self.edited(|instruction| instruction.effect = instruction.effect.max(effect))
+    }
+
+    /// Declares values of its commands that were read from a message.
+    pub fn using(self, values: impl IntoIterator<Item = Logged>) -> Self {
+        self.edited(|instruction| instruction.logged.extend(values))
+    }
+
+    /// The same advice without anything to paste.
+    pub(crate) fn without_commands(self) -> Self {
+        self.edited(|instruction| {
+            instruction.commands.clear();
+            instruction.logged.clear();
+        })
+    }
+
+    /// Whether only a person carries it out.
+    pub fn is_manual(&self) -> bool {
+        matches!(self, Self::Manual(_) | Self::Alternative(_))
+    }
+
+    /// Whether it is another way, in place of the steps before it.
+    pub fn is_alternative(&self) -> bool {
+        matches!(self, Self::Alternative(_))
+    }
+
+    /// The values in its commands that were read from a message. A step that `--fix` applies has none.
+    pub fn logged(&self) -> &[Logged] {
+        match self {
+            Self::Manual(instruction) | Self::Alternative(instruction) => &instruction.logged,
+            _ => &[],
+        }
+    }
+
+    /// The step for a person, with a change. An alternative stays one.
+    fn edited(self, edit: impl FnOnce(&mut Instruction)) -> Self {
+        let is_alternative = self.is_alternative();
+        let mut instruction = self.into_instruction();
+        edit(&mut instruction);
+        if is_alternative { Self::Alternative(instruction) } else { Self::Manual(instruction) }
+    }
+
+    fn into_instruction(self) -> Instruction {
+        let commands = match self {
+            Self::Manual(instruction) | Self::Alternative(instruction) => return instruction,
+            Self::ReloadEngine { .. } => vec![EngineAction::Reload.into()],
+            Self::StartEngine { .. } => vec![EngineAction::Start.into()],
+            Self::RestartEngine { .. } => vec![EngineAction::Restart.into()],
+            _ => self.commands().into_iter().map(Command::Shell).collect(),
+        };
+        let (node, effect, text) = (self.target().clone(), self.effect(), self.text());
+        Instruction { node, effect, text, commands, logged: Vec::new() }
+    }
+}

@@ -1,0 +1,183 @@
+//! Why a program exits, by the last lines that it wrote.
+
+mod command;
+mod mounted_files;
+
+use crate::members::local_addresses::is_public;
+use crate::{Evidence, View};
+use catalogue::claim::{Claim, Writer};
+use catalogue::{Found, Kind, KnownErrors, Place, When, shows};
+use facts::Seen;
+use facts::app::{Apps, Exited};
+use facts::service::Task;
+
+/// The container of a task that exited, where its node was examined.
+pub fn exited<'a>(view: &View<'a>, is_of: impl Fn(&Exited) -> bool) -> Option<(&'a Seen<Apps>, &'a Exited)> {
+    let apps = view.snapshot.hosts.iter().filter_map(|host| host.apps.get().ok());
+    apps.filter_map(|apps| Some((apps, apps.exited.iter().find(|exited| is_of(exited))?))).next()
+}
+
+/// Whether a health check ended the task.
+pub fn unhealthy(task: &Task) -> bool {
+    shows(Kind::Unhealthy, &task.error)
+}
+
+/// Whether something else ended the program, so that its last lines do not tell why.
+pub fn is_killed(task: &Task) -> bool {
+    unhealthy(task) || task.exit_code == Some(137)
+}
+
+/// Whether the OOM killer ended it, the line that names the cause, and the other last lines that it wrote.
+pub fn last_lines(container: Option<(&Seen<Apps>, &Exited)>, cause: Option<&Explained<'_>>) -> Vec<Evidence> {
+    let Some((apps, exited)) = container else { return Vec::new() };
+    let cause = cause.map(|cause| cause.line);
+    let memory =
+        exited.oom_killed.then(|| Evidence::value(apps, format!("{}: OOMKilled is true", exited.name)));
+    let last = exited.lines.iter().skip(exited.lines.len().saturating_sub(LAST)).map(String::as_str);
+    let lines = cause.into_iter().chain(last.filter(|line| Some(*line) != cause));
+    let lines = lines.map(|line| Evidence::value(apps, format!("its log: {line}")));
+    memory.into_iter().chain(lines).collect()
+}
+
+/// A cause, with the line that shows it.
+pub struct Explained<'a> {
+    pub error: Found,
+    pub line: &'a str,
+    pub writer: Writer,
+}
+
+/// How many of the last lines may name any cause.
+pub(crate) const LAST: usize = 5;
+
+/// Whether a line is a part of an object that a program wrote with its error, as Node.js does.
+pub(crate) fn is_of_object(line: &str) -> bool {
+    // An error without a stack is on the line that opens its object: `[Error: ...] {`.
+    let is_error = line.ends_with('{') && line.contains("Error: ");
+    (line.ends_with(['{', '[', ',']) && !is_error) || line.starts_with(['}', ']'])
+}
+
+/// The cause that the last lines of a program name. The last line counts first.
+///
+/// Before them only the errors that end a program count: many programs report on their shutdown after the error.
+pub fn explained(lines: &[String], writer: Writer, errors: KnownErrors) -> Option<Explained<'_>> {
+    let lines = lines.iter().map(|line| line.trim());
+    let lines: Vec<&str> = lines.filter(|line| !line.is_empty() && !is_of_object(line)).collect();
+    let (earlier, last) = lines.split_at(lines.len().saturating_sub(LAST));
+    let of_last = last.iter().rev().map(|line| (Place::Program, *line));
+    let before = earlier.iter().rev().filter(|line| !is_mild(line)).map(|line| (Place::ProgramExit, *line));
+    let known = |(place, line)| {
+        let error = errors.find(place, line)?;
+        // Packets to a public address pass no overlay.
+        let is_outside = error
+            .claim("name")
+            .map(Claim::unconfirmed)
+            .and_then(|name| name.parse().ok())
+            .is_some_and(is_public);
+        Some(Explained { error: error.when(When::PublicAddress, is_outside), line, writer })
+    };
+    let found = of_last.chain(before).find_map(known)?;
+    // A start script goes on after it failed to write the file that the program then misses.
+    let is_write = |it: &Explained<'_>| {
+        [Kind::ReadOnly, Kind::NoSpace, Kind::OwnMount].into_iter().any(|kind| it.error.is(kind))
+    };
+    let earlier = lines.iter().filter(|_| found.error.is(Kind::MissingFile)).filter(|line| !is_mild(line));
+    earlier.filter_map(|line| known((Place::Program, *line))).find(is_write).or(Some(found))
+}
+
+/// Whether a line of a program reports that this host does not resolve.
+pub fn is_unresolved_in(line: &str, host: &str) -> bool {
+    let row =
+        KnownErrors::BUILT_IN.matching(Place::Program, line).find(|row| row.kind == Some(Kind::Unresolved));
+    row.is_some_and(|row| Found::of(row, line.trim()).claim("name").map(Claim::unconfirmed) == Some(host))
+}
+
+/// The most characters of a line that are quoted.
+const QUOTED: usize = 160;
+
+/// The last error that a program wrote, for one whose cause is not known.
+pub fn last_error(lines: &[String]) -> Option<String> {
+    lines.iter().rev().map(|line| line.trim()).find(|line| is_error(line)).map(quoted)
+}
+
+/// What a program that exited for no known cause wrote at its end, as it follows the exit code.
+pub fn last_words(exited: &Exited) -> String {
+    let last = exited.lines.iter().rev().map(|line| line.trim()).find(|line| !line.is_empty());
+    match (last_error(&exited.lines), last) {
+        (Some(error), _) => format!("; its last error: {error}"),
+        (None, Some(line)) if exited.exit_code != 0 && !is_mild(line) => {
+            format!("; its last line: {}", quoted(line))
+        }
+        _ => String::new(),
+    }
+}
+
+fn quoted(line: &str) -> String {
+    let mut quoted: String = line.chars().take(QUOTED).collect();
+    if quoted.len() < line.len() {
+        quoted.push('…');
+    }
+    quoted
+}
+
+/// Whether a line of any program reports an error.
+pub fn is_error(line: &str) -> bool {
+    !is_mild(line) && !line.starts_with("at ") && shows(Kind::AnyError, line)
+}
+
+/// Whether the program itself calls the line less than an error.
+fn is_mild(line: &str) -> bool {
+    shows(Kind::Mild, line)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Claim, Explained, KnownErrors, Writer, last_error};
+
+    fn explained(lines: &[String]) -> Option<Explained<'_>> {
+        super::explained(lines, Writer::Exited, KnownErrors::BUILT_IN)
+    }
+
+    #[test]
+    fn the_last_error_is_quoted_and_no_other_line() {
+        let lines = ["started", "Error: no FLAVOUR", "\tat main.js:7", "[info] cannot happen", "bye"]
+            .map(str::to_owned);
+        assert_eq!(last_error(&lines), Some("Error: no FLAVOUR".to_owned()));
+        assert_eq!(last_error(&["started".to_owned()]), None);
+    }
+
+    #[test]
+    fn an_error_counts_before_many_lines_about_the_shutdown() {
+        let log = |first: &str| {
+            let shutdown = (0..20).map(|step| {
+                format!("[2021-03-12 03:11:20,0{step}] INFO shutting down (kafka.server.KafkaServer)")
+            });
+            std::iter::once(first.to_owned()).chain(shutdown).collect::<Vec<String>>()
+        };
+        let lines = log(
+            "kafka.common.InconsistentClusterIdException: The Cluster ID gKMTPCdQ doesn't match stored clusterId Some(K6-IRRUx) in \
+             meta.properties.",
+        );
+        assert!(
+            explained(&lines).is_some_and(
+                |it| it.error.row.id == "program-exit/kafka-other-cluster" && it.line == lines[0]
+            )
+        );
+        // It went on after these.
+        assert!(explained(&log("dial tcp: lookup redis on 127.0.0.11:53: no such host")).is_none());
+        assert!(
+            explained(&log("[WARN ] max virtual memory areas vm.max_map_count [65530] is too low")).is_none()
+        );
+    }
+
+    #[test]
+    fn an_object_behind_an_error_does_not_hide_it() {
+        let log = "MongooseServerSelectionError: connect ECONNREFUSED 10.0.1.2:27017\nreason: TopologyDescription {\n\
+                   type: 'Unknown',\nservers: Map(1) {\n'mongo:27017' => [ServerDescription]\n},\nstale: false,\n\
+                   compatible: true,\n},\ncode: undefined\n}\nNode.js v18.19.0";
+        let lines: Vec<String> = log.lines().map(str::to_owned).collect();
+        assert!(
+            explained(&lines)
+                .is_some_and(|it| it.error.claim("name").map(Claim::unconfirmed) == Some("10.0.1.2"))
+        );
+    }
+}

@@ -1,0 +1,8 @@
+//! The tasks of services, and why they fail.
+
+pub mod health_output;
+pub mod last_update;
+pub mod last_words;
+pub mod missing_image;
+pub mod present;
+pub mod task_slots;

@@ -1,0 +1,39 @@
+//! One view of a service, whether a stack file describes it or it runs, and the rules about its settings.
+//!
+//! A rule gives [`Flaw`]s. A check of `stack` shows them at lines of the file; `service/setting-wrong` shows those of running
+//! services, with the command that corrects each.
+
+pub mod caddy;
+pub mod data_folder;
+pub mod engine_access;
+pub mod secrets;
+mod view;
+
+pub use view::{Setting, Workload};
+
+use crate::{Confidence, Severity};
+
+/// Judges one service; the slice has all services of its file or swarm.
+pub type Rule = fn(&Workload<'_>, &[Workload<'_>]) -> Vec<Flaw>;
+
+/// All rules, each with its severity for a running service: an error where the setting cannot be unused.
+pub const RULES: [(Rule, Severity); 4] = [
+    (caddy::flaws, Severity::Error),
+    (data_folder::flaws, Severity::Warning),
+    (engine_access::flaws, Severity::Error),
+    (secrets::flaws, Severity::Warning),
+];
+
+/// A setting that cannot work.
+pub struct Flaw {
+    pub summary: String,
+    /// The settings that show it, the wrong one first.
+    pub settings: Vec<Setting<String>>,
+    pub confidence: Confidence,
+    /// The title of the remedy.
+    pub title: String,
+    /// What to change in the stack file, at the line of the first setting.
+    pub edit: String,
+    /// What to do for a running service, and the options of `docker service update` for it.
+    pub update: (String, Option<String>),
+}

@@ -1,0 +1,46 @@
+//! The options of the commands as types, and nothing that acts on them.
+
+mod backup;
+mod change;
+mod fixing;
+mod fleet;
+mod gate;
+mod moment;
+mod output;
+mod relay;
+mod run;
+mod source;
+mod timeline;
+mod values;
+mod why;
+
+use clap::Args;
+use std::path::PathBuf;
+
+pub use backup::{Backup, Restore};
+pub use change::Change;
+pub use fixing::{Confirmation, Fix, Fixing, Level, Receipts};
+pub use fleet::{Fleet, SshArguments, Via};
+pub use gate::Gate;
+pub use moment::local_zone;
+pub use moment::{Day, Moment};
+pub use output::{Format, Layout, Output, TableOutput, Wanted, When};
+pub use relay::Relay;
+pub use run::{Chosen, Collect, Diff, Join, Matrix, Merge, Preflight, Run, Serve, Stack};
+pub use source::{App, Source};
+pub use timeline::Timeline;
+pub use values::duration;
+pub use why::Why;
+
+/// The path of the configuration file, unless another one is named.
+pub const CONFIGURATION: &str = "/etc/swarm-doctor.toml";
+
+/// Folders with rules.
+#[derive(Clone, Debug, Default, Args)]
+pub struct RuleFolders {
+    /// Folder with rules of your own (repeatable)
+    ///
+    /// Those in /etc/swarm-doctor/checks.d are always read. See docs/rules.
+    #[arg(long = "checks", id = "rule_folders", value_name = "DIR")]
+    pub rules: Vec<PathBuf>,
+}

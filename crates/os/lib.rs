@@ -1,0 +1,8 @@
+//! Files, signals and child processes of this program, each with its limit.
+
+pub mod atomic_file;
+pub mod container;
+pub mod input;
+pub mod process_group;
+pub mod sha256;
+pub mod watchdog;

@@ -1,0 +1,117 @@
+//! Ends the process after a signal, where the thread that handles signals is busy or blocked.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use terminal::exit::ExitCode;
+use tokio::signal::unix::{SignalKind, signal};
+
+/// How long the work has to end by itself.
+const GRACE: Duration = Duration::from_millis(300);
+
+static IS_PLUGIN: AtomicBool = AtomicBool::new(false);
+static LEFTOVERS: Mutex<Vec<Leftover>> = Mutex::new(Vec::new());
+
+/// What the process must not leave behind.
+#[derive(Clone, PartialEq)]
+enum Leftover {
+    /// A file that is not complete.
+    File(PathBuf),
+    /// Something on other hosts, which only the work itself can remove.
+    Remote,
+}
+
+/// Tells the watchdog of a leftover until it is dropped.
+pub struct Guard(Leftover);
+
+impl Guard {
+    /// The watchdog removes this file.
+    pub fn file(path: &Path) -> Self {
+        Self::of(Leftover::File(path.to_owned()))
+    }
+
+    /// The watchdog waits.
+    pub fn remote() -> Self {
+        Self::of(Leftover::Remote)
+    }
+
+    fn of(leftover: Leftover) -> Self {
+        leftovers().push(leftover.clone());
+        Self(leftover)
+    }
+}
+
+impl Drop for Guard {
+    fn drop(&mut self) {
+        let mut all = leftovers();
+        if let Some(at) = all.iter().position(|other| *other == self.0) {
+            all.remove(at);
+        }
+    }
+}
+
+fn leftovers() -> MutexGuard<'static, Vec<Leftover>> {
+    LEFTOVERS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Makes the watchdog exit with the codes of a monitoring plugin.
+pub fn exit_as_plugin() {
+    IS_PLUGIN.store(true, Ordering::Relaxed);
+}
+
+/// Handles SIGINT, SIGTERM and SIGHUP from now on. The future ends with the exit code for the first of them.
+pub fn signalled() -> io::Result<impl Future<Output = ExitCode> + Send> {
+    let mut interrupted = signal(SignalKind::interrupt())?;
+    let mut terminated = signal(SignalKind::terminate())?;
+    let mut hung_up = (!ignores_hangup()).then(|| signal(SignalKind::hangup())).transpose()?;
+    Ok(async move {
+        tokio::select! {
+            _ = interrupted.recv() => ExitCode::Interrupted,
+            _ = terminated.recv() => ExitCode::Terminated,
+            Some(()) = async { hung_up.as_mut()?.recv().await } => ExitCode::HungUp,
+        }
+    })
+}
+
+/// Whether the process is meant to outlive its terminal, as under `nohup`.
+fn ignores_hangup() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask =
+        status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    mask.is_some_and(|mask| mask & (1 << (libc::SIGHUP - 1)) != 0)
+}
+
+/// Starts the watchdog; `terminated` is its exit code after SIGTERM.
+pub fn start(terminated: ExitCode) -> io::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
+    let signalled = {
+        let _entered = runtime.enter();
+        signalled()?
+    };
+    let watch = move || {
+        let code = match runtime.block_on(signalled) {
+            ExitCode::Terminated => terminated,
+            code => code,
+        };
+        loop {
+            std::thread::sleep(GRACE);
+            let all = leftovers();
+            if all.contains(&Leftover::Remote) {
+                continue;
+            }
+            for leftover in all.iter() {
+                if let Leftover::File(path) = leftover {
+                    // It may have been renamed just now.
+                    drop(std::fs::remove_file(path));
+                }
+            }
+            let code = if IS_PLUGIN.load(Ordering::Relaxed) { code.of_plugin() } else { code.number() };
+            std::process::exit(code.into());
+        }
+    };
+    // On a host that starts no more threads, signals are still handled between the steps of the work.
+    drop(std::thread::Builder::new().name("watchdog".into()).spawn(watch));
+    Ok(())
+}

@@ -1,0 +1,96 @@
+//! Why checks are incomplete: each reason once, with what to do about it.
+
+use diagnosis::judge::{Diagnosis, NOT_EXAMINED};
+use facts::{Gap, Need, Why};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What the engine's API is asked for.
+const OF_ENGINE: [Need; 9] = [
+    Need::Ping,
+    Need::Info,
+    Need::Version,
+    Need::Swarm,
+    Need::Nodes,
+    Need::Services,
+    Need::Tasks,
+    Need::Networks,
+    Need::Containers,
+];
+
+/// How many kinds of facts are named that only root may read.
+const NAMED: usize = 4;
+
+/// One reason.
+pub(super) struct Reason {
+    pub(super) what: String,
+    /// What to do, where the reason does not say it.
+    pub(super) advice: Option<&'static str>,
+}
+
+/// The reasons with the number of checks that each stopped, the largest first. Nodes that were not examined are not among them.
+pub(super) fn reasons(diagnosis: &Diagnosis) -> Vec<(Reason, usize)> {
+    let mut reasons: BTreeMap<String, (Option<&str>, BTreeSet<&str>)> = BTreeMap::new();
+    let denied = denied(diagnosis);
+    for verdict in diagnosis.open().filter(|verdict| verdict.check != NOT_EXAMINED) {
+        for (_, gap) in verdict.open() {
+            let Reason { what, advice } = reason(gap, denied.as_deref(), diagnosis.header.api.is_some());
+            let (known, checks) = reasons.entry(what).or_default();
+            *known = known.or(advice);
+            checks.insert(&verdict.check);
+        }
+    }
+    let counted = reasons.into_iter().map(|(what, (advice, checks))| (Reason { what, advice }, checks.len()));
+    let mut reasons: Vec<_> = counted.collect();
+    reasons.sort_by_key(|(_, checks)| Reverse(*checks));
+    reasons
+}
+
+/// What a user who is not root was not allowed to see; none for root, and where nothing was denied.
+pub(super) fn denied(diagnosis: &Diagnosis) -> Option<String> {
+    let gaps = diagnosis.open().flat_map(|verdict| verdict.open()).map(|(_, gap)| gap);
+    let gaps = gaps.filter(|gap| diagnosis.header.unprivileged && matches!(gap.why, Why::Denied { .. }));
+    let needs: BTreeSet<Need> = gaps.map(|gap| gap.source.need).collect();
+    // Without the engine, most facts are missing for that reason alone.
+    let without_engine = needs.contains(&Need::Info);
+    let others = needs.iter().filter(|need| !without_engine || !OF_ENGINE.contains(need));
+    let mut others: Vec<Need> = others.copied().collect();
+    others.sort_by_key(|need| !matches!(need, Need::Firewall | Need::EngineLog));
+    let engine = without_engine.then_some("the engine's API");
+    let names: Vec<&str> = engine.into_iter().chain(others.iter().map(|need| need.name())).collect();
+    let more = match names.len().saturating_sub(NAMED) {
+        0 => String::new(),
+        more => format!(" and {more} more"),
+    };
+    (!names.is_empty())
+        .then(|| format!("permission denied for {}{more}", names[..names.len().min(NAMED)].join(", ")))
+}
+
+fn reason(gap: &Gap, denied: Option<&str>, engine_answers: bool) -> Reason {
+    let of_engine = OF_ENGINE.contains(&gap.source.need);
+    let (what, advice) = match &gap.why {
+        Why::Denied { .. } if denied.is_some() => {
+            (denied.unwrap_or_default().to_owned(), Some("run as root"))
+        }
+        Why::TimedOut { .. } if of_engine => {
+            ("the engine does not answer in time".to_owned(), Some("try a longer --timeout"))
+        }
+        Why::TimedOut { .. } => {
+            (format!("{}: {}", gap.source.need.name(), gap.why), Some("try a longer --timeout"))
+        }
+        Why::Unreachable { what } if of_engine && !engine_answers => {
+            (what.clone(), Some("start dockerd, or name the engine with -H"))
+        }
+        Why::Refused { what, .. } => (first_sentence(what).to_owned(), Some("run again once that is fixed")),
+        Why::Unreachable { what } | Why::Undecidable { what } => (what.clone(), None),
+        Why::Malformed { .. } => (format!("{}: {}", gap.source.need.name(), gap.why), None),
+        why => (why.to_string(), None),
+    };
+    Reason { what, advice }
+}
+
+/// The start of an error of the engine, without the wrapping of gRPC.
+fn first_sentence(error: &str) -> &str {
+    let message = error.split_once(" desc = ").map_or(error, |(_, message)| message);
+    message.split(". ").next().unwrap_or(message)
+}

@@ -1,0 +1,31 @@
+//! A remedy for people: what to do, its risk, and which commands to run on which node.
+
+use model::{Remedy, Risk};
+use std::io;
+use terminal::text::sentence;
+use terminal::writer::{Indent, ReportWriter, Span, Style};
+use terminal::{risk_label, steps};
+
+/// Writes a remedy.
+pub(super) fn write(writer: &mut ReportWriter<'_>, indent: usize, remedy: &Remedy) -> io::Result<()> {
+    let lead = Span::new(Style::Bold, "Remedy: ");
+    writer.flow(Indent(indent, indent + 2), &[lead, Span::plain(remedy.title.as_ref())])?;
+    let style = match remedy.risk() {
+        Risk::Safe => Style::Green,
+        Risk::Disruptive | Risk::Manual => Style::Yellow,
+        Risk::Destructive => Style::Red,
+    };
+    let risk = [
+        Span::solid(style, risk_label(remedy.risk())),
+        Span::plain(if remedy.impact.is_empty() { "" } else { " " }),
+        Span::plain(sentence(&remedy.impact)),
+    ];
+    writer.flow(Indent(indent + 2, indent + 2), &risk)?;
+    steps(writer, indent, &remedy.steps)
+}
+
+/// `step 1 of 3`, where the first way of a remedy has more steps than one.
+pub(super) fn first_of(remedy: &Remedy) -> Option<String> {
+    let steps = remedy.steps.iter().take_while(|step| !step.is_alternative()).count();
+    (steps > 1).then(|| format!("step 1 of {steps}"))
+}

@@ -1,0 +1,101 @@
+//! The answer of `why`: one line for each hop, then the cause and its remedy.
+
+use super::json::{self, finding::OneFinding};
+use diagnosis::why::Explanation;
+use diagnosis::why::State;
+use facts::NodeName;
+use model::Severity;
+use serde::Serialize;
+use std::io::{self, Write};
+use terminal::Terminal;
+use terminal::text::{columns, count};
+use terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
+
+/// The widest that the column of statements gets.
+const MAX_COLUMN: usize = 36;
+
+/// Writes the answer for people.
+pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io::Result<()> {
+    let mut writer = ReportWriter::new(out, terminal);
+    let width = answer.hops.iter().map(|hop| columns(&hop.what)).max().unwrap_or(0).min(MAX_COLUMN);
+    let first = answer.causes.first().map(|cause| &cause.finding);
+    for hop in &answer.hops {
+        let (style, symbol) = match hop.state {
+            State::Holds => (Style::Green, Symbol::Healthy),
+            State::Unknown => (Style::Yellow, Symbol::Unknown),
+            State::Broken => (Style::Red, Symbol::Severity(Severity::Error)),
+        };
+        let mut spans = vec![Span::new(style, writer.symbol(symbol)), Span::plain(format!(" {}", hop.what))];
+        // The sentence of the cause stands below.
+        if !hop.detail.is_empty() && first.is_none_or(|finding| finding.summary != hop.detail) {
+            spans.push(Span::solid(Style::Plain, " ".repeat(width.saturating_sub(columns(&hop.what)) + 2)));
+            spans.push(Span::plain(hop.detail.as_str()));
+        }
+        writer.flow(Indent(0, width + 4), &spans)?;
+    }
+    if let Some(note) = &answer.note {
+        writer.flow(Indent(0, 2), &[Span::new(Style::Faint, note.as_str())])?;
+    }
+    if let Some(finding) = first {
+        writer.blank()?;
+        writer.flow(Indent(0, 2), &[Span::new(Style::Bold, format!("Cause: {}", finding.summary))])?;
+        finding.remedy.iter().try_for_each(|remedy| super::remedy::write(&mut writer, 0, remedy))?;
+    }
+    if let more @ 1.. = answer.causes.len().saturating_sub(1) {
+        writer.flow(
+            Indent(0, 2),
+            &[Span::plain(format!("`swarm-doctor run` shows {} too.", count(more, "other cause")))],
+        )?;
+    }
+    if let Some(node) = answer.elsewhere.first() {
+        writer.blank()?;
+        writer.flow(
+            Indent(0, 2),
+            &[Span::plain(format!("More is to be seen on {node}. Ask there, or ask all nodes:"))],
+        )?;
+        writer.line(2, Style::Cyan, &format!("swarm-doctor why {} --all-nodes", answer.question))?;
+    }
+    Ok(())
+}
+
+#[derive(Serialize)]
+struct Document<'a> {
+    schema: &'static str,
+    question: &'a str,
+    state: &'static str,
+    hops: Vec<JsonHop<'a>>,
+    findings: Vec<OneFinding<'a>>,
+    elsewhere: &'a [NodeName],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    note: Option<&'a str>,
+}
+
+#[derive(Serialize)]
+struct JsonHop<'a> {
+    state: &'static str,
+    what: &'a str,
+    detail: &'a str,
+}
+
+/// Writes the answer for programs. Its findings have the form of those in a report.
+pub fn json(answer: &Explanation, out: &mut dyn Write) -> io::Result<()> {
+    let word = |state| match state {
+        State::Holds => "holds",
+        State::Unknown => "unknown",
+        State::Broken => "broken",
+    };
+    let document = Document {
+        schema: "swarm-doctor.why/v1",
+        question: &answer.question,
+        state: word(answer.state()),
+        hops: answer
+            .hops
+            .iter()
+            .map(|hop| JsonHop { state: word(hop.state), what: &hop.what, detail: &hop.detail })
+            .collect(),
+        findings: answer.causes.iter().map(json::finding::top).collect(),
+        elsewhere: &answer.elsewhere,
+        note: answer.note.as_deref(),
+    };
+    json::write(&document, true, out)
+}

@@ -1,0 +1,88 @@
+//! A program as a check.
+
+use super::answer::{Answer, Found};
+use super::rule::by_hand;
+use facts::program::Program;
+use facts::program::{ProgramEnd, ProgramRun};
+use facts::{Gap, Host, Seen, Why};
+use model::{Check, Evidence, Findings, Meta, Subject, Target, View};
+use serde::Deserialize;
+
+/// The most findings of one program on one node.
+const MOST_FINDINGS: usize = 20;
+/// The most pieces of evidence of one finding.
+const MOST_EVIDENCE: usize = 8;
+
+/// A check that a program makes. It runs while facts are collected; its answer is judged here.
+pub struct ProgramCheck {
+    pub(super) meta: Meta,
+    /// The program, and how it is run.
+    pub program: Program,
+    pub(super) remedy: Option<Remedy>,
+}
+
+/// What to do, as the file says it.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Remedy {
+    text: String,
+    #[serde(default)]
+    commands: Vec<String>,
+}
+
+impl Check for ProgramCheck {
+    fn meta(&self) -> &Meta {
+        &self.meta
+    }
+
+    fn each_host(&self) -> bool {
+        true
+    }
+
+    fn judge(&self, view: &View<'_>, out: &mut Findings<'_>) {
+        for host in &view.snapshot.hosts {
+            if let Err(gap) = self.judge_host(host, out) {
+                out.inconclusive(Subject::Node(host.name.clone()), gap);
+            }
+        }
+    }
+}
+
+impl ProgramCheck {
+    fn judge_host(&self, host: &Host, out: &mut Findings<'_>) -> Result<(), Gap> {
+        let runs = host.programs.get()?;
+        let gap = |why| Gap { source: runs.source.clone(), why };
+        let Some(run) = runs.iter().find(|run| run.check == self.meta.id) else {
+            let reason = "the program is not installed on this node".to_owned();
+            return Err(gap(Why::NotApplicable { reason }));
+        };
+        let answer = match &run.end {
+            ProgramEnd::Exited { status, output, errors } => Answer::read(*status, output, errors),
+            ProgramEnd::Failed { why } => Err(why.clone()),
+        };
+        let answer = answer.map_err(gap)?;
+        for found in answer.findings.into_iter().take(MOST_FINDINGS) {
+            self.report(found, host, runs, out);
+        }
+        answer.unknown.map_or(Ok(()), |what| Err(gap(Why::Undecidable { what })))
+    }
+
+    fn report(&self, found: Found, host: &Host, runs: &Seen<Vec<ProgramRun>>, out: &mut Findings<'_>) {
+        let Found { summary, severity, service, evidence } = found;
+        let subject = service.map_or_else(|| Subject::Node(host.name.clone()), Subject::Service);
+        let mut shown = evidence.into_iter().take(MOST_EVIDENCE);
+        let first = shown.next().unwrap_or_else(|| summary.clone());
+        let finding = out.report(subject, summary, Evidence::value(runs, first));
+        finding.on_nodes([host.name.clone()]);
+        if let Some(severity) = severity {
+            finding.severity = finding.severity.min(severity.into());
+        }
+        for text in shown {
+            finding.with(Evidence::value(runs, text));
+        }
+        if let Some(remedy) = &self.remedy {
+            let node = Target::Node(host.name.clone());
+            finding.remedy(by_hand(remedy.text.clone(), remedy.commands.clone(), node));
+        }
+    }
+}

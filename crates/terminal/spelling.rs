@@ -1,0 +1,36 @@
+//! The name that was probably meant.
+
+use strsim::osa_distance as typos;
+
+/// How many wrong or swapped letters a text may have to be taken for a misspelt name.
+const TYPOS: usize = 3;
+
+/// `; did you mean ...?`, where a known name is near enough.
+pub fn hint<'a>(text: &str, known: impl Iterator<Item = &'a str>) -> String {
+    nearest(text, known).map(|near| format!("; did you mean {near}?")).unwrap_or_default()
+}
+
+/// The known name that was probably meant: one with a few typing errors, or without its category.
+pub fn nearest<'a>(text: &str, known: impl Iterator<Item = &'a str>) -> Option<&'a str> {
+    let name = |id: &'a str| id.rsplit_once('/').map_or(id, |(_, name)| name);
+    known
+        .map(|id| (typos(text, id).min(typos(text, name(id))), id))
+        .filter(|(typos, _)| *typos <= TYPOS.min(text.len() / 2))
+        .min_by_key(|(typos, _)| *typos)
+        .map(|(_, id)| id)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::nearest;
+
+    #[test]
+    fn a_misspelt_name_gets_a_hint() {
+        let ids = ["swarm/lost-quorum", "swarm/even-managers", "host/ipvs-missing"];
+        assert_eq!(nearest("swarm/lost-qorum", ids.into_iter()), Some("swarm/lost-quorum"));
+        assert_eq!(nearest("even-managers", ids.into_iter()), Some("swarm/even-managers"));
+        assert_eq!(nearest("ipvs-mising", ids.into_iter()), Some("host/ipvs-missing"));
+        assert_eq!(nearest("network/whatever", ids.into_iter()), None);
+        assert_eq!(nearest("", ids.into_iter()), None);
+    }
+}

@@ -1,0 +1,49 @@
+//! A diagnosis as a person or a program reads it.
+//!
+//! The names that are defined here are those of release a9f26d8, on top of their successors.
+
+use diagnosis::judge::Diagnosis;
+use fix::Plan;
+use std::ffi::OsStr;
+use std::ops::Deref;
+use terminal::{Console, Stream, When};
+
+pub use ::report::*;
+pub use terminal::spelling::nearest;
+pub use terminal::{MessageKind as Tone, ascii_wanted, width};
+
+/// A [`Console`].
+pub struct Voice(Console);
+
+impl Voice {
+    /// One that writes to standard output, or with `aside` to standard error.
+    pub fn new(terminal: Terminal, aside: bool) -> Self {
+        Self(Console::new(terminal, if aside { Stream::Error } else { Stream::Output }))
+    }
+
+    /// Writes how long a run took.
+    pub fn stats(&self, diagnosis: &Diagnosis) {
+        stats(diagnosis, self);
+    }
+
+    /// Writes a plan with its number, and the lines of its difference.
+    pub fn plan(&self, plan: &Plan, number: usize, difference: &[String]) {
+        fix::show::plan(self, plan, number, &[], difference);
+    }
+}
+
+impl Deref for Voice {
+    type Target = Console;
+
+    fn deref(&self) -> &Console {
+        &self.0
+    }
+}
+
+/// Whether to use colour, where `NO_COLOR` is the only variable.
+pub fn color_wanted(when: When, is_terminal: bool, no_color: Option<&OsStr>) -> bool {
+    let value = |name: &str| {
+        no_color.filter(|_| name == "NO_COLOR").unwrap_or_default().to_string_lossy().into_owned()
+    };
+    terminal::color_wanted(when, is_terminal, &value)
+}

@@ -1,0 +1,104 @@
+//! Which findings follow from which.
+#![expect(clippy::unwrap_used, reason = "a check that does not exist has to stop the test")]
+
+use checks::built_in;
+use facts::Timestamp;
+use model::conditions::{EDGES, Graph};
+use model::{Condition, Evidence, Finding, Findings, Flow, Severity, Subject};
+
+fn finding(check: &str, subject: Subject) -> Finding {
+    let meta = &built_in().find(|it| it.meta.id == check).unwrap().meta;
+    let source = facts::Source { need: facts::Need::Probes, artifact: String::new(), origin: String::new() };
+    Findings::of(meta).report(subject, "", Evidence::Value { source, shown: String::new() }).clone()
+}
+
+fn node(name: &str) -> Subject {
+    Subject::Node(name.into())
+}
+
+fn link(from: &str, to: &str) -> Subject {
+    Subject::Link { from: from.into(), to: to.into() }
+}
+
+fn follows(effect: &Finding, cause: &Finding) -> bool {
+    !Graph::of(std::slice::from_ref(cause), Timestamp::UNIX_EPOCH).causes(effect).is_empty()
+}
+
+#[test]
+fn a_firewall_rule_explains_its_own_flows_and_pairs_only() {
+    let mut rule = finding("host/firewall-drops-swarm", node("node1"));
+    rule.about(Flow::udp(7946)).between(["node2".into()]);
+    let about = |check, subject, flow| finding(check, subject).about(flow).clone();
+    let gossip = |subject, flow| about("network/gossip-port-blocked", subject, flow);
+    assert!(follows(&gossip(link("node2", "node1"), Flow::udp(7946)), &rule));
+    assert!(!follows(&gossip(link("node2", "node1"), Flow::tcp(7946)), &rule), "another protocol");
+    assert!(!follows(&gossip(link("node1", "node3"), Flow::udp(7946)), &rule), "another pair");
+    assert!(!follows(&finding("swarm/node-down", node("node1")), &rule), "heartbeats use another port");
+    let overlay = about("network/vxlan-blocked", link("node1", "node2"), Flow::udp(4789));
+    assert!(!follows(&overlay, &rule), "gossip goes on over TCP");
+    assert!(follows(&overlay, rule.about(Flow::tcp(7946))), "an overlay needs gossip");
+}
+
+#[test]
+fn a_fault_spreads_over_many_needs_to_the_services_on_its_node() {
+    let moved = finding("swarm/stale-advertise-addr", node("node2"));
+    let mut missing = finding("network/endpoint-missing", Subject::Service("web".into()));
+    assert!(!follows(missing.on_nodes(["node1".into()]), &moved));
+    assert!(follows(missing.on_nodes(["node2".into()]), &moved));
+}
+
+#[test]
+fn a_need_of_a_condition_that_holds_explains_nothing_above_it() {
+    let latent = finding("engine/live-restore", node("node1"));
+    assert!(follows(&finding("engine/unreachable", node("node1")), &latent));
+    assert!(!follows(&finding("network/gossip-port-blocked", link("node1", "node2")), &latent));
+}
+
+#[test]
+fn a_warning_explains_only_what_needs_it_directly() {
+    let mut disk = finding("host/disk-full", node("node1"));
+    let gossip = finding("network/gossip-join-failed", node("node1"));
+    assert!(follows(&gossip, disk.severity(Severity::Error)));
+    assert!(!follows(&gossip, disk.severity(Severity::Warning)));
+}
+
+#[test]
+fn no_condition_needs_itself_and_each_has_a_check() {
+    for condition in Condition::ALL {
+        let mut needed = condition.needs().to_vec();
+        let mut at = 0;
+        while let Some(need) = needed.get(at).copied() {
+            assert_ne!(need, *condition);
+            let new: Vec<_> = need.needs().iter().filter(|it| !needed.contains(it)).collect();
+            needed.extend(new);
+            at += 1;
+        }
+        assert!(built_in().any(|check| check.meta.role.broken().any(|it| it == *condition)), "{condition:?}");
+    }
+}
+
+#[test]
+fn few_edges_are_written_by_hand() {
+    let marked: usize = built_in().map(|check| check.meta.role.may_rest_on.len()).sum();
+    assert!(EDGES.len() + marked <= 40, "{} and {marked}", EDGES.len());
+    for (id, _, reason) in EDGES {
+        assert!(built_in().any(|check| check.meta.id == *id) && !reason.is_empty(), "{id}");
+    }
+}
+
+#[test]
+fn a_guess_is_shown_once() {
+    let mut finding = finding("network/gossip-port-blocked", Subject::Cluster);
+    finding.summary = "7946/tcp is blocked".into();
+    finding.suspect("the firewall of node1 is the first suspect".into());
+    finding.reveal_suspicion();
+    finding.reveal_suspicion();
+    assert_eq!(finding.summary, "7946/tcp is blocked; the firewall of node1 is the first suspect");
+}
+
+#[test]
+fn each_condition_that_a_row_names_exists() {
+    let rows = catalogue::Place::ALL.iter().flat_map(|place| place.rows());
+    let names: Vec<_> = rows.filter_map(|row| row.condition.as_deref()).collect();
+    assert!(!names.is_empty() && names.iter().all(|name| Condition::named(name).is_some()), "{names:?}");
+}
