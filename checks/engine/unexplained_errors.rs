@@ -1,6 +1,7 @@
 use super::exit_reason::{is_exit_message, is_ready};
 use super::known_errors::{Known, known};
 use catalogue::{Kind, shows};
+use facts::Order as _;
 use facts::link::{Attempt, Outcome, Probe};
 use facts::log::{Level, Line, Log, Program};
 use facts::{Host, Need, Seen, SignedDuration, Timestamp};
@@ -206,7 +207,7 @@ fn report(
     highest: Layer,
     out: &mut Findings<'_>,
 ) {
-    groups.sort_by_key(|group| (!group.fatal, std::cmp::Reverse(group.recent), group.last.at));
+    groups.order_by_key(|group| (!group.fatal, std::cmp::Reverse(group.recent), group.last.at));
     let Some(worst) = groups.first() else { return };
     let lines: u32 = groups.iter().map(|group| group.count).sum();
     let kinds = match groups.len() {

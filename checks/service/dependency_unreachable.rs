@@ -1,3 +1,4 @@
+use facts::Order as _;
 use facts::app::Program;
 use facts::connection::{Origin, Proxy};
 use facts::service::Service;
@@ -67,7 +68,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     });
     let mut traces: Vec<_> =
         of_interest.map(|(caller, dependency)| Trace::of(caller, dependency, view)).collect();
-    traces.sort_by_key(|trace| (!trace.is_tried(), trace.caller.name));
+    traces.order_by_key(|trace| (!trace.is_tried(), trace.caller.name));
     for trace in &traces {
         let Some((fault, severity)) =
             trace.fault.as_ref().and_then(|it| Some((it, severity(trace, it, view)?)))

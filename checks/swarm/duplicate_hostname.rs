@@ -1,3 +1,4 @@
+use facts::Order as _;
 use facts::swarm::{Node, NodeState};
 use model::phrase::joined;
 use model::{Evidence, Findings, Judged, Subject, View};
@@ -30,7 +31,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         by_name.entry(node.name.as_str()).or_default().push(node);
     }
     for (name, mut same) in by_name.into_iter().filter(|(_, same)| same.len() > 1) {
-        same.sort_by(|one, other| one.id.cmp(&other.id));
+        same.order_by(|one, other| one.id.cmp(&other.id));
         let one = |node: &&Node| match node.addr {
             Some(addr) => format!("{} ({addr})", node.id),
             None => node.id.to_string(),

@@ -1,4 +1,5 @@
 use catalogue::{Kind, shows};
+use facts::Order as _;
 use facts::join_progress::since_start;
 use facts::log::{Line, Log};
 use facts::swarm::MANAGER_PORT;
@@ -79,7 +80,7 @@ fn from_log(host: &Host, gap: Gap, now: Option<Timestamp>, out: &mut Findings<'_
     let is_fresh = |line: &&&Line| now.is_none_or(|now| line.age(now) <= FRESH_SECONDS);
     let Some(last) = lines.first().filter(is_fresh) else { return Err(gap) };
     let mut refused: Vec<String> = lines.iter().filter_map(|line| unreached(line)).collect();
-    refused.sort_unstable();
+    refused.order();
     refused.dedup();
     let others = match refused.as_slice() {
         [] => String::new(),

@@ -37,7 +37,9 @@ pub enum ValueOrigin {
 /// Whether the program that wrote an error went on. Only the engine knows, so this is a fact beside the claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Writer {
+    /// It still runs, so a request may have written the line.
     Running,
+    /// The engine saw it exit.
     Exited,
 }
 
@@ -61,7 +63,9 @@ impl Logged {
 
 /// A path of a container that lies in one of its mounts.
 pub struct Mounted<'s> {
+    /// The mount.
     pub mount: &'s Mount,
+    /// The path inside the container.
     pub path: Logged,
 }
 
@@ -87,6 +91,7 @@ impl<'s> Mounted<'s> {
 }
 
 impl<'a> Claim<'a> {
+    /// A value that nothing has confirmed yet.
     pub fn new(text: &'a str) -> Self {
         Self(text)
     }

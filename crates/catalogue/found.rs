@@ -112,6 +112,7 @@ impl Found {
         logged
     }
 
+    /// Whether its row is of this kind.
     pub fn is(&self, kind: Kind) -> bool {
         self.row.kind == Some(kind)
     }

@@ -2,6 +2,7 @@
 
 use super::files::{self, Mount};
 use super::{Artifact, Place, Session, apart, why};
+use facts::Order as _;
 use facts::host::{ContainerLog, Disk};
 use facts::{Why, artifact};
 use nix::errno::Errno;
@@ -100,7 +101,7 @@ fn largest_logs(data_root: &Path) -> Vec<ContainerLog> {
     };
     let containers = std::fs::read_dir(data_root.join("containers")).into_iter().flatten().flatten();
     let mut logs: Vec<ContainerLog> = containers.take(5000).filter_map(log_of).collect();
-    logs.sort_by_key(|log| std::cmp::Reverse(log.bytes));
+    logs.order_by_key(|log| std::cmp::Reverse(log.bytes));
     logs.truncate(3);
     logs
 }

@@ -2,6 +2,7 @@
 
 use super::namespaces::Scope;
 use super::{Artifact, Session, files};
+use facts::Order as _;
 use facts::engine::{EngineProcess, EngineService, Process, ServiceManager, SocketFile};
 use facts::{Timestamp, artifact};
 use nix::unistd::{AccessFlags, eaccess};
@@ -249,7 +250,7 @@ fn drop_ins(root: &Path, unit: &str) -> Vec<String> {
         })
         .flatten()
         .collect();
-    found.sort();
+    found.order();
     found
 }
 

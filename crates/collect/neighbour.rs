@@ -1,6 +1,7 @@
 //! Reads the neighbour table of the kernel.
 
 use super::{Artifact, Session, netlink};
+use facts::Order as _;
 use facts::host::{Neighbour, NeighbourState as State};
 use facts::{Need, artifact};
 use netlink_packet_route::RouteNetlinkMessage;
@@ -46,7 +47,7 @@ fn table(wanted: &[IpAddr]) -> io::Result<Vec<Neighbour>> {
     };
     let mut found: Vec<_> =
         rows()?.into_iter().filter(|row| wanted.contains(&row.addr)).filter_map(named).collect();
-    found.sort_by(|one, other| (one.addr, &one.interface).cmp(&(other.addr, &other.interface)));
+    found.order_by(|one, other| (one.addr, &one.interface).cmp(&(other.addr, &other.interface)));
     Ok(found)
 }
 

@@ -4,6 +4,7 @@
 //! uses the same functions.
 
 use super::{Artifact, Session, why};
+use facts::Order as _;
 use facts::host::{Address, Interface, PolicyRule, Route, RouteKind, RouteTable};
 use facts::{Why, artifact};
 use netlink_packet_core::{
@@ -195,7 +196,7 @@ fn tables() -> io::Result<BTreeMap<u32, Vec<Route>>> {
         }
     }
     for routes in tables.values_mut() {
-        routes.sort_by(|a: &Route, b: &Route| {
+        routes.order_by(|a: &Route, b: &Route| {
             (a.network, a.prefix, a.gateway, &a.interface).cmp(&(
                 b.network,
                 b.prefix,
@@ -231,7 +232,7 @@ fn plain_rules() -> io::Result<Vec<PolicyRule>> {
             table.routes = tables.get(&table.number).cloned().unwrap_or_default();
         }
     }
-    rules.sort_by_key(|rule| rule.priority);
+    rules.order_by_key(|rule| rule.priority);
     Ok(rules)
 }
 

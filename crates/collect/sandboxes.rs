@@ -3,6 +3,7 @@
 use super::firewall::Reader;
 use super::netns::connect_all;
 use super::{Artifact, Place, Session, apart, files, kernel_stats, netlink, why};
+use facts::Order as _;
 use facts::balancer::{Backend, Rules, Sandbox};
 use facts::host::Protocol;
 use facts::network::Network;
@@ -60,7 +61,7 @@ fn names(directory: &Path) -> Result<Vec<(String, PathBuf)>, Why> {
         entries.flatten().filter_map(|entry| Some((entry.file_name().into_string().ok()?, entry.path())));
     let mut names: Vec<_> =
         named.filter(|(name, _)| name == "ingress_sbox" || name.starts_with("lb_")).collect();
-    names.sort();
+    names.order();
     names.truncate(LIMIT);
     Ok(names)
 }
@@ -164,7 +165,7 @@ fn backends(table: &str) -> Vec<Backend> {
             _ => mark = None,
         }
     }
-    backends.sort();
+    backends.order();
     backends
 }
 

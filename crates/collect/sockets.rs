@@ -1,6 +1,7 @@
 //! Listening TCP sockets, bound UDP sockets, and the processes that own them.
 
 use super::{Artifact, Session, netlink, why};
+use facts::Order as _;
 use facts::artifact;
 use facts::host::{Listener, Owner, Protocol};
 use netlink_packet_core::Nla as _;
@@ -187,7 +188,7 @@ impl Search {
 fn bound() -> io::Result<Vec<Bound>> {
     let mut bound = asked().or_else(|_| read())?;
     bound.retain(|socket| socket.port != 0);
-    bound.sort();
+    bound.order();
     Ok(bound)
 }
 

@@ -10,6 +10,7 @@ use diagnosis::judge::{Diagnosis, Member, Profile, judge};
 use diagnosis::matrix::Matrix;
 use diagnosis::policy::Policy;
 use diagnosis::timeline::Timeline;
+use facts::Order as _;
 use facts::Snapshot;
 use model::Check;
 use options::{Run, Source};
@@ -123,7 +124,7 @@ fn matrices(mut members: Vec<Member>) -> Vec<Matrix> {
         return members.iter().map(one).collect();
     }
     let names = diagnosis::judge::names(&members.iter().map(Profile::of).collect::<Vec<_>>());
-    members.sort_by(|one, other| one.manifest.host.cmp(&other.manifest.host));
+    members.order_by(|one, other| one.manifest.host.cmp(&other.manifest.host));
     let one = |member: &Member| Matrix::of(&member.snapshot, member.manifest.took_ms).named(&names);
     members.iter().map(one).collect()
 }

@@ -10,6 +10,7 @@ pub fn identity() -> String {
     format!("swarm-doctor {} commit: {} ", env!("CARGO_PKG_VERSION"), commit())
 }
 
+/// The commit, or a note that it is unknown.
 pub fn commit() -> &'static str {
     COMMIT.unwrap_or("unknown (development build)")
 }

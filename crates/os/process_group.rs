@@ -13,6 +13,7 @@ pub struct ProcessGroup {
 }
 
 impl ProcessGroup {
+    /// Starts the program as the leader of a new group.
     pub fn start(mut command: Command) -> io::Result<Self> {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let child = command.process_group(0).kill_on_drop(true).spawn()?;
@@ -25,6 +26,7 @@ impl ProcessGroup {
         Some((self.child.stdin.take()?, self.child.stdout.take()?, self.child.stderr.take()?))
     }
 
+    /// Waits for the leader.
     pub async fn wait(&mut self) -> io::Result<ExitStatus> {
         self.child.wait().await
     }

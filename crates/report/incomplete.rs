@@ -1,6 +1,7 @@
 //! Why checks are incomplete: each reason once, with what to do about it.
 
 use diagnosis::judge::{Diagnosis, NOT_EXAMINED};
+use facts::Order as _;
 use facts::{Gap, Need, Why};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,7 +43,7 @@ pub(super) fn reasons(diagnosis: &Diagnosis) -> Vec<(Reason, usize)> {
     }
     let counted = reasons.into_iter().map(|(what, (advice, checks))| (Reason { what, advice }, checks.len()));
     let mut reasons: Vec<_> = counted.collect();
-    reasons.sort_by_key(|(_, checks)| Reverse(*checks));
+    reasons.order_by_key(|(_, checks)| Reverse(*checks));
     reasons
 }
 
@@ -55,7 +56,7 @@ pub(super) fn denied(diagnosis: &Diagnosis) -> Option<String> {
     let without_engine = needs.contains(&Need::Info);
     let others = needs.iter().filter(|need| !without_engine || !OF_ENGINE.contains(need));
     let mut others: Vec<Need> = others.copied().collect();
-    others.sort_by_key(|need| !matches!(need, Need::Firewall | Need::EngineLog));
+    others.order_by_key(|need| !matches!(need, Need::Firewall | Need::EngineLog));
     let engine = without_engine.then_some("the engine's API");
     let names: Vec<&str> = engine.into_iter().chain(others.iter().map(|need| need.name())).collect();
     let more = match names.len().saturating_sub(NAMED) {

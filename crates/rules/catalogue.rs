@@ -5,6 +5,7 @@ use super::file::{self, Declared, Fault};
 use super::program::ProgramCheck;
 use catalogue::KnownErrors;
 use checks::built_in;
+use facts::Order as _;
 use model::{Check, Meta};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -139,7 +140,7 @@ pub fn files_in(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
             files.push(path);
         }
     }
-    files.sort();
+    files.order();
     match files.len() > MOST_FILES {
         true => Err(std::io::Error::other(format!("more than {MOST_FILES} rules"))),
         false => Ok(files),

@@ -4,6 +4,7 @@ use super::expression::{Expression, Wrong};
 use super::schema::Shape;
 use cel::objects::Key;
 use cel::{Context, Value};
+use facts::Order as _;
 use std::collections::BTreeMap;
 
 /// The most characters of one value in a text.
@@ -127,7 +128,7 @@ fn write(value: &Value, out: &mut String) {
             let name = |key: &Key| key.to_string();
             let mut entries: Vec<(String, &Value)> =
                 map.map.iter().map(|(key, value)| (name(key), value)).collect();
-            entries.sort_by(|one, other| one.0.cmp(&other.0));
+            entries.order_by(|one, other| one.0.cmp(&other.0));
             for (at, (key, value)) in entries.into_iter().enumerate() {
                 out.push_str(if at > 0 { ", " } else { "" });
                 out.push_str(&key);

@@ -7,11 +7,14 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
 
-static SCHEMA: LazyLock<Value> = LazyLock::new(facts::schema);
+/// `cargo xtask generate` derives it from the types. As text it is a fraction of the size of the code that derives it.
+const TEXT: &str = include_str!("../../docs/facts.schema.json");
+
+static SCHEMA: LazyLock<Value> = LazyLock::new(|| serde_json::from_str(TEXT).unwrap_or_default());
 
 /// The JSON Schema of the facts, as `schema facts` prints it.
 pub fn facts_schema() -> String {
-    format!("{:#}\n", *SCHEMA)
+    TEXT.to_owned()
 }
 
 /// What a value in an expression is.

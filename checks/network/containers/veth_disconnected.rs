@@ -1,4 +1,5 @@
 use facts::Host;
+use facts::Order as _;
 use facts::host::Interface;
 use model::networks::gateway_bridge::{GATEWAY, working};
 use model::remedies::unmanage::unmanage;
@@ -53,7 +54,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             outer.map(|it| (it, format!("a task of {service} has no outside access"), Some(service))),
         );
     }
-    broken.sort_by_key(|(outer, ..)| outer.index);
+    broken.order_by_key(|(outer, ..)| outer.index);
     let Some((first, effect, _)) = broken.first() else { return Ok(()) };
     let state = |outer: &Interface| match outer.up {
         true => format!("{} is not connected to {GATEWAY}", outer.name),

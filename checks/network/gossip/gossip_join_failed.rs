@@ -1,4 +1,5 @@
 use catalogue::{Kind, first_sign};
+use facts::Order as _;
 use facts::join_progress::since_gossip_start;
 use facts::log::{Line, Log};
 use facts::swarm::GOSSIP_PORT;
@@ -80,7 +81,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         .filter(|(_, failure)| probes.is_err() || !failure.is_of_stopped_engine())
         .filter(|(addr, failure)| failure.last.at.is_none_or(fresh) && !is_former(*addr, host, view))
         .collect();
-    failed.sort_by_key(|(addr, _)| *addr);
+    failed.order_by_key(|(addr, _)| *addr);
     if let [(_, one), (_, other), ..] = failed.as_slice()
         && failed.iter().all(|(_, failure)| failure.reason == one.reason)
     {

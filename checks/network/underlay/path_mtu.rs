@@ -1,4 +1,5 @@
 use facts::Host;
+use facts::Order as _;
 use facts::host::Interface;
 use facts::network::Network;
 use facts::overlay::{Limit, Overlay};
@@ -87,7 +88,7 @@ fn too_large<'a>(nodes: &[NodeEchoes<'a>]) -> Vec<&'a Overlay> {
             overlays.push(echo.overlay);
         }
     }
-    overlays.sort_by_key(|overlay| (!overlay.ingress, &overlay.name));
+    overlays.order_by_key(|overlay| (!overlay.ingress, &overlay.name));
     overlays
 }
 

@@ -2,6 +2,7 @@
 
 use super::hosts;
 use crate::withhold::{hosts_in_values, is_setting};
+use facts::Order as _;
 use facts::app::PROGRAMS;
 use facts::bundle::Bundle;
 use facts::stack::{Kind, Stack};
@@ -373,7 +374,7 @@ impl Names {
             self.pseudonyms.entry(first).or_default().push((name, pseudonym));
         }
         for names in self.pseudonyms.values_mut() {
-            names.sort_by_key(|(name, _)| std::cmp::Reverse(name.len()));
+            names.order_by_key(|(name, _)| std::cmp::Reverse(name.len()));
         }
     }
 

@@ -1,6 +1,7 @@
 //! Results that depend on a withheld value. The writer judges with and without the values and notes each difference in the
 //! manifest; on such a bundle the check is unknown instead of wrong.
 
+use facts::Order as _;
 use facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest};
 use facts::{Gap, Need, Snapshot, Source, Why};
 use model::{Check, Findings, Severity, Subject, View};
@@ -54,7 +55,7 @@ fn results(
     drop(catch_unwind(AssertUnwindSafe(|| check.judge(view, &mut out))));
     let mut found: Vec<_> =
         out.found.into_iter().map(|it| (renamed(&it.subject.to_string()), Some(it.severity))).collect();
-    found.sort();
+    found.order();
     let numbered = found.chunk_by(PartialEq::eq).flat_map(|same| same.iter().cloned().enumerate());
     let open = out.unknown.into_iter().map(|(subject, _)| (renamed(&subject.to_string()), None, 0));
     numbered.map(|(number, (subject, severity))| (subject, severity, number)).chain(open).collect()

@@ -1,6 +1,7 @@
 //! Where values stand in the artifacts that are JSON.
 
 use super::shown::Shown;
+use facts::Order as _;
 use facts::connection::{Error, has_failure};
 use facts::json_strings::Editor;
 use redaction::Harmless;
@@ -123,7 +124,7 @@ impl Editor for Values {
             return None;
         }
         let mut changed = std::mem::take(&mut self.changed);
-        changed.sort();
+        changed.order();
         let next = self.variants.len();
         Some(format!(",\"Withheld\":{}", self.variants.entry(changed).or_insert(next)))
     }

@@ -9,6 +9,7 @@ mod inspected;
 mod log;
 
 use super::{Artifact, Place, Session, apart, netns};
+use facts::Order as _;
 use facts::app::{App, Apps, Config, Program, Resolved, version};
 use facts::artifact::{self, Artifact as _};
 use facts::container::{Container, HostsFile};
@@ -194,7 +195,7 @@ fn resolved(container: &Container, config: &Config) -> Result<Vec<Resolved>, Why
         .chain(host_settings)
         .filter(|name| !name.is_empty() && name != "localhost" && name.parse::<IpAddr>().is_err())
         .collect();
-    names.sort();
+    names.order();
     names.dedup();
     let mut questions = Vec::new();
     for name in &names {

@@ -8,6 +8,7 @@ use super::output::{LAST_LINES, failures, is_readable};
 use crate::engine_api::is_container_gone;
 use crate::swarm_config::config;
 use crate::{Session, apart};
+use facts::Order as _;
 use facts::connection::{
     self, Client, Line, Proxy, add_failures, announced, errors, loopback_line, of_files,
 };
@@ -54,9 +55,9 @@ pub(super) async fn clients(
     let mut chosen: Vec<&Task> =
         tasks.iter().filter(|task| task.node.as_ref().is_some_and(|node| ready.contains(node))).collect();
     chosen.retain(|task| others.contains_key(&task.service) && rank(task, session.taken).is_some());
-    chosen.sort_by_key(|task| (&task.service, Reverse((rank(task, session.taken), task.since))));
+    chosen.order_by_key(|task| (&task.service, Reverse((rank(task, session.taken), task.since))));
     chosen.dedup_by_key(|task| task.service.clone());
-    chosen.sort_by_key(|task| Reverse(task.since));
+    chosen.order_by_key(|task| Reverse(task.since));
     let read = chosen.into_iter().take(MOST).filter_map(|task| {
         let is_here = task.node.as_ref() == Some(&info.swarm.node_id);
         Some(client(session, directory, tasks, others.get(&task.service)?, task, is_here))

@@ -4,6 +4,7 @@ use super::directory::Directory;
 use crate::netns::{Process, ask};
 use crate::probe::tcp;
 use crate::{sockets, why};
+use facts::Order as _;
 use facts::Why;
 use facts::connection::{Client, Dependency, Error, Failure, Origin, Probe};
 use facts::container::{Attachment, Connect, HostsFile};
@@ -82,7 +83,7 @@ pub(super) fn probe(
         }
     }
     let is_tried = |it: &Dependency| it.failure.is_some() || it.origin == Origin::Asked || it.is_polled();
-    dependencies.sort_by_key(|it| (it.origin != Origin::Asked, !is_tried(it)));
+    dependencies.order_by_key(|it| (it.origin != Origin::Asked, !is_tried(it)));
     // What only looks like a host may be a secret, such as `admin:1234`.
     dependencies.retain(|it| is_tried(it) || directory.knows(&it.host, attachments));
     let is_probed = |it: &&mut Dependency| is_tried(it) || !directory.tasks(&it.host, attachments).is_empty();

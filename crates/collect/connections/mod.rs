@@ -14,6 +14,7 @@ pub(super) mod request;
 
 use super::{Artifact, Place, Session, apart};
 use directory::Directory;
+use facts::Order as _;
 use facts::connection::{
     Client, Dependency, Line, Origin, add_failures, errors, has_any_error, loopback_line, of_files,
     of_settings, sockets,
@@ -80,7 +81,7 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, Why> {
     let listed: Vec<Listed> = session.engine().await?.read("/containers/json").await?;
     let mut clients: Vec<Client> = listed.into_iter().map(Client::from).collect();
     let is_asked = |client: &Client| asked(session, client).next().is_some();
-    clients.sort_by_key(|client| (!is_asked(client), client.service.is_empty(), client.name.clone()));
+    clients.order_by_key(|client| (!is_asked(client), client.service.is_empty(), client.name.clone()));
     let mut labels = BTreeSet::new();
     clients.retain(|client| labels.insert(client.label().to_owned()));
     let directory = Arc::new(Directory::of(session).await);

@@ -8,6 +8,7 @@ mod transport;
 mod tests;
 
 use super::{Artifact, Place, Session};
+use facts::Order as _;
 use facts::bundle::ArtifactStatus;
 use facts::engine::Ping;
 use facts::service::{Service, Task};
@@ -146,7 +147,7 @@ pub(super) async fn networks(session: &Session) -> Vec<Artifact> {
     let (list, attached) = tokio::join!(get::<artifact::Networks>(session, "/networks"), attached(session));
     let mut listed: Vec<Listed> = read(&list).unwrap_or_default();
     // The engine's order is arbitrary; the ingress network comes first, so the limit never cuts it off.
-    listed.sort_by(|a, b| (b.ingress, &a.id).cmp(&(a.ingress, &b.id)));
+    listed.order_by(|a, b| (b.ingress, &a.id).cmp(&(a.ingress, &b.id)));
     let mut artifacts = vec![list];
     let is_attached = |network: &Listed| match &attached {
         Ok(ids) => ids.contains(&network.id),
@@ -179,7 +180,7 @@ pub(super) async fn containers(session: &Session) -> Vec<Artifact> {
     let of_tasks = filters(&[("label", &["com.docker.swarm.task.id"])]);
     let list = answer(session, place, &format!("/containers/json?{of_tasks}")).await;
     let mut listed: Vec<Listed> = read(&list).unwrap_or_default();
-    listed.sort_by(|a, b| a.id.cmp(&b.id));
+    listed.order_by(|a, b| a.id.cmp(&b.id));
     let inspect = async |id: String| {
         let place = Place::member::<artifact::Containers>(&id, format!("GET /containers/{id}/json"));
         match session.inspect(&id).await {

@@ -1,5 +1,6 @@
 //! Files of a machine whose file system begins at some directory.
 
+use facts::Order as _;
 use nix::fcntl::{OFlag, OpenHow, ResolveFlag, open, openat2};
 use nix::sys::stat::Mode;
 use std::ffi::OsString;
@@ -48,7 +49,7 @@ impl Root {
         };
         let listing = std::fs::read_dir(format!("/proc/self/fd/{}", directory.as_raw_fd()))?;
         let mut names = listing.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>()?;
-        names.sort();
+        names.order();
         Ok(names)
     }
 }

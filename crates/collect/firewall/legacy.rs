@@ -4,6 +4,7 @@
 
 use super::attributes::{ip, text};
 use super::xt;
+use facts::Order as _;
 use facts::firewall::{Base, Chain, Expr, Family, Hook, Net, Rule, Table, Verdict, Xt};
 use socket2::{Domain, Protocol, Socket, Type};
 use std::collections::BTreeMap;
@@ -65,7 +66,7 @@ pub(super) fn tables() -> io::Result<Vec<Table>> {
             names => names?,
         };
         let mut names: Vec<_> = names.lines().collect();
-        names.sort_unstable();
+        names.order();
         for name in names {
             tables.push(table(version, name)?);
         }

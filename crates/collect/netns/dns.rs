@@ -2,6 +2,7 @@
 
 use super::{Duration, Instant};
 use crate::probe::tcp;
+use facts::Order as _;
 use facts::container::{Answer, NameServer};
 use facts::link::Outcome;
 use futures_util::future::join_all;
@@ -99,7 +100,7 @@ async fn answer(resolver: &TokioResolver, name: &str) -> Answer {
                 _ => None,
             };
             let mut addrs: Vec<_> = lookup.answers().iter().filter_map(|record| addr(&record.data)).collect();
-            addrs.sort();
+            addrs.order();
             Ok(addrs)
         }
         Ok(Err(error)) => Err(error_text(&error)),

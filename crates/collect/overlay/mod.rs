@@ -13,6 +13,7 @@ mod tables;
 mod vxlan;
 
 use super::{Artifact, Place, Session, apart, files, netlink, netns, why};
+use facts::Order as _;
 use facts::container::Container;
 use facts::network::Network;
 use facts::overlay::{DataPlane, Overlay};
@@ -104,7 +105,7 @@ fn here(networks: &[Network]) -> Vec<Network> {
     let of_swarm = |network: &&Network| network.driver == "overlay" && network.scope == "swarm";
     let mut here: Vec<_> =
         networks.iter().filter(of_swarm).filter(|network| !network.endpoints.is_empty()).cloned().collect();
-    here.sort_by_key(|network| (!network.ingress, !network.encrypted));
+    here.order_by_key(|network| (!network.ingress, !network.encrypted));
     here
 }
 
@@ -259,7 +260,7 @@ impl Paths {
             .map(|known| nodes.values().filter_map(|node| known.balancer(node)).collect());
         let answers_tcp = |addr: Ipv4Addr| answering.as_ref().is_none_or(|some| some.contains(&addr.into()));
         for endpoints in nodes.values_mut() {
-            endpoints.sort_by_key(|endpoint| !answers_tcp(endpoint.addr));
+            endpoints.order_by_key(|endpoint| !answers_tcp(endpoint.addr));
         }
         let not_probed = nodes.len().saturating_sub(most);
         let nodes: Vec<_> = nodes.into_values().take(most).collect();

@@ -1,6 +1,7 @@
 //! The tables of an overlay in the kernel: the VXLAN device, its forwarding entries and its neighbour entries.
 
 use crate::netlink::{dump, link_messages};
+use facts::Order as _;
 use netlink_packet_route::link::{InfoData, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo};
 use netlink_packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourMessage};
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
@@ -58,8 +59,8 @@ pub(super) fn read() -> io::Result<Tables> {
             None => {}
         }
     }
-    unforwarded.sort();
-    endpoints.sort();
+    unforwarded.order();
+    endpoints.order();
     endpoints.dedup();
     Ok(Tables { device, endpoints, unforwarded })
 }

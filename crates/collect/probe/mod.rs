@@ -5,6 +5,7 @@ pub(super) mod tcp;
 
 use super::join::manager::greet;
 use super::{Artifact, Place, Session};
+use facts::Order as _;
 use facts::host::Protocol;
 use facts::join::Greeting;
 use facts::link::{Attempt, Outcome, Peer, Probe};
@@ -108,7 +109,7 @@ async fn probe(
         Probe { peer, attempt, outcome, took_us, burst, answered_by: None }
     });
     let mut probes: Vec<_> = stream::iter(probes).buffer_unordered(AT_ONCE).collect().await;
-    probes.sort_by(|a, b| (&a.peer, a.attempt).cmp(&(&b.peer, b.attempt)));
+    probes.order_by(|a, b| (&a.peer, a.attempt).cmp(&(&b.peer, b.attempt)));
     probes
 }
 

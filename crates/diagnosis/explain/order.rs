@@ -3,6 +3,7 @@
 use super::Answer;
 use super::paste::Paste;
 use catalogue::{Meaning, Place};
+use facts::Order as _;
 use facts::log::Level;
 use model::conditions::Layer;
 use model::{Condition, Severity};
@@ -37,7 +38,7 @@ pub(super) fn ordered(answers: Vec<Answer>) -> Vec<Answer> {
     };
     let ranks: Vec<_> = all.iter().map(rank).collect();
     let mut ranked: Vec<_> = ranks.into_iter().zip(all).collect();
-    ranked.sort_by_key(|(rank, _)| *rank);
+    ranked.order_by_key(|(rank, _)| *rank);
     if let Some(((_, first), others)) = ranked.split_first_mut() {
         others.iter_mut().for_each(|(_, other)| other.answer.follows = first.leads_to(other));
     }
@@ -51,7 +52,7 @@ pub(super) fn sort_meanings(answer: &mut Answer, paste: &Paste) {
     };
     let shown = answer.row.into_iter().flat_map(|row| &row.meanings).map(is_shown);
     let mut ranked: Vec<_> = shown.zip(answer.meanings.drain(..)).collect();
-    ranked.sort_by_key(|(is_shown, _)| !is_shown);
+    ranked.order_by_key(|(is_shown, _)| !is_shown);
     answer.meanings = ranked.into_iter().map(|(_, meaning)| meaning).collect();
 }
 

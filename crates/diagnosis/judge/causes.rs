@@ -1,6 +1,7 @@
 //! Folding: each cause with its consequences.
 
 use super::Cause;
+use facts::Order as _;
 use facts::Timestamp;
 use model::conditions::{Graph, Layer};
 use model::{Finding, Meta, Severity};
@@ -50,10 +51,10 @@ pub(super) fn fold(
     for (at, mut finding) in roots {
         finding.reveal_suspicion();
         let mut consequences = following.remove(&at).unwrap_or_default();
-        consequences.sort_by_cached_key(rank);
+        consequences.order_by_key(rank);
         causes.push((past[at], Cause { finding, consequences }));
     }
-    causes.sort_by_cached_key(|(is_past, Cause { finding, consequences })| {
+    causes.order_by_key(|(is_past, Cause { finding, consequences })| {
         // A cause is as severe as its worst consequence: a warning that stops the engine is an error.
         let severity = consequences.iter().map(|it| it.severity).fold(finding.severity, Ord::max);
         let is_alone = consequences.is_empty();

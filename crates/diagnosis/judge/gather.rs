@@ -1,6 +1,7 @@
 //! Which machines are judged together, who of them speaks for the swarm, and what is odd about the company.
 
 use super::config_drift::{self, Options};
+use facts::Order as _;
 use facts::bundle::{Bundle, Manifest};
 use facts::swarm::Node;
 use facts::swarm::saved_ip;
@@ -114,7 +115,7 @@ impl Profile {
         let interfaces = host.and_then(|host| host.interfaces.get().ok());
         let plain = interfaces.iter().flat_map(|it| it.iter()).filter(|it| it.kind.is_empty());
         let mut macs: Vec<String> = plain.map(|it| it.mac.clone()).filter(|mac| !mac.is_empty()).collect();
-        macs.sort();
+        macs.order();
         let holds = |addr| interfaces.is_some_and(|all| all.iter().any(|interface| interface.holds(addr)));
         let os = host.and_then(|host| host.os.get().ok());
         // An engine that does not answer has saved its address.
@@ -169,7 +170,7 @@ impl Gathered {
         let mut notes = Vec::new();
         let mut places = vec![None; profiles.len()];
         let mut members: Vec<(usize, Profile)> = profiles.into_iter().enumerate().collect();
-        members.sort_by(|(_, one), (_, other)| (&one.host, one.taken).cmp(&(&other.host, other.taken)));
+        members.order_by(|(_, one), (_, other)| (&one.host, one.taken).cmp(&(&other.host, other.taken)));
         once(&mut members, &mut notes);
         for (place, (came, _)) in members.iter().enumerate() {
             if let Some(it) = places.get_mut(*came) {

@@ -10,6 +10,7 @@ use super::map::{PathsTo, paths_from};
 use super::scattered::scattered;
 use super::{Diagnosis, Header, Map, concluded, header, looked};
 use crate::policy::Policy;
+use facts::Order as _;
 use facts::bundle::Manifest;
 use facts::log::Level;
 use facts::{Fact, Gap, Host, Need, NodeName, Snapshot, Source};
@@ -214,7 +215,7 @@ impl<'a, 'p> Judging<'a, 'p> {
         let Judged { hosts: mut seen, speaker, lead, mut outs } = judged;
         let (mut whole, manifest) = speaker?;
         // The host with the best view of the swarm comes first. They ended in no order.
-        seen.sort_by_key(|host| (host.place != lead, host.place));
+        seen.order_by_key(|host| (host.place != lead, host.place));
         let (mut paths, mut places) = (Vec::new(), Vec::new());
         for JudgedFacts { place, host, paths: from_host, unexplained } in seen {
             whole.hosts.push(host);
@@ -305,7 +306,7 @@ impl<'a> Whole<'a> {
     /// The findings of all hosts, one for each subject: the gravest, the most confident, or the subject's own.
     fn united(mut self, hosts: &[NodeName]) -> (Findings<'a>, Duration) {
         // The hosts ended in no order.
-        self.found.sort_by_key(|(place, _)| *place);
+        self.found.order_by_key(|(place, _)| *place);
         let mut reported: BTreeMap<&Subject, (usize, (Severity, Confidence, bool))> = BTreeMap::new();
         for (place, finding) in &self.found {
             let own = hosts.get(*place).is_some_and(|host| finding.subject == Subject::Node(host.clone()));

@@ -4,6 +4,7 @@ use super::Proof;
 use super::period::{Period, after, grouped};
 use super::records::{Records, Witness};
 use super::signs::{Kind, Sign};
+use facts::Order as _;
 use facts::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -262,7 +263,7 @@ fn down(records: &Records<'_>) -> Vec<Absence> {
         let signs = witness.signs.iter().filter(|sign| matches!(sign.kind, Kind::Expired | Kind::Registered));
         changes.extend(signs.map(|sign| (sign.value, sign.kind == Kind::Expired, witness.proof(sign))));
     }
-    changes.sort_by_key(|(.., proof)| proof.at);
+    changes.order_by_key(|(.., proof)| proof.at);
     let mut all = Vec::new();
     let mut open: BTreeMap<&str, Proof> = BTreeMap::new();
     let mut add = |id: &str, proof: Proof, end| {

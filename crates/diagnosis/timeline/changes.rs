@@ -3,6 +3,7 @@
 use super::period::{Period, grouped};
 use super::records::Records;
 use super::{Episode, Kind, Proof};
+use facts::Order as _;
 use facts::service::{Service, Task};
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ pub(super) fn of(records: &Records<'_>) -> Vec<Episode> {
     let mut remembered = Vec::new();
     for service in records.services {
         let mut tasks = by_service.remove(&service.id).unwrap_or_default();
-        tasks.sort_by_key(|task| task.created);
+        tasks.order_by_key(|task| task.created);
         let is_known = |new: &Episode| {
             episodes
                 .iter()

@@ -13,6 +13,7 @@ mod records;
 mod signs;
 mod tasks;
 
+use facts::Order as _;
 use facts::{Fact, Need, Snapshot, Timestamp};
 use period::Period;
 use records::Records;
@@ -179,10 +180,10 @@ impl Timeline {
         episodes.extend(changes::of(&records));
         tasks::add(&mut episodes, &records);
         episodes.retain(|it| it.period().overlaps(Period { start: window.since, end: Some(window.until) }));
-        episodes.sort_by_key(|it| it.start);
+        episodes.order_by_key(|it| it.start);
         let withheld = facts::hidden::withheld_on(snapshots);
         for episode in &mut episodes {
-            episode.evidence.sort_by_key(|proof| proof.at);
+            episode.evidence.order_by_key(|proof| proof.at);
             episode.evidence.truncate(PROOFS);
             let Episode { what, cause, effects, evidence, .. } = episode;
             for text in

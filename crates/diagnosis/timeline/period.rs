@@ -1,5 +1,6 @@
 //! A stretch of time.
 
+use facts::Order as _;
 use facts::{SignedDuration, Timestamp};
 
 /// From a start to an end; it has none while it lasts.
@@ -51,7 +52,7 @@ pub(super) fn grouped<T>(
     gap: i64,
     period: impl Fn(&T) -> Period,
 ) -> Vec<(Period, Vec<T>)> {
-    items.sort_by_key(|item| period(item).start);
+    items.order_by_key(|item| period(item).start);
     let mut groups: Vec<(Period, Vec<T>)> = Vec::new();
     for item in items {
         let own = period(&item);

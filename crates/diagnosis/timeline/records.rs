@@ -3,6 +3,7 @@
 use super::period::Period;
 use super::signs::{self, Kind, Sign};
 use super::{Proof, period};
+use facts::Order as _;
 use facts::events::Event;
 use facts::service::{Service, Task};
 use facts::swarm::Node;
@@ -41,11 +42,11 @@ pub(super) struct Records<'a> {
 impl<'a> Records<'a> {
     pub(super) fn of(snapshots: &[&'a Snapshot]) -> Self {
         let mut newest = snapshots.to_vec();
-        newest.sort_by_key(|snapshot| std::cmp::Reverse(snapshot.taken));
+        newest.order_by_key(|snapshot| std::cmp::Reverse(snapshot.taken));
         let nodes = listed(&newest, |it| &it.nodes);
         let services = listed(&newest, |it| &it.services);
         let mut hosts: Vec<&Host> = newest.iter().flat_map(|snapshot| &snapshot.hosts).collect();
-        hosts.sort_by_key(|host| (&host.name, host.own_id()));
+        hosts.order_by_key(|host| (&host.name, host.own_id()));
         hosts.dedup_by_key(|host| (host.name.clone(), host.own_id()));
         let names = names(&hosts, nodes, services);
         let witnesses: Vec<_> =
@@ -60,7 +61,7 @@ impl<'a> Records<'a> {
                 events.push(Event { at: corrected(event.at, ahead), ..event.clone() });
             }
         }
-        events.sort_by(|one, other| {
+        events.order_by(|one, other| {
             (one.at, &one.id, &one.changes).cmp(&(other.at, &other.id, &other.changes))
         });
         events.dedup();
@@ -126,11 +127,11 @@ impl<'a> Witness<'a> {
     fn of(host: &'a Host, ahead_ms: Option<i64>, names: &BTreeMap<String, String>) -> Self {
         let log = host.log.get().ok().map(|log| &log.value);
         let mut signs = log.map(|log| signs::of(log, |at| corrected(at, ahead_ms))).unwrap_or_default();
-        signs.sort_by_key(|sign| sign.at);
+        signs.order_by_key(|sign| sign.at);
         let lines =
             log.iter().flat_map(|log| &log.lines).filter(|line| line.program == facts::log::Program::Engine);
         let mut written: Vec<_> = lines.filter_map(|line| Some(corrected(line.at?, ahead_ms))).collect();
-        written.sort_unstable();
+        written.order();
         let name = host.own_id().and_then(|id| names.get(id.as_str()).cloned());
         Self { host, name: name.unwrap_or_else(|| host.name.to_string()), ahead_ms, signs, written }
     }
@@ -190,7 +191,7 @@ fn clocks(hosts: &[&Host]) -> Vec<Option<i64>> {
         |host: &&&Host| host.clocks.get().map_or(0, |all| all.iter().filter_map(|it| it.ahead_ms).count());
     let ahead = hosts.iter().max_by_key(known).map(measured_by).unwrap_or_default();
     let mut sorted: Vec<i64> = ahead.iter().flatten().copied().collect();
-    sorted.sort_unstable();
+    sorted.order();
     let median = sorted.get(sorted.len().saturating_sub(1) / 2).copied().unwrap_or(0);
     let skew =
         |ahead: i64| Some(ahead.saturating_sub(median)).filter(|it| it.saturating_abs() >= SKEW).unwrap_or(0);

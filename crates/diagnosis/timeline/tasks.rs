@@ -5,6 +5,7 @@ use super::records::Records;
 use super::signs::Kind as Sign;
 use super::{Episode, Kind, Proof};
 use catalogue::{Kind as Error, shows};
+use facts::Order as _;
 use facts::TaskState;
 use facts::service::Task;
 use std::collections::{BTreeMap, BTreeSet};
@@ -87,7 +88,7 @@ fn successors<'a>(records: &Records<'a>) -> Vec<(&'a Task, &'a Task)> {
     // A global service has a slot on each node.
     let slot = |task: &'a Task| (&task.service, task.slot, task.node.as_ref().filter(|_| task.slot == 0));
     let mut tasks: Vec<&Task> = records.tasks.iter().collect();
-    tasks.sort_by_key(|task| (slot(task), task.created));
+    tasks.order_by_key(|task| (slot(task), task.created));
     tasks
         .iter()
         .zip(tasks.iter().skip(1))
@@ -160,7 +161,7 @@ fn failures(records: &Records<'_>) -> Vec<Failure> {
             error: task.error.clone(),
         });
     }
-    all.sort_by_key(|failure| failure.proof.at);
+    all.order_by_key(|failure| failure.proof.at);
     all
 }
 

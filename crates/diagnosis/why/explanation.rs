@@ -2,6 +2,7 @@
 
 use crate::judge::{Cause, Diagnosis};
 use crate::why::{Answer, Hop, Question, Sent, State};
+use facts::Order as _;
 use facts::{NodeName, Snapshot};
 use model::conditions::Graph;
 use model::{Finding, View};
@@ -85,7 +86,7 @@ pub fn explain(
         related.contains(&cause.finding) || cause.consequences.iter().any(|it| related.contains(it))
     };
     causes.extend(diagnosis.findings.iter().filter(is_related).cloned());
-    causes.sort_by_key(|cause| std::cmp::Reverse(cause.finding.severity));
+    causes.order_by_key(|cause| std::cmp::Reverse(cause.finding.severity));
     // A URL is repeated without its password.
     let subject = match question {
         Question::Url(url) if subject.contains('@') => &url.to_string(),

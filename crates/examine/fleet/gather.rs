@@ -11,6 +11,7 @@ use super::swarm::{Job, Service};
 use crate::request::Asked;
 use bundle::Writer;
 use diagnosis::judge::Member;
+use facts::Order as _;
 use facts::bundle::Bundle;
 use facts::{NodeName, Snapshot, Why};
 use futures_util::future::{FutureExt as _, LocalBoxFuture};
@@ -151,7 +152,7 @@ pub async fn gather(
     if let Some(writer) = writer {
         writer.end()?;
     }
-    failed.sort_by(|(one, ..), (other, ..)| one.name.cmp(&other.name));
+    failed.order_by(|(one, ..), (other, ..)| one.name.cmp(&other.name));
     for (target, origin, why) in failed {
         gathered.missing.push(Missing { node: Some(plan.name(&target)), origin, why });
     }

@@ -1,6 +1,7 @@
 //! `GET /networks`, and the verbose inspection of some of them.
 
 use super::{Stored, or_default};
+use crate::Order as _;
 use crate::bundle::member;
 use crate::network::{EndpointRecord, MeshPort, Network, Peer, VirtualServer};
 use crate::{Fact, NetworkId};
@@ -103,7 +104,7 @@ pub(crate) fn networks(list: Stored<'_>) -> Fact<Vec<Network>> {
     list.json().map(|answers: Vec<Answer>| {
         let mut networks: Vec<_> =
             answers.into_iter().map(|answer| network(inspected(list, answer))).collect();
-        networks.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
+        networks.order_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
         networks
     })
 }
@@ -130,11 +131,11 @@ fn network(answer: Answer) -> Network {
             _ => e.name,
         })
         .collect();
-    endpoints.sort();
+    endpoints.order();
     let peer = |p: PeerAnswer| Some(Peer { addr: p.ip.parse().ok()?, name: p.name });
     let peers = answer.peers.map(|peers| {
         let mut peers: Vec<_> = peers.into_iter().filter_map(peer).collect();
-        peers.sort_by_key(|peer| peer.addr);
+        peers.order_by_key(|peer| peer.addr);
         peers
     });
     // The default name is made of the id (libnetwork `drivers/bridge/bridge.go`).
@@ -179,7 +180,7 @@ fn network(answer: Answer) -> Network {
 
 fn virtual_server(service: &str, answer: &ServiceAnswer) -> Option<VirtualServer> {
     let mut tasks: Vec<_> = answer.tasks.iter().filter_map(|task| task.addr.parse().ok()).collect();
-    tasks.sort();
+    tasks.order();
     Some(VirtualServer {
         service: service.to_owned(),
         vip: answer.vip.parse().ok()?,
@@ -201,7 +202,7 @@ fn endpoint_records(services: &BTreeMap<String, ServiceAnswer>) -> Vec<EndpointR
         answer.tasks.iter().filter_map(|task| record(service, task)).collect::<Vec<_>>()
     };
     let mut records: Vec<_> = services.iter().flat_map(of_service).collect();
-    records.sort();
+    records.order();
     records
 }
 
@@ -212,7 +213,7 @@ fn mesh_ports(service: &str, ports: &[String]) -> Vec<MeshPort> {
         Some(MeshPort { service: service.to_owned(), published, target })
     };
     let mut ports: Vec<_> = ports.iter().filter_map(port).collect();
-    ports.sort();
+    ports.order();
     ports
 }
 

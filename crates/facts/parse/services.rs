@@ -2,6 +2,7 @@
 
 use super::or_default;
 use super::spec_parts::Digested;
+use crate::Order as _;
 use crate::hidden::{Hidden, ValueFlaw, password_in};
 use crate::host::Protocol;
 use crate::service::{
@@ -479,7 +480,7 @@ struct Port {
 
 pub(crate) fn services(answers: Vec<ServiceAnswer>) -> Vec<Service> {
     let mut services: Vec<_> = answers.into_iter().map(service).collect();
-    services.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
+    services.order_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
     services
 }
 

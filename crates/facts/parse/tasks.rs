@@ -2,6 +2,7 @@
 
 use super::or_default;
 use super::services::{bare, digest, stamp};
+use crate::Order as _;
 use crate::service::{Task, TaskAttachment};
 use crate::words::{Words, embedded};
 use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId, TaskState};
@@ -145,6 +146,6 @@ pub(crate) fn tasks(answers: Vec<TaskAnswer>) -> Vec<Task> {
         }
     };
     let mut tasks: Vec<_> = answers.into_iter().map(one).collect();
-    tasks.sort_by(|a, b| a.id.cmp(&b.id));
+    tasks.order_by(|a, b| a.id.cmp(&b.id));
     tasks
 }

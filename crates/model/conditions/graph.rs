@@ -2,6 +2,7 @@
 
 use super::{Condition, edges};
 use crate::{Finding, Flow, Meta, Severity, Str, Subject};
+use facts::Order as _;
 use facts::host::Protocol;
 use facts::swarm::GOSSIP_PORT;
 use facts::{NodeName, SignedDuration, Timestamp};
@@ -55,7 +56,7 @@ impl<'a> Graph<'a> {
                 }
             }
         }
-        causes.sort_unstable();
+        causes.order();
         let of_needed = |needed| (0..self.found.len()).filter(move |at| self.found[*at].stops(needed));
         // One that needs nothing further comes first: services may need each other in a ring.
         let needed = effect.needs.iter().flat_map(of_needed).min_by_key(|at| self.found[*at].needs.is_some());

@@ -4,6 +4,7 @@ use super::regressions::{Condition, REGRESSIONS, Regression};
 use crate::networks::gateway_bridge::GATEWAY;
 use crate::{Evidence, Findings, Judged, Remedy, Subject, Target};
 use catalogue::engine_version::EngineVersion;
+use facts::Order as _;
 use facts::engine::Info;
 use facts::host::Protocol;
 use facts::swarm::{LocalState, Node, NodeState};
@@ -156,7 +157,7 @@ fn applies(row: &Regression, host: &Host, info: &Info, snapshot: &Snapshot) -> R
             let networks = host.networks.get()?;
             let overlays = networks.iter().filter(|network| network.driver == "overlay");
             let mut subnets: Vec<&String> = overlays.flat_map(|network| &network.subnets).collect();
-            subnets.sort();
+            subnets.order();
             subnets.windows(2).any(|pair| pair.first() == pair.last())
         }
         Condition::SeveralManagers => info.swarm.control_available && info.swarm.managers.len() > 1,

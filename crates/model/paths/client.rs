@@ -3,6 +3,7 @@
 use crate::networks::network_names::network_name;
 use crate::tasks::task_slots::seconds_since;
 use crate::{Evidence, Target, View};
+use facts::Order as _;
 use facts::connection::{
     Client, Dependency, FAILED_WITHIN, Line, Origin, add_failures, of_settings, sockets,
 };
@@ -141,7 +142,7 @@ pub fn callers<'a>(view: &View<'a>, mut unseen: impl FnMut(&NodeName, Gap)) -> V
         }
     }
     // A look from inside shows more than the output alone.
-    callers.sort_by_key(|caller| caller.container.is_none());
+    callers.order_by_key(|caller| caller.container.is_none());
     let mut examined = BTreeSet::new();
     callers.retain(|caller| examined.insert(caller.name) || caller.container.is_some());
     if let Ok(services) = view.snapshot.services.get() {

@@ -4,6 +4,7 @@ use super::retried;
 use crate::engine::data_root::root;
 use crate::remedy::shell_quote;
 use crate::{Remedy, Step, Target, View};
+use facts::Order as _;
 use facts::{Host, NodeId, NodeName};
 use std::net::{IpAddr, SocketAddr};
 
@@ -53,7 +54,7 @@ pub fn join_target(node: &NodeName, view: &View<'_>) -> Option<SocketAddr> {
             .filter(|manager| manager.leader || manager.reachable)
             .filter_map(|manager| Some((!manager.leader, manager.addr?)))
             .collect();
-        managers.sort_unstable();
+        managers.order();
         managers.first().map(|(_, addr)| *addr)
     });
     let known = || {

@@ -3,6 +3,7 @@
 use super::missing_image::is_missing_image;
 use crate::View;
 use catalogue::{Kind, shows};
+use facts::Order as _;
 use facts::service::{Service, Task};
 use facts::swarm::NodeState;
 use facts::{NodeId, NodeName, TaskState, Timestamp};
@@ -43,7 +44,7 @@ fn all_slots<'a>(service: &Service, view: &View<'a>) -> Vec<Slot<'a>> {
     }
     let mut slots: Vec<Slot<'_>> = slots.into_values().map(|tasks| Slot { tasks }).collect();
     for slot in &mut slots {
-        slot.tasks.sort_by(|a, b| (b.created, &b.id).cmp(&(a.created, &a.id)));
+        slot.tasks.order_by(|a, b| (b.created, &b.id).cmp(&(a.created, &a.id)));
     }
     slots
 }

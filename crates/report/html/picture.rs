@@ -3,6 +3,7 @@
 use super::layout::{Layout, Point};
 use diagnosis::judge::{Diagnosis, Link, Map, Role, Spot};
 use diagnosis::matrix::{Layer, State};
+use facts::Order as _;
 use model::{Severity, Subject};
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -166,7 +167,7 @@ impl<'a> Picture<'a> {
         }
         // Broken links are drawn last, on top of the others.
         let mut links: Vec<_> = links.iter().collect();
-        links.sort_by_key(|(_, health)| **health);
+        links.order_by_key(|(_, health)| **health);
         let mut broken = 0;
         for ((from, to), health) in links {
             let unhealthy = *health > Health::Healthy;

@@ -6,6 +6,7 @@ use crate::page_of;
 use crate::{evidence, grouping};
 use diagnosis::judge::{Cause, Diagnosis, Ignored, Status, Verdict};
 use diagnosis::matrix::{Layer, State};
+use facts::Order as _;
 use facts::Timestamp;
 use model::{Evidence, Finding, Remedy, Step};
 use std::collections::{BTreeMap, BTreeSet};
@@ -278,7 +279,7 @@ fn incomplete(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         return Ok(());
     }
     let mut reasons: Vec<_> = reasons.into_iter().collect();
-    reasons.sort_by_key(|(_, (_, checks))| std::cmp::Reverse(checks.len()));
+    reasons.order_by_key(|(_, (_, checks))| std::cmp::Reverse(checks.len()));
     writeln!(out, "<section>\n<h2>{} incomplete</h2>", count(diagnosis.open().count(), "check"))?;
     for (reason, (origins, checks)) in reasons {
         let origins: Vec<&str> = origins.into_iter().collect();

@@ -3,6 +3,7 @@
 use super::kinds::Kinds;
 use super::syslog::{self, Outer};
 use super::{Reading, logrus, read, select};
+use crate::Order as _;
 use crate::parse::lossy;
 use jiff::Timestamp;
 use memchr::memmem;
@@ -70,7 +71,7 @@ impl Folder {
     /// Adds what is left of the lines, in their order.
     pub fn finish(mut self, into: &mut Vec<u8>) {
         self.series.into_iter().for_each(|series| series.end(&mut self.kept));
-        self.kept.sort_unstable_by_key(|(at, _)| *at);
+        self.kept.order_by_key(|(at, _)| *at);
         self.kept.iter().for_each(|(_, line)| select::add(line, into));
     }
 

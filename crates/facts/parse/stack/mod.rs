@@ -14,6 +14,7 @@ mod withhold;
 mod yaml;
 
 use super::{Stored, source};
+use crate::Order as _;
 use crate::engine::Fault;
 use crate::stack::{
     At, Compose, Kind, MOUNTED_FILES, MountedFile, OVERRIDES, Refused, SURROUNDINGS, Stack, StackResource,
@@ -113,7 +114,7 @@ fn stored<'a>(Stored { bundle, need, .. }: Stored<'a>, folder: &str) -> Vec<Seen
             Some(Seen { value: bundle.artifacts.get(&entry.artifact)?.as_slice(), source: source(entry) })
         })
         .collect();
-    all.sort_by(|a, b| a.source.artifact.cmp(&b.source.artifact));
+    all.order_by(|a, b| a.source.artifact.cmp(&b.source.artifact));
     all
 }
 
@@ -123,7 +124,7 @@ fn files(file: Stored<'_>) -> Vec<Seen<MountedFile>> {
         Seen { value: MountedFile { path: source.origin.clone(), text }, source }
     };
     let mut files: Vec<_> = stored(file, MOUNTED_FILES).into_iter().map(mounted).collect();
-    files.sort_by(|a, b| a.path.cmp(&b.path));
+    files.order_by(|a, b| a.path.cmp(&b.path));
     files
 }
 
@@ -210,7 +211,7 @@ pub fn compose_files(texts: &[&str], variables: &BTreeMap<String, Option<String>
         judged.refused_before.extend(own.refused_before);
         merge::merge(&mut root, later);
     }
-    met.sort_by(|a, b| (&a.name, a.line).cmp(&(&b.name, b.line)));
+    met.order_by(|a, b| (&a.name, a.line).cmp(&(&b.name, b.line)));
     met.dedup();
     let version = root.get("version");
     let services = root.get("services").ok_or_else(|| Fault {
@@ -245,7 +246,7 @@ pub fn compose_files(texts: &[&str], variables: &BTreeMap<String, Option<String>
             judged.faults.push(fault);
         }
     }
-    judged.faults.sort_by_key(|fault| fault.line);
+    judged.faults.order_by_key(|fault| fault.line);
     Ok(Compose {
         version: version.and_then(|v| Some(At { line: v.line, value: v.text()?.to_owned() })),
         version_is_number: version.is_some_and(Yaml::is_number),
