@@ -3,6 +3,7 @@ use facts::container::{Container, NameServer, Netns};
 use facts::log::{Line, Log, Program};
 use facts::network::Network;
 use facts::{Host, Seen, Timestamp};
+use model::freshness;
 use model::phrase::joined;
 use model::remedy::shell_quote;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Target, View};
@@ -37,8 +38,6 @@ check! {
     for each Host: run
 }
 
-/// Failures older than this do not count, in seconds.
-const WINDOW_SECONDS: i64 = 600;
 /// The last failure must not be older than this, in seconds.
 const FRESH_SECONDS: i64 = 180;
 /// How many failures count as a fault of the server.
@@ -134,7 +133,7 @@ fn unanswered_probes(host: &Host, out: &mut Findings<'_>) -> Judged {
 
 /// The embedded DNS server drops questions of a container while too many of them wait for the upstream servers.
 fn drops_questions(host: &Host, log: &Seen<Log>, now: Timestamp, out: &mut Findings<'_>) -> Judged {
-    let engine = log.within(now, WINDOW_SECONDS).filter(|line| line.program == Program::Engine);
+    let engine = log.within(now, freshness::RECENT.as_secs()).filter(|line| line.program == Program::Engine);
     let dropped: Vec<(&Line, Found)> =
         engine.filter_map(|line| Some((line, sign(Kind::QueriesDropped, &line.message)?))).collect();
     let Some((last, waiting)) = dropped.last().filter(|(last, _)| last.age(now) <= FRESH_SECONDS) else {
@@ -251,7 +250,7 @@ fn remedy(host: &Host, servers: &[IpAddr], fallback: bool) -> Remedy {
 /// The failed questions for external names, by server.
 fn failures(log: &Seen<Log>, now: Timestamp) -> BTreeMap<IpAddr, Failures<'_>> {
     let mut servers: BTreeMap<IpAddr, Failures<'_>> = BTreeMap::new();
-    for line in log.within(now, WINDOW_SECONDS).filter(|line| line.program == Program::Engine) {
+    for line in log.within(now, freshness::RECENT.as_secs()).filter(|line| line.program == Program::Engine) {
         let counts = |(server, name): &(IpAddr, String)| *server == EMBEDDED || is_external(name);
         let Some((server, name)) = question(line).filter(counts) else { continue };
         let error = line.fields.get("error").map_or("no answer", |error| reason(error)).to_owned();

@@ -4,10 +4,11 @@ use catalogue::{Kind, shows};
 use facts::Host;
 use facts::log::Line;
 use model::KnownRemedy as _;
+use model::freshness;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Step, Subject, View};
 
 /// The age in minutes up to which a log line counts: an engine that starts its containerd cannot reach it for a moment.
-const RECENT: i64 = 5;
+const RECENT: i64 = freshness::PERIODIC.as_mins();
 
 check! {
     /// The containerd of the engine is stopped or not running, while dockerd runs.

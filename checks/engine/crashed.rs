@@ -8,6 +8,7 @@ use facts::{Host, SignedDuration};
 use model::KnownRemedy as _;
 use model::engine::copied_log::is_copy;
 use model::engine::regressions::fixed_panic;
+use model::freshness;
 use model::members::state_files::is_exhaustion;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, View};
 
@@ -34,8 +35,6 @@ check! {
     for each Host: run
 }
 
-/// The age up to which a crash is reported.
-const RECENT: SignedDuration = SignedDuration::from_hours(24);
 /// The time within which systemd logs the end of a process that crashed.
 const BESIDE: SignedDuration = SignedDuration::from_secs(30);
 
@@ -49,7 +48,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         _ => {}
     }
     let now = log.now(view.snapshot.taken);
-    let recent = |line: &&Line| line.at.is_some_and(|at| now.duration_since(at) <= RECENT);
+    let recent = |line: &&Line| line.at.is_some_and(|at| now.duration_since(at) <= freshness::DAMAGE);
     // Only what the service manager saw to end unexpectedly counts: whoever stops and starts an engine by hand knows it.
     let is_unexpected =
         |line: &&Line| line.program == Program::Systemd && shows(Kind::UnexpectedExit, &line.message);

@@ -2,10 +2,8 @@ use facts::engine::{EngineProcess, Process};
 use facts::join_progress::since_start;
 use facts::log::{Line, Program};
 use facts::{Host, Seen};
+use model::freshness;
 use model::{Evidence, Findings, Judged, Severity, View};
-
-/// The age in minutes up to which a log line counts.
-const RECENT: i64 = 10;
 
 check! {
     /// dockerd reached its limit of open files or processes, or is close to it.
@@ -32,8 +30,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let engine = host.engine.get()?;
     let Some(process) = engine.running() else { return Ok(()) };
     let log = host.log.get()?;
-    let recent =
-        |line: &&Line| line.at.is_some_and(|at| view.snapshot.taken.duration_since(at).as_mins() < RECENT);
+    let recent = |line: &&Line| {
+        line.at
+            .is_some_and(|at| view.snapshot.taken.duration_since(at).as_mins() < freshness::RECENT.as_mins())
+    };
     let contains = |line: &Line, words: &str| line.message.contains(words) || line.error().contains(words);
     let of_engine = |line: &&Line| line.program == Program::Engine;
     let lines = || since_start(log).iter().rev().filter(of_engine).filter(recent);

@@ -2,6 +2,7 @@ use super::exit_reason::{is_ready, is_stop_signal};
 use facts::engine::{EngineProcess, Process};
 use facts::log::{Line, Program};
 use facts::{Host, Seen, SignedDuration};
+use model::freshness;
 use model::{Evidence, Findings, Judged, Remedy, Severity, View};
 
 check! {
@@ -27,8 +28,6 @@ check! {
     for each Host: run
 }
 
-/// The age up to which the start of a second engine is reported.
-const RECENT: SignedDuration = SignedDuration::from_hours(24);
 /// For how long after the start of a dockerd the one that it replaces may still log.
 const REPLACED: SignedDuration = SignedDuration::from_secs(10);
 
@@ -47,7 +46,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         .lines
         .iter()
         .filter(|line| line.program == Program::Engine)
-        .filter(|line| line.at.is_some_and(|at| view.snapshot.taken.duration_since(at) <= RECENT))
+        .filter(|line| line.at.is_some_and(|at| view.snapshot.taken.duration_since(at) <= freshness::DAMAGE))
         .collect();
     let own = |line: &Line| line.pid == Some(running.pid);
     let own_start = lines.iter().rfind(|line| own(line) && line.is_engine_start()).and_then(|line| line.at);

@@ -1,6 +1,7 @@
 use catalogue::{Kind, shows, sign};
+use facts::Host;
 use facts::log::{Line, Program};
-use facts::{Host, SignedDuration};
+use model::freshness;
 use model::phrase::counted;
 use model::{Confidence, Evidence, Findings, Judged, View};
 
@@ -27,13 +28,10 @@ check! {
     for each Host: run
 }
 
-/// The age up to which a denial is reported.
-const RECENT: SignedDuration = SignedDuration::from_hours(1);
-
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
-    let recent = |line: &&Line| line.at.is_some_and(|at| now.duration_since(at) <= RECENT);
+    let recent = |line: &&Line| line.at.is_some_and(|at| now.duration_since(at) <= freshness::EVENT);
     let of = |program| log.lines.iter().filter(move |line| line.program == program).filter(recent);
     let denials: Vec<&Line> =
         of(Program::Kernel).filter(|line| shows(Kind::SignalDenied, &line.message)).collect();

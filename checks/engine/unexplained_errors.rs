@@ -6,6 +6,7 @@ use facts::link::{Attempt, Outcome, Probe};
 use facts::log::{Level, Line, Log, Program};
 use facts::{Host, Need, Seen, SignedDuration, Timestamp};
 use model::conditions::Layer;
+use model::freshness;
 use model::phrase::{counted, second};
 use model::{Condition, Evidence, Finding, Findings, Judged, Severity, Subject, View};
 use std::collections::BTreeMap;
@@ -40,8 +41,6 @@ const OFTEN: u32 = 3;
 const OFTEN_WITHIN: SignedDuration = SignedDuration::from_mins(30);
 /// How long a line has to be repeated: a race while services and networks change is over sooner.
 const LASTING: SignedDuration = SignedDuration::from_secs(60);
-/// The age up to which a repeated error is a present failure.
-const RECENT: SignedDuration = SignedDuration::from_mins(10);
 /// How long after its last line an error is over that repeats while its cause lasts, as a connection is tried and a rejected
 /// task replaced every few seconds, or that was not repeated: engines log races while services and networks change.
 const OVER: SignedDuration = SignedDuration::from_secs(60);
@@ -218,7 +217,7 @@ fn report(
     let summary = format!("dockerd logged {kinds} that no check explains ({count}): {}", worst.last.text());
     let present = groups.iter().any(|group| {
         let age = group.last.at.map(|at| view.snapshot.taken.duration_since(at));
-        let recent = age.is_some_and(|age| age <= RECENT);
+        let recent = age.is_some_and(|age| age <= freshness::RECENT);
         recent && (group.fatal || group.lasts())
     });
     let finding = out.report(host, summary, Evidence::log(log, worst.last));

@@ -6,23 +6,22 @@ use crate::built_in;
 use catalogue::KnownErrors;
 use facts::log::{Level, Log, Program};
 use facts::{Host, Need, Seen};
+use model::freshness;
 use model::{Confidence, Evidence, Finding, Findings, Severity, Target};
 use std::collections::BTreeMap;
-
-/// The age in seconds, at the end of the log, up to which a line counts.
-const RECENT: i64 = 600;
 
 /// Reports the last line for each such check.
 pub(super) fn report(host: &Host, log: &Seen<Log>, found: &[Finding], out: &mut Findings<'_>) {
     let Some(end) = log.ends else { return };
     let errors =
         log.lines.iter().filter(|line| line.program == Program::Engine && line.level >= Level::Error);
-    let judged = errors.filter(|line| line.age(end) <= RECENT).filter_map(|line| {
-        match known_line(line, KnownErrors::BUILT_IN)? {
-            Known::JudgedBy(check) => Some((check, line)),
-            _ => None,
-        }
-    });
+    let judged =
+        errors.filter(|line| line.age(end) <= freshness::RECENT.as_secs()).filter_map(
+            |line| match known_line(line, KnownErrors::BUILT_IN)? {
+                Known::JudgedBy(check) => Some((check, line)),
+                _ => None,
+            },
+        );
     for (check, line) in judged.collect::<BTreeMap<_, _>>() {
         let Some(meta) = built_in().map(|it| &it.meta).find(|meta| meta.id == check) else { continue };
         let evidence = Evidence::log(log, line);

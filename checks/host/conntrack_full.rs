@@ -1,10 +1,8 @@
 use super::kernel_log::recent_kernel;
 use facts::Host;
 use facts::log::Line;
+use model::freshness;
 use model::{Evidence, Findings, Judged, View};
-
-/// How long a kernel log line counts as current, in minutes.
-const RECENT_MINUTES: i64 = 10;
 
 check! {
     /// The connection tracking table of the kernel (conntrack) is full, and packets of new connections are dropped.
@@ -42,7 +40,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         .find(|(_, count, limit)| is_full(*count, *limit));
     let log = host.log.get();
     let drops = |line: &&Line| line.message.contains("table full, dropping packet");
-    let logged = log.as_ref().ok().and_then(|log| recent_kernel(log, view, RECENT_MINUTES).find(drops));
+    let logged =
+        log.as_ref().ok().and_then(|log| recent_kernel(log, view, freshness::RECENT.as_mins()).find(drops));
     let used = match (count, limit) {
         (Some(count), Some(limit)) => format!("{count} of {limit} entries used"),
         _ => "size unknown".to_owned(),

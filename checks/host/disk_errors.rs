@@ -2,6 +2,7 @@ use super::kernel_log::recent_kernel;
 use catalogue::{Kind, shows};
 use facts::Host;
 use facts::log::Line;
+use model::freshness;
 use model::{Condition, Confidence, Evidence, Findings, Judged, Remedy, Severity, View};
 
 check! {
@@ -30,14 +31,11 @@ check! {
     for each Host: run
 }
 
-/// How long a kernel log line counts as current, in minutes.
-const RECENT_MINUTES: i64 = 24 * 60;
-
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let failed = |line: &&Line| shows(Kind::DiskError, &line.message);
-    let errors: Vec<_> = recent_kernel(log, view, RECENT_MINUTES).filter(failed).collect();
-    let hung: Vec<_> = recent_kernel(log, view, RECENT_MINUTES)
+    let errors: Vec<_> = recent_kernel(log, view, freshness::DAMAGE.as_mins()).filter(failed).collect();
+    let hung: Vec<_> = recent_kernel(log, view, freshness::DAMAGE.as_mins())
         .filter(|line| line.message.contains("blocked for more than"))
         .collect();
     let device = |line: &Line| -> Option<String> {

@@ -1,7 +1,8 @@
 use catalogue::{Kind, shows};
 use facts::host::{ContainerLog, Disk};
 use facts::log::{Level, Line, Log, Program};
-use facts::{Gap, Host, SignedDuration};
+use facts::{Gap, Host};
+use model::freshness;
 use model::remedy::shell_quote;
 use model::{Condition, Evidence, Findings, Judged, Remedy, Severity, Target, Thresholds, View};
 use std::collections::BTreeSet;
@@ -121,13 +122,12 @@ fn remedy(host: &Host, folder: &str, read_only: bool) -> Remedy {
 
 /// How often a failed write has to be logged where the file system itself is not visible, and how old the last may be.
 const OFTEN: u32 = 2;
-const PRESENT: SignedDuration = SignedDuration::from_mins(10);
 
 /// A file system that is not visible, as that of a host whose log was copied: what the running engine could not write there.
 fn by_log(host: &Host, gap: Gap, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
-    let is_present = |line: &&Line| line.at.is_none_or(|at| now.duration_since(at) <= PRESENT);
+    let is_present = |line: &&Line| line.at.is_none_or(|at| now.duration_since(at) <= freshness::RECENT);
     // The error with which dockerd exits is judged by `engine/unreachable`; it has another level.
     let by_engine = |line: &&Line| line.program == Program::Engine && line.level == Level::Error;
     let lines = log.lines.iter().filter(by_engine).filter(is_present);

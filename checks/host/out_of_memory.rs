@@ -1,6 +1,7 @@
 use super::kernel_log::recent_kernel;
 use facts::Host;
 use facts::log::Line;
+use model::freshness;
 use model::phrase::joined;
 use model::{Evidence, Findings, Judged, Severity, View};
 use std::collections::BTreeMap;
@@ -28,9 +29,6 @@ check! {
     for each Host: run
 }
 
-/// How long a kernel log line counts as current, in minutes.
-const RECENT_MINUTES: i64 = 60;
-
 /// A process that was killed.
 struct Killed<'a> {
     pid: &'a str,
@@ -57,8 +55,9 @@ impl<'a> Killed<'a> {
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
-    let kills: Vec<(&Line, Killed<'_>)> =
-        recent_kernel(log, view, RECENT_MINUTES).filter_map(|line| Some((line, Killed::of(line)?))).collect();
+    let kills: Vec<(&Line, Killed<'_>)> = recent_kernel(log, view, freshness::EVENT.as_mins())
+        .filter_map(|line| Some((line, Killed::of(line)?)))
+        .collect();
     for (engine, by_limit) in [(true, false), (false, false), (false, true)] {
         let of_kind =
             |killed: &Killed<'_>| killed.is_engine() == engine && (engine || killed.by_limit == by_limit);

@@ -4,6 +4,7 @@ use catalogue::{Kind, first_sign, shows};
 use facts::Host;
 use facts::join_progress::since_start;
 use facts::log::{Line, Program};
+use model::freshness;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, View};
 use std::collections::BTreeMap;
 
@@ -31,7 +32,7 @@ check! {
 }
 
 /// How long a line counts, in seconds. dockerd does not try again until the service changes.
-const WINDOW_SECONDS: i64 = 3600;
+const WINDOW_SECONDS: i64 = freshness::EVENT.as_secs();
 
 /// What does not work without the rule.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

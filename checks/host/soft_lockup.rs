@@ -2,6 +2,7 @@ use super::kernel_log::recent_kernel;
 use catalogue::{Kind, shows};
 use facts::Host;
 use facts::log::Line;
+use model::freshness;
 use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
@@ -26,13 +27,10 @@ check! {
     for each Host: run
 }
 
-/// How long a kernel log line counts as current, in minutes.
-const RECENT_MINUTES: i64 = 60;
-
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let stuck = |line: &&Line| shows(Kind::CpuStuck, &line.message);
-    let lines: Vec<&Line> = recent_kernel(log, view, RECENT_MINUTES).filter(stuck).collect();
+    let lines: Vec<&Line> = recent_kernel(log, view, freshness::EVENT.as_mins()).filter(stuck).collect();
     let [last, others @ ..] = lines.as_slice() else { return Ok(()) };
     if others.is_empty() {
         return Ok(());

@@ -1,6 +1,7 @@
 use super::kernel_log::recent_kernel;
 use facts::log::Line;
 use facts::{Host, SignedDuration};
+use model::freshness;
 use model::{Evidence, Findings, Judged, View};
 
 check! {
@@ -24,20 +25,16 @@ check! {
     for each Host: run
 }
 
-/// The kernel repeats the line every ten seconds.
-const PRESENT: SignedDuration = SignedDuration::from_secs(60);
 const LASTING: SignedDuration = SignedDuration::from_secs(60);
-/// How far back the lines are counted, in minutes.
-const MINUTES: i64 = 60;
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let waits = |line: &&Line| line.message.contains("unregister_netdevice: waiting for ");
-    let lines: Vec<&Line> = recent_kernel(log, view, MINUTES).filter(waits).collect();
+    let lines: Vec<&Line> = recent_kernel(log, view, freshness::EVENT.as_mins()).filter(waits).collect();
     let (Some(last), Some(first)) = (lines.first(), lines.last()) else { return Ok(()) };
     let Some((until, since)) = last.at.zip(first.at) else { return Ok(()) };
     let lasts = until.duration_since(since);
-    if log.now(view.snapshot.taken).duration_since(until) > PRESENT || lasts < LASTING {
+    if log.now(view.snapshot.taken).duration_since(until) > freshness::CONTINUOUS || lasts < LASTING {
         return Ok(());
     }
     let node = &host.name;

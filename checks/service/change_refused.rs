@@ -2,6 +2,7 @@ use catalogue::Place;
 use facts::Host;
 use facts::log::{Program, split_at_part};
 use model::KnownRemedy as _;
+use model::freshness;
 use model::members::refused_requests::{refused_requests, within_minutes};
 use model::{Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeSet;
@@ -26,8 +27,6 @@ check! {
     for each Host: run
 }
 
-/// The age in minutes up to which a refusal is reported.
-const RECENT: i64 = 60;
 /// What the docker command writes before the answer of the engine.
 const ANSWER: &str = "Error response from daemon: ";
 
@@ -42,7 +41,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let mut seen = BTreeSet::new();
     for (line, at, reason) in refused.chain(answers) {
         let Some(error) = view.errors.find(Place::Deployment, reason) else { continue };
-        if !within_minutes(at, now, RECENT) || !seen.insert(&error.row.id) {
+        if !within_minutes(at, now, freshness::EVENT.as_mins()) || !seen.insert(&error.row.id) {
             continue;
         }
         let summary = format!("the managers refuse a deployment: {}", error.cause());

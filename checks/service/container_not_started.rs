@@ -3,6 +3,7 @@ use catalogue::{Found, Kind, Place, first_sign};
 use facts::Host;
 use facts::log::Line;
 use facts::service::Service;
+use model::freshness;
 use model::tasks::missing_image::is_missing_image;
 use model::tasks::present::got_to_its_image;
 use model::{Effect, Evidence, Findings, Judged, Step, Subject, Target, View};
@@ -35,8 +36,8 @@ check! {
 
 /// How many failures for one reason within [`MINUTES`] count, if the last is not older than [`PRESENT_SECONDS`].
 const OFTEN: u32 = 3;
-const MINUTES: i64 = 10;
-const PRESENT_SECONDS: i64 = 120;
+const MINUTES: i64 = freshness::RECENT.as_mins();
+const PRESENT_SECONDS: i64 = freshness::RETRIED.as_secs();
 
 /// Why a container did not start.
 struct Failure {

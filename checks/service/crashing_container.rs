@@ -3,6 +3,7 @@ use catalogue::{Kind, shows};
 use facts::Host;
 use facts::log::Line;
 use model::KnownRemedy as _;
+use model::freshness;
 use model::tasks::last_words::{exited, explained, last_lines, last_words};
 use model::{Condition, Confidence, Evidence, Finding, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeMap;
@@ -31,8 +32,8 @@ check! {
 
 /// How many exits within [`MINUTES`] count, if the last is not older than [`PRESENT_SECONDS`].
 const OFTEN: u32 = 3;
-const MINUTES: i64 = 10;
-const PRESENT_SECONDS: i64 = 120;
+const MINUTES: i64 = freshness::RECENT.as_mins();
+const PRESENT_SECONDS: i64 = freshness::RETRIED.as_secs();
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;

@@ -2,6 +2,7 @@ use catalogue::{Found, Place, When};
 use facts::service::{Service, Task, name_and_tag};
 use facts::swarm::Node;
 use facts::{NodeName, TaskState};
+use model::freshness;
 use model::remedies::roll_back::reverts;
 use model::remedy::shell_quote;
 use model::tasks::task_slots::{lacks_image, listed, nodes_of, seconds_since, slots};
@@ -131,11 +132,10 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// The recent rejections on nodes that have run no task of the service since. Its replicas crowd on the other nodes.
 fn passed_over<'a>(service: &Service, view: &View<'a>) -> Vec<&'a Task> {
-    const RECENT_SECONDS: i64 = 3600;
     let rejected = || view.tasks_of(service).filter(|it| it.template == service.template && lacks_image(it));
     let is_last = |task: &&Task| {
         let mut there = view.tasks_of(service).filter(|it| it.node == task.node && !lacks_image(it));
-        seconds_since(task.since, view) <= RECENT_SECONDS
+        seconds_since(task.since, view) <= freshness::EVENT.as_secs()
             && there.all(|it| it.created < task.created && it.state != TaskState::Running)
     };
     let is_running =

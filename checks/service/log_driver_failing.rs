@@ -1,5 +1,6 @@
 use facts::Host;
 use facts::log::Line;
+use model::freshness;
 use model::{Evidence, Findings, Judged, Subject, View};
 use std::collections::BTreeMap;
 
@@ -26,8 +27,8 @@ check! {
 
 /// How many failures within [`MINUTES`] count, if the last is not older than [`PRESENT_SECONDS`].
 const OFTEN: u32 = 3;
-const MINUTES: i64 = 10;
-const PRESENT_SECONDS: i64 = 60;
+const MINUTES: i64 = freshness::RECENT.as_mins();
+const PRESENT_SECONDS: i64 = freshness::CONTINUOUS.as_secs();
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;

@@ -1,5 +1,6 @@
 use facts::Host;
 use facts::log::Line;
+use model::freshness;
 use model::members::refused_requests::{refused_requests, within_minutes};
 use model::{Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeMap;
@@ -24,14 +25,13 @@ check! {
     for each Host: run
 }
 
-/// For how many minutes a refusal is reported.
-const MINUTES: i64 = 10;
-
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
     let mut refusals = BTreeMap::new();
-    for refused in refused_requests(log).filter(|refused| within_minutes(refused.at, now, MINUTES)) {
+    for refused in
+        refused_requests(log).filter(|refused| within_minutes(refused.at, now, freshness::RECENT.as_mins()))
+    {
         if refused.reason.contains("update out of sequence") {
             let (count, last) = refusals.entry(refused.request).or_insert((0_u32, refused.line));
             *count += refused.line.repeated;

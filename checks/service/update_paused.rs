@@ -3,6 +3,7 @@ use catalogue::claim::Writer;
 use catalogue::{Kind, Place, shows};
 use facts::TaskState;
 use facts::service::{Service, Task};
+use model::freshness;
 use model::remedies::roll_back::{has_way_back, reverts};
 use model::tasks::last_words::{exited, explained, is_killed, last_lines};
 use model::tasks::task_slots::{lacks_image, never_started, nodes_of, seconds_since, slots};
@@ -32,9 +33,6 @@ check! {
     for each Cluster: run
 }
 
-/// How long a rollback is reported, in seconds.
-const DAY: i64 = 86_400;
-
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
     let tasks = view.snapshot.tasks.get()?;
@@ -44,7 +42,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let paused = matches!(update.state.as_str(), "paused" | "rollback_paused");
         let rolled_back = matches!(update.state.as_str(), "rollback_started" | "rollback_completed");
         let failed = failed_since(service, tasks, update.started);
-        let lately = failed.is_some() && seconds_since(update.started, view) < DAY;
+        let lately = failed.is_some() && seconds_since(update.started, view) < freshness::DAMAGE.as_secs();
         if !(paused && !is_complete(service, view) || rolled_back && lately) {
             continue;
         }

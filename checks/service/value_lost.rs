@@ -1,10 +1,11 @@
 use catalogue::{Kind, shows};
 use facts::hidden::{ValueFlaw, is_password};
-use facts::service::{Service, name_and_tag};
+use facts::service::Service;
 use model::apps::traefik_rule;
 use model::paths::{Caller, callers};
 use model::remedies::spec_value;
 use model::remedy::shell_quote;
+use model::workloads::variables::Mistake;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, View};
 
 check! {
@@ -116,18 +117,15 @@ fn wrong_variable<'a>(service: &Service, variable: &'a str, value: &str) -> Opti
             shell_quote(&format!("{name}={value}"))
         ))
     };
-    let (image, _) = name_and_tag(&service.image);
-    let reads_files = facts::service::reads_file_variables(
-        image.trim_start_matches("docker.io/").trim_start_matches("library/"),
-        variable,
-    );
+    let mistake = Mistake::in_entry(variable, value, &service.image);
+    let reads_files = mistake == Some(Mistake::PathAsValue);
     let (what, fix, alone) = match variable.split_once(':') {
-        Some((name, rest)) if value.is_empty() && !rest.is_empty() && !name.contains(' ') => (
+        Some((name, rest)) if mistake == Some(Mistake::Colon) => (
             format!("does not get the variable {name}: its entry has a colon in place of ="),
             ("write NAME=value in the list under environment".to_owned(), set(name, rest.trim()).filter(|_| !rest.contains("***"))),
             Some(Severity::Warning),
         ),
-        _ if variable.ends_with(' ') => (
+        _ if mistake == Some(Mistake::SpaceInName) => (
             format!("does not get the variable {}: the space before the = is part of its name", variable.trim()),
             ("write NAME=value without spaces in the stack file".to_owned(), set(variable.trim(), value.trim()).filter(|_| !value.contains("***"))),
             Some(Severity::Warning),

@@ -1,7 +1,9 @@
 use super::{compose, edit_of, file_and_line, files, if_deployable, line, place, subject};
 use facts::Seen;
-use facts::stack::{At, Compose, SINGLE_DOLLAR_HASH, Stack, StackService};
+use facts::stack::{Compose, SINGLE_DOLLAR_HASH, Stack, StackService};
 use model::phrase::joined;
+use model::workloads::Workload;
+use model::workloads::variables::Mistake;
 use model::{Confidence, Findings, Judged, Severity, Subject, View};
 
 check! {
@@ -116,7 +118,8 @@ fn health_check(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<
 
 /// Variables such as `NAME = value`, whose name ends with a blank.
 fn blank_in_name(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
-    let wrong = service.env.iter().filter(|(variable, _)| variable.ends_with([' ', '\t']));
+    let workload = Workload::planned(service);
+    let wrong = workload.variables_with(Mistake::SpaceInName).into_iter();
     let Some((variable, at)) = wrong.min_by_key(|(_, at)| at.line) else { return };
     let name = &service.name.value;
     let summary = format!(
@@ -133,13 +136,10 @@ fn blank_in_name(stack: &Seen<Stack>, service: &StackService, out: &mut Findings
 
 /// A variable that has the path of a secret where its image expects the secret.
 fn path_as_value(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
-    let image = service.image.as_ref().map(|image| image.value.as_str()).unwrap_or_default();
-    let image = image.trim_start_matches("docker.io/").trim_start_matches("library/");
-    let image = image.split([':', '@']).next().unwrap_or_default();
-    let is_path = |(variable, value): &(&String, &At<String>)| {
-        value.value.starts_with("/run/secrets/") && facts::service::reads_file_variables(image, variable)
-    };
-    let Some((variable, at)) = service.env.iter().filter(is_path).min_by_key(|(_, at)| at.line) else {
+    let workload = Workload::planned(service);
+    let Some((variable, at)) =
+        workload.variables_with(Mistake::PathAsValue).into_iter().min_by_key(|(_, at)| at.line)
+    else {
         return;
     };
     let name = &service.name.value;
@@ -177,14 +177,8 @@ fn dollars(stack: &Seen<Stack>, compose: &Compose, out: &mut Findings<'_>) {
 
 /// Variables whose name and value are separated by a colon.
 fn without_equals_sign(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
-    let is_name = |name: &str| {
-        !name.is_empty() && name.chars().all(|char| char.is_ascii_alphanumeric() || "._-".contains(char))
-    };
-    let lost = service.env.iter().filter(|(entry, value)| {
-        value.value.is_empty()
-            && entry.split_once(':').is_some_and(|(name, rest)| is_name(name) && !rest.is_empty())
-    });
-    let lost: Vec<_> = lost.collect();
+    let workload = Workload::planned(service);
+    let lost = workload.variables_with(Mistake::Colon);
     let Some((first, at)) = lost.iter().min_by_key(|(_, at)| at.line).copied() else { return };
     let name = &service.name.value;
     let more = match lost.len() {
@@ -231,10 +225,12 @@ fn in_command(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_
          hostname and mounts"
     );
     let number = number.map_or(service.name.line, |(number, _)| number);
-    out.report(subject(service), summary, line(stack, number)).remedy(edit_of(&files(stack), format!("Pass the value to {name} in a variable"), format!(
-            "add under environment of {name} VALUE: \"{{{{{template}}}}}\", and start the program in a shell that uses it: \
+    let edit = format!(
+        "add under environment of {name} VALUE: \"{{{{{template}}}}}\", and start the program in a shell that uses it: \
              command: [sh, -c, \"exec PROGRAM --option $$VALUE\"]"
-        )));
+    );
+    let remedy = edit_of(&files(stack), format!("Pass the value to {name} in a variable"), edit);
+    out.report(subject(service), summary, line(stack, number)).remedy(remedy);
 }
 
 /// A global service whose members are listed by numbers.

@@ -1,4 +1,5 @@
 use facts::Host;
+use model::freshness;
 use model::members::refused_requests::{refused_requests, within_minutes};
 use model::{Evidence, Findings, Judged, Subject, Target, View};
 
@@ -22,14 +23,11 @@ check! {
     for each Host: run
 }
 
-/// The age in minutes up to which a refusal is reported.
-const RECENT: i64 = 60;
-
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let refused = refused_requests(log)
         .rfind(|request| request.reason.contains("raft message is too large"))
-        .filter(|request| within_minutes(request.at, view.snapshot.taken, RECENT));
+        .filter(|request| within_minutes(request.at, view.snapshot.taken, freshness::EVENT.as_mins()));
     let Some(refused) = refused else { return Ok(()) };
     let summary =
         format!("the managers refuse {}: the change is too large for one raft message", refused.request);

@@ -2,11 +2,12 @@ use catalogue::{Kind, shows};
 use facts::log::{Line, Log, Program};
 use facts::{Host, Seen, Timestamp};
 use model::engine::copied_log::{agent_id, is_copy};
+use model::freshness;
 use model::{Confidence, Evidence, Findings, Judged, Target, View};
 use std::cell::LazyCell;
 
 /// How far back in seconds lost sessions are counted; one is lost every few seconds.
-const SECONDS: i64 = 120;
+const SECONDS: i64 = freshness::RETRIED.as_secs();
 /// The number of lost sessions that a restarted manager does not explain.
 const ENOUGH: u32 = 3;
 
@@ -105,7 +106,11 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             format!("an interface with {addr}, which the node advertises"),
         ));
     }
-    let other_site = if clone.is_some() { host.into() } else { Target::Described("the cloned host") };
+    let other_site = match view.roster().clone_of(id) {
+        _ if clone.is_some() => host.into(),
+        Some(other) => Target::Node(other.name.clone()),
+        None => Target::Described("the cloned host"),
+    };
     finding.remedy(remedy!("swarm/reset-clone", Target::Described("both hosts"), other_site = other_site));
     Ok(())
 }

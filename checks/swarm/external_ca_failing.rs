@@ -1,5 +1,6 @@
 use facts::Host;
 use facts::log::{Line, Program};
+use model::freshness;
 use model::phrase::counted;
 use model::{Evidence, Findings, Judged, Subject, View};
 
@@ -25,9 +26,6 @@ check! {
     for each Host: run
 }
 
-/// The age in seconds up to which a failed request is reported.
-const RECENT_SECONDS: i64 = 60 * 60;
-
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let info = host.info.get()?;
     if !info.swarm.control_available {
@@ -39,7 +37,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         .lines
         .iter()
         .filter(|line| line.program == Program::Engine)
-        .filter(|line| line.at.is_some_and(|at| now.duration_since(at).as_secs() <= RECENT_SECONDS))
+        .filter(|line| {
+            line.at.is_some_and(|at| now.duration_since(at).as_secs() <= freshness::EVENT.as_secs())
+        })
         .filter_map(|line| Some((line, failed_request(line)?)))
         .collect();
     let Some((last, error)) = failed.last() else { return Ok(()) };

@@ -2,6 +2,7 @@ use catalogue::{Kind, sign};
 use facts::Host;
 use facts::log::{Line, Program};
 use model::engine::copied_log::may_be_manager;
+use model::freshness;
 use model::{Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeSet;
 
@@ -28,8 +29,6 @@ check! {
     for each Host: run
 }
 
-/// How far back in seconds elections are counted.
-const WINDOW_SECONDS: i64 = 60 * 60;
 /// The number of elections in that time that a rolling restart of three managers does not explain.
 const ENOUGH: usize = 5;
 
@@ -44,7 +43,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         .lines
         .iter()
         .filter(|line| line.program == Program::Engine)
-        .filter(|line| line.at.is_some_and(|at| now.duration_since(at).as_secs() <= WINDOW_SECONDS))
+        .filter(|line| {
+            line.at.is_some_and(|at| now.duration_since(at).as_secs() <= freshness::EVENT.as_secs())
+        })
         .collect();
     let elections = elections(&recent);
     let terms: BTreeSet<u64> = elections.iter().map(|(term, _)| *term).collect();

@@ -1,12 +1,15 @@
 use catalogue::{Kind, shows};
 use facts::Order as _;
+use facts::artifact::{Artifact as _, Info};
 use facts::join_progress::since_start;
 use facts::log::{Line, Log};
 use facts::swarm::MANAGER_PORT;
-use facts::{Gap, Host, Timestamp, Why};
+use facts::{Gap, Host, Need, Source, Timestamp, Why};
 use model::engine::copied_log::is_copy;
+use model::freshness;
 use model::members::managers::{Managers, Standing};
 use model::remedies::init_flags::init_flags;
+use model::tasks::task_slots::listed;
 use model::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Step, Subject, Target, View};
 
 check! {
@@ -37,6 +40,42 @@ check! {
 }
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let before = out.found.len();
+    find_leaderless(host, view, out)?;
+    if let Some(finding) = out.found.get_mut(before) {
+        name_departed(finding, host, view);
+    }
+    Ok(())
+}
+
+/// Names the managers that have left, if the rest can never be a majority again. Two facts show each: its swarm ports are closed,
+/// and its own engine says that it is in no swarm.
+fn name_departed(finding: &mut Finding, host: &Host, view: &View<'_>) -> Option<()> {
+    let managers = Managers::seen_from(host, 1).ok().filter(|_| host.certified_manager() == Ok(true))?;
+    let roster = view.roster();
+    let mut departed = Vec::new();
+    for manager in managers.silent().filter(|manager| manager.standing == Standing::EngineOff) {
+        departed.extend(roster.outsider_at(manager.addr).map(|outsider| (&outsider.name, manager)));
+    }
+    // With another survivor, a person has to choose the one with the newest state.
+    if departed.is_empty() || departed.len() < managers.others.len() {
+        return None;
+    }
+    let lost: Vec<String> = departed.iter().map(|(name, _)| name.to_string()).collect();
+    finding.summary =
+        format!("the swarm has no leader because {} left it without being demoted", listed(&lost));
+    let mut steps = vec![Step::ForceNewCluster { node: host.into(), lost, flags: init_flags(host) }];
+    for (name, manager) in departed {
+        let source =
+            Source { need: Need::Info, artifact: Info::PATH.into(), origin: format!("GET /info of {name}") };
+        finding.with(Evidence::Value { source, shown: "Swarm.LocalNodeState: inactive".into() });
+        steps.extend(manager.id.iter().map(|id| step!("swarm/remove-departed-manager", host, name, id)));
+    }
+    finding.confidence(Confidence::High).remedy(remedy!("swarm/continue-without-managers", host).then(steps));
+    Some(())
+}
+
+fn find_leaderless(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     match host.info.get() {
         Ok(info) if shows(Kind::Leaderless, &info.swarm.error) => {
             report(host, Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error)), out);
@@ -67,7 +106,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// How long in seconds before the end of a log it is searched for a leader. Managers without one begin an election every 10 to
 /// 20 s.
-const SEARCHED_SECONDS: i64 = 120;
+const SEARCHED_SECONDS: i64 = freshness::RETRIED.as_secs();
 /// How many elections without a result, or answers that there is no leader, a restart of managers does not explain.
 const FAILED: usize = 3;
 /// How old in seconds the last sign of a missing leader may be on a running node.
@@ -148,7 +187,7 @@ fn restore(managers: &Managers, own: Option<&Host>) -> Remedy {
     if managers.present() + managers.recoverable() >= managers.needed() {
         // A host whose engine left the swarm refuses connections like one whose engine is stopped.
         if managers.silent().any(|manager| matches!(manager.standing, Standing::EngineOff)) {
-            steps.push(step!("swarm/explain-lost-quorum", Target::RemainingManager));
+            steps.push(step!("swarm/find-departed-managers", Target::RemainingManager));
         }
         return remedy!("swarm/restore-unreachable-managers", Target::AnyManager).then(steps);
     }
@@ -179,6 +218,16 @@ fn report<'f>(host: &Host, first: Evidence, out: &'f mut Findings<'_>) -> &'f mu
                 ),
             };
             (Subject::Node(host.name.clone()), format!("this manager sees no leader, {all}"))
+        }
+        // From outside, an engine that has left looks like one that is stopped.
+        Ok(Managers { others, .. }) if others.len() == 1 && others[0].standing == Standing::EngineOff => {
+            let other = &others[0].label;
+            (
+                Subject::Cluster,
+                format!(
+                    "the swarm has no leader because its other manager, {other}, has left it or its dockerd is stopped"
+                ),
+            )
         }
         Ok(managers) => (Subject::Cluster, format!("the managers have no leader: {}", managers.count())),
         Err(_) => (Subject::Cluster, "the managers have no leader".to_owned()),

@@ -25,6 +25,7 @@ mod lost_quorum;
 mod manager_unreachable;
 mod membership_lost;
 mod message_too_large;
+mod moved_together;
 mod node_down;
 mod not_a_manager;
 mod promotion_stalled;

@@ -1,11 +1,9 @@
 use catalogue::{Kind, shows};
 use facts::Host;
 use facts::swarm::LocalState;
+use model::freshness;
 use model::members::refused_requests::{refused_requests, within_minutes};
 use model::{Evidence, Findings, Judged, Target, View};
-
-/// The age in minutes up to which a refused command is reported.
-const RECENT: i64 = 10;
 
 check! {
     /// A manager command was sent to a node that is not a manager.
@@ -42,7 +40,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = view.snapshot.taken;
     let refused: Vec<_> = refused_requests(log)
-        .filter(|refused| within_minutes(refused.at, now, RECENT))
+        .filter(|refused| within_minutes(refused.at, now, freshness::RECENT.as_mins()))
         .filter(|refused| shows(Kind::NotManager, refused.reason) && shows(kind, refused.reason))
         .collect();
     let Some(last) = refused.last() else { return Ok(()) };

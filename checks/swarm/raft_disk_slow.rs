@@ -2,6 +2,7 @@ use catalogue::engine_version::EngineVersion;
 use facts::Host;
 use facts::log::{Line, Program, split_at_part};
 use model::engine::copied_log::may_be_manager;
+use model::freshness;
 use model::phrase::counted;
 use model::{Evidence, Findings, Judged, View};
 
@@ -28,9 +29,6 @@ check! {
     for each Host: run
 }
 
-/// The age in seconds up to which a stall is reported.
-const RECENT_SECONDS: i64 = 60 * 60;
-
 /// How many stalls are reported, however short; and how long one is that is reported alone, in seconds.
 const OFTEN: u64 = 3;
 const LONG_SECONDS: f64 = 5.0;
@@ -43,7 +41,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
     // The raw line of etcd has no timestamp; journald and syslog add one.
-    let recent = |line: &&Line| line.at.is_some_and(|at| now.duration_since(at).as_secs() <= RECENT_SECONDS);
+    let recent = |line: &&Line| {
+        line.at.is_some_and(|at| now.duration_since(at).as_secs() <= freshness::EVENT.as_secs())
+    };
     let is_manager = host.info.get().is_ok();
     let recent = |line: &&Line| recent(line) && (is_manager || line.program != Program::Kernel);
     let slow: Vec<(&Line, f64)> =

@@ -4,6 +4,7 @@ use facts::log::{Line, Log, Program};
 use facts::swarm::LocalState;
 use facts::{Host, Seen};
 use model::KnownRemedy as _;
+use model::freshness;
 use model::members::refused_requests::{request_and_reason, within_minutes};
 use model::{Evidence, Findings, Judged, Severity, View};
 
@@ -30,9 +31,6 @@ check! {
     for each Host: run
 }
 
-/// For how many minutes a refusal is reported.
-const RECENT: i64 = 60;
-
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let info = host.info.get()?;
     let log = host.log.get()?;
@@ -45,7 +43,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     };
     let is_member = matches!(info.swarm.state, LocalState::Active | LocalState::Locked);
-    let is_old = line.at.is_none_or(|at| !within_minutes(at, now, RECENT));
+    let is_old = line.at.is_none_or(|at| !within_minutes(at, now, freshness::EVENT.as_mins()));
     // The last three protect a swarm that works.
     let (failed, over, severity) = match error.row.kind {
         Some(Kind::Enter) => ("this host could not create or join a swarm", is_member, Severity::Error),
@@ -69,7 +67,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// A `docker swarm init` whose error has no row, in the words of the engine.
 fn failed_init(host: &Host, log: &Seen<Log>, view: &View<'_>, out: &mut Findings<'_>) {
-    let is_recent = |line: &&Line| line.at.is_some_and(|at| within_minutes(at, view.snapshot.taken, RECENT));
+    let is_recent = |line: &&Line| {
+        line.at.is_some_and(|at| within_minutes(at, view.snapshot.taken, freshness::EVENT.as_mins()))
+    };
     // A later session shows that the command was repeated successfully, and a later start may have ended the cause.
     let since_last_session = since_start(log)
         .iter()

@@ -2,6 +2,7 @@ use catalogue::{Kind, shows};
 use facts::log::{Line, Log, Program};
 use facts::swarm::Node;
 use facts::{Host, NodeName, Seen, Timestamp};
+use model::freshness;
 use model::phrase::joined;
 use model::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Subject, View};
 
@@ -28,8 +29,6 @@ check! {
     for each Host: run
 }
 
-/// How far back in seconds sessions are counted.
-const DAY: i64 = 24 * 60 * 60;
 /// The time in seconds within which lines are about one loss: the agent tries again after at most 8 s.
 const ONE_LOSS: i64 = 60;
 /// The number of losses that a maintenance does not explain, and the time in seconds over which they are spread at least.
@@ -39,7 +38,11 @@ const SPREAD: i64 = 2 * 60 * 60;
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
-    let lines = || log.lines.iter().filter(|line| line.program == Program::Engine && line.age(now) <= DAY);
+    let lines = || {
+        log.lines
+            .iter()
+            .filter(|line| line.program == Program::Engine && line.age(now) <= freshness::DAMAGE.as_secs())
+    };
     let own = Losses::of(lines().filter(|line| is_lost(line)));
     if own.are_many() {
         let summary = format!(

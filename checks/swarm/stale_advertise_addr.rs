@@ -1,18 +1,19 @@
+use super::moved_together::{lost_network, report_renumbered, report_swapped};
 use facts::host::Interface;
 use facts::join_progress::since_start;
 use facts::swarm::{LocalState, saved_ip};
 use facts::{Host, Why};
+use model::members::identity::Roster;
 use model::members::local_addresses::{
     local_holder, private_side_of, stopped_uplink, uplink_address, uplink_without_address,
 };
 use model::members::managers::Managers;
-use model::members::moved_manager::{displaced_managers, moved_managers, supplanted};
+use model::members::moved_manager::moved_managers;
 use model::members::moved_worker::{MovedWorker, moved_workers};
 use model::phrase::joined;
-use model::remedies::rejoin::{join_renumbered, join_target, rejoin_manager, rejoin_worker};
-use model::remedies::restore_address::{
-    give_addresses_back, holder_of, move_address_back, restore_address, restore_network,
-};
+use model::remedies::rejoin::{join_target, rejoin_manager, rejoin_worker};
+use model::remedies::restore_address::{holder_of, move_address_back, restore_address, restore_network};
+use model::remedy::Relocation;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
 use std::net::IpAddr;
 
@@ -33,9 +34,10 @@ check! {
     /// as a second one, which is the fastest and safest way; `--force-new-cluster --advertise-addr` does not change the
     /// address that raft has saved. Without that address a new worker has no overlay network and stays Down after a restart, and a
     /// new manager breaks the quorum. To move the only manager permanently, run `swarm-doctor backup`, stop dockerd, and run
-    /// `swarm-doctor restore --advertise-addr`.
+    /// `swarm-doctor restore --advertise-addr`; `run --fix=destructive --advertise-addr` does all three.
     /// If another machine has the address now, such as a floating address of keepalived, it has
     /// to lose it first. Managers that swapped their addresses get them back, because without a quorum none can join again.
+    /// If the whole subnet changed, each node gets its old address as a second one.
     ///
     /// ## When it is wrong
     /// Behind 1:1 NAT no interface has the advertised address, and that is intended. The local address that swarm saved as
@@ -51,6 +53,12 @@ check! {
 }
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let roster = view.roster();
+    let swapped = roster.swapped();
+    if !swapped.is_empty() {
+        report_swapped(&swapped, host, out)?;
+        return if swapped.iter().any(|node| node.name == host.name) { Ok(()) } else { own(host, view, out) };
+    }
     match view.snapshot.nodes.get() {
         Ok(nodes) => {
             for moved in moved_managers(host, nodes) {
@@ -88,26 +96,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         Err(gap) if gap.why.leaves_open() => out.inconclusive(Subject::Cluster, gap),
         Err(_) => {}
     }
-    displaced(host, view, out);
     own(host, view, out)
-}
-
-/// Managers that got the addresses of one another, as DHCP hands them out after a restart of all.
-fn displaced(host: &Host, view: &View<'_>, out: &mut Findings<'_>) {
-    let Ok(probes) = host.probes.get() else { return };
-    let moved = displaced_managers(probes);
-    let Some((old, present)) = moved.first() else { return };
-    let summary = format!(
-        "managers have changed their addresses: the one that raft dials at {old} now answers at {present}"
-    );
-    let shown = |(old, present): &(IpAddr, IpAddr)| {
-        Evidence::value(probes, format!("{present} shows the certificate of the manager at {old}"))
-    };
-    let finding = out.report(Subject::Cluster, summary, shown(&(*old, *present)));
-    for other in &moved[1..] {
-        finding.with(shown(other));
-    }
-    finding.remedy(give_addresses_back(moved.iter().map(|(old, present)| (view.name_of(*present), *old))));
 }
 
 fn report_worker(worker: &MovedWorker<'_>, host: &Host, view: &View<'_>, out: &mut Findings<'_>) {
@@ -169,6 +158,15 @@ fn own(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         // advertise-addr-behind-nat reports it.
         return Ok(());
     }
+    let roster = view.roster();
+    if let Some(old) = lost_network(&roster, host).filter(|_| !has_local) {
+        if let Some(remedy) =
+            report_renumbered(old, &roster, host, out)?.and_then(|found| found.remedy.as_mut())
+        {
+            offer_move(remedy, &roster);
+        }
+        return Ok(());
+    }
     let is_manager = host.is_manager().unwrap_or(false);
     let role = if is_manager { "manager" } else { "node" };
     let stopped = stopped_uplink(interfaces).filter(|_| !in_own_network);
@@ -205,13 +203,13 @@ fn own(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let cut_off = !another_manager_answers(host, is_manager, view);
     let only_manager = is_manager && cut_off;
     let mut repair = match (holder, uplink_address(interfaces)) {
-        _ if supplanted(host).is_some() => give_addresses_back([(host.name.clone(), advertised)]),
         (Some(holder), Some((device, _))) if only_manager => {
             move_address_back(host, advertised, &holder, device, view)
         }
         // A node can join again only from an address from which a manager answers.
         (None, Some(_)) if cut_off && (stopped.is_some() || !is_manager) => {
-            let renumbered = (!is_manager).then(|| join_renumbered(host));
+            let renumbered =
+                (!is_manager).then(|| step!("shared/ask-renumbered-manager", Target::AnyManager));
             restore_network(host, advertised, stopped, view).then(renumbered)
         }
         _ => remedy(host, advertised, interfaces, is_manager, only_manager, view),
@@ -229,12 +227,8 @@ fn own(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     // A new lease or a new network gives each host another address.
     let has_others =
         info.is_ok_and(|info| info.swarm.managers.iter().any(|it| it.node_id != info.swarm.node_id));
-    // With DHCP the old address is often gone for good.
-    let is_alone = only_manager && view.snapshot.nodes.get().is_ok() && !has_others;
-    if let Some((_, new)) =
-        uplink_address(interfaces).filter(|_| is_alone && finding.confidence == Confidence::High)
-    {
-        repair.steps.push(step!("swarm/move-only-manager", host, old = advertised, new = new.addr));
+    if only_manager && view.snapshot.nodes.get().is_ok() && finding.confidence == Confidence::High {
+        offer_move(&mut repair, &roster);
     }
     finding.remedy(repair.then(
         (only_manager && has_others).then(|| step!("swarm/check-other-addresses", Target::EachOtherNode)),
@@ -335,4 +329,15 @@ fn held_addresses(interfaces: &[Interface]) -> String {
             it.addresses.iter().map(|own| format!("{} {}/{}", it.name, own.addr, own.prefix))
         }));
     if all.is_empty() { "no interface has an address".to_owned() } else { all }
+}
+
+/// With DHCP the old address is often gone for good. If the swarm has only one manager, it can move to the new one.
+fn offer_move(remedy: &mut Remedy, roster: &Roster) {
+    let managers: Vec<_> = roster.nodes().iter().filter(|node| node.is_manager).collect();
+    if let [manager] = managers[..]
+        && let Some((old, new)) = manager.moved()
+    {
+        remedy.steps.push(step!("swarm/move-only-manager", &manager.name, old, new));
+        remedy.relocation = Some(Relocation { manager: manager.name.clone(), old, new });
+    }
 }

@@ -307,6 +307,14 @@ impl<T> Fact<T> {
         }
     }
 
+    /// The value for what only refines an answer, such as a name in a remedy. A check does not list it among its needs.
+    pub fn peek(&self) -> Option<&T> {
+        match self {
+            Self::Seen(seen) => Some(&seen.value),
+            Self::Unseen(_) => None,
+        }
+    }
+
     /// The value, where the reason for a gap does not matter.
     pub fn into_value(self) -> Option<T> {
         match self {

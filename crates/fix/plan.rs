@@ -119,9 +119,8 @@ impl Plan {
         let automatic = |step: &&Step| step.target().is(here) && !step.is_manual();
         let count = steps.iter().take_while(automatic).count();
         let rest = steps.split_off(count);
-        // Half of what belongs together on one node would leave it between two states. An address is of use by itself.
-        let is_whole = matches!(steps.as_slice(), [Step::AddAddress { .. }]);
-        if !is_whole && rest.iter().any(|step| step.target().is(here) && !step.is_alternative()) {
+        // Half of what belongs together on one node would leave it between two states.
+        if rest.iter().any(|step| step.target().is(here) && !step.is_alternative()) {
             plan(Vec::new(), [steps, rest].concat())
         } else {
             plan(steps, rest)

@@ -1,5 +1,6 @@
 //! The dialogue of a fix: each plan is shown and confirmed, applied, checked again, and rolled back where it fails.
 
+use super::backup::relocate;
 use super::consent::{Consent, Permission};
 use super::error::{FixError, Result};
 use super::journal::{self, Begun, Outcome, Receipt, Record};
@@ -15,6 +16,7 @@ use diagnosis::policy::Policy;
 use examine::examine;
 use examine::request::Asked;
 use facts::NodeName;
+use model::remedy::Relocation;
 use model::{Evidence, Step};
 use options::{Fixing, Run};
 use std::collections::BTreeSet;
@@ -84,6 +86,17 @@ impl Session<'_> {
         context.lost = self.fixing.lost.clone();
         context.compare = self.fixing.compare.clone();
         context.advertise = self.fixing.advertise_addr.clone();
+        if let Some((check, relocation)) = self.requested_move(&diagnosis, &context.here) {
+            let consent = self.permission.consent(
+                Level::Destructive,
+                check,
+                &context.here,
+                context.cluster.as_deref(),
+                "--fix=",
+            );
+            relocate(relocation, consent, &self.run.source, self.fixing, &context, self.console).await?;
+            return Ok(Ended { diagnosis: Some(self.examine().await?), summary: String::new(), exit: None });
+        }
         if plans_only {
             self.show(&diagnosis, &context).await?;
             return Ok(Ended { diagnosis: Some(diagnosis), summary: String::new(), exit: None });
@@ -109,6 +122,21 @@ impl Session<'_> {
             }
         }
         Ok(self.ended(diagnosis, &context, &tally))
+    }
+
+    /// The move of the swarm that `--advertise-addr` asks for, with the check that offers it.
+    fn requested_move<'d>(
+        &self,
+        diagnosis: &'d Diagnosis,
+        here: &NodeName,
+    ) -> Option<(&'d str, &'d Relocation)> {
+        let addr = self.fixing.advertise_addr.as_ref().filter(|_| self.fixing.emit_script.is_none())?;
+        diagnosis.all_findings().find_map(|finding| {
+            let offer = finding.remedy.as_ref()?.relocation.as_ref()?;
+            let is_wanted = self.only.is_none_or(|only| finding.check == only);
+            (is_wanted && offer.manager == *here && addr.parse() == Ok(offer.new))
+                .then_some((&*finding.check, offer))
+        })
     }
 
     /// The last line, and the exit code where a fix failed.

@@ -225,6 +225,10 @@ pub struct Finding {
     felt: Vec<Subject>,
     /// What to do.
     pub remedy: Option<Remedy>,
+    /// For a root cause with a need that is unknown: which one, and what would settle it.
+    pub unsettled: Option<String>,
+    /// The node from which it was seen, where several were examined.
+    pub vantage: Option<NodeName>,
     /// For a broken path, its hops from the client on; the last one is broken.
     pub hops: Vec<String>,
     /// The nodes on which it shows: a problem on one of them may be its cause.
@@ -327,6 +331,11 @@ impl Finding {
         self.evidence.iter().map(logged).collect::<Option<Vec<_>>>()?.into_iter().max()
     }
 
+    /// Whether only old log lines speak for it.
+    pub fn is_past(&self, now: Timestamp) -> bool {
+        self.last_logged().is_some_and(|at| now.duration_since(at) > crate::freshness::RECENT)
+    }
+
     /// Names the other ends of the paths that the finding is about. The paths to the remaining nodes work.
     pub fn between(&mut self, peers: impl IntoIterator<Item = NodeName>) -> &mut Self {
         self.peers.extend(peers);
@@ -423,6 +432,8 @@ impl<'a> Findings<'a> {
             evidence: vec![first],
             felt: Vec::new(),
             remedy: None,
+            unsettled: None,
+            vantage: None,
             on_nodes: Vec::new(),
             peers: Vec::new(),
             flows: Vec::new(),

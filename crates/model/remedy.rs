@@ -3,6 +3,8 @@
 use crate::{Command, Effect, Step, Str, Target};
 use catalogue::Risk;
 pub use catalogue::quote::{shell_line, shell_quote};
+use facts::NodeName;
+use std::net::IpAddr;
 
 /// A proposed change, with its steps.
 #[derive(Clone, Debug, PartialEq)]
@@ -13,11 +15,13 @@ pub struct Remedy {
     pub impact: Str,
     /// In order.
     pub steps: Vec<Step>,
+    /// The values of an alternative that moves the swarm. `--fix` applies it on request.
+    pub relocation: Option<Relocation>,
 }
 
 impl Remedy {
     pub fn new(title: impl Into<Str>, impact: impl Into<Str>, steps: Vec<Step>) -> Self {
-        Self { title: title.into(), impact: impact.into(), steps }
+        Self { title: title.into(), impact: impact.into(), steps, relocation: None }
     }
 
     /// A change of a service, after which swarm replaces its tasks.
@@ -90,4 +94,12 @@ impl Remedy {
         }
         remedy
     }
+}
+
+/// A move of the only manager to the address that its host has now.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Relocation {
+    pub manager: NodeName,
+    pub old: IpAddr,
+    pub new: IpAddr,
 }

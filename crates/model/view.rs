@@ -2,10 +2,12 @@
 
 use crate::Thresholds;
 use crate::index::Index;
+use crate::members::identity::Roster;
 use catalogue::KnownErrors;
 use facts::link::Peer;
 use facts::swarm::Node;
 use facts::{Gap, Host, NodeId, NodeName, Snapshot};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -19,6 +21,8 @@ pub struct View<'a> {
     pub errors: KnownErrors,
     /// Machines by the address that they advertise, where several were looked at.
     pub names: Option<&'a BTreeMap<IpAddr, NodeName>>,
+    /// The identities of all nodes, where several were examined and the snapshot has only one of them.
+    pub roster: Option<&'a Roster>,
     /// Look-ups in the lists of the snapshot.
     pub index: Index,
 }
@@ -27,7 +31,12 @@ impl<'a> View<'a> {
     /// A view of a snapshot.
     pub fn of(snapshot: &'a Snapshot) -> Self {
         let (thresholds, errors) = (Thresholds::default(), KnownErrors::BUILT_IN);
-        Self { snapshot, thresholds, errors, names: None, index: Index::default() }
+        Self { snapshot, thresholds, errors, names: None, roster: None, index: Index::default() }
+    }
+
+    /// Who the nodes are.
+    pub fn roster(&self) -> Cow<'a, Roster> {
+        self.roster.map_or_else(|| Cow::Owned(Roster::of_snapshot(self.snapshot)), Cow::Borrowed)
     }
 
     /// The entry of a host in the node list; `None` where the list has no such entry.

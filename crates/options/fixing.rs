@@ -99,7 +99,7 @@ pub struct Fixing {
     pub compare: Vec<PathBuf>,
     /// Address that a forced new cluster advertises
     ///
-    /// The default is the present one.
+    /// The default is the present one. If the only manager has moved to this address, the swarm is moved there too.
     #[arg(long, value_name = "ADDRESS", hide_short_help = true)]
     pub advertise_addr: Option<String>,
     /// Read the unlock key from standard input

@@ -35,6 +35,9 @@ pub(super) fn write(
     writer.blank()?;
     writer.flow(Indent(2, 2), &[Span::new(Style::Bold, "Evidence:")])?;
     evidence::write(writer, 4, finding.evidence(), detail)?;
+    if let Some(unsettled) = &finding.unsettled {
+        writer.flow(Indent(4, 4), &[Span::plain(unsettled.as_str())])?;
+    }
     if let Some(remedy) = &finding.remedy {
         writer.blank()?;
         remedy::write(writer, 2, remedy)?;

@@ -4,7 +4,9 @@ use super::json::{self, finding::OneFinding};
 use diagnosis::why::Explanation;
 use diagnosis::why::State;
 use facts::NodeName;
+use facts::Timestamp;
 use model::Severity;
+use model::conditions::Observation;
 use serde::Serialize;
 use std::io::{self, Write};
 use terminal::Terminal;
@@ -75,6 +77,22 @@ struct JsonHop<'a> {
     state: &'static str,
     what: &'a str,
     detail: &'a str,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    observations: Vec<JsonObservation<'a>>,
+}
+
+#[derive(Serialize)]
+struct JsonObservation<'a> {
+    condition: &'static str,
+    subject: String,
+    evidence: &'a str,
+    vantage: &'a NodeName,
+    at: Timestamp,
+}
+
+fn json_observation(observation: &Observation) -> JsonObservation<'_> {
+    let Observation { condition, subject, evidence, vantage, at, .. } = observation;
+    JsonObservation { condition: condition.text(), subject: subject.to_string(), evidence, vantage, at: *at }
 }
 
 /// Writes the answer for programs. Its findings have the form of those in a report.
@@ -91,7 +109,12 @@ pub fn json(answer: &Explanation, out: &mut dyn Write) -> io::Result<()> {
         hops: answer
             .hops
             .iter()
-            .map(|hop| JsonHop { state: word(hop.state), what: &hop.what, detail: &hop.detail })
+            .map(|hop| JsonHop {
+                state: word(hop.state),
+                what: &hop.what,
+                detail: &hop.detail,
+                observations: hop.observations.iter().map(json_observation).collect(),
+            })
             .collect(),
         findings: answer.causes.iter().map(json::finding::top).collect(),
         elsewhere: &answer.elsewhere,

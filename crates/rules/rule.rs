@@ -50,6 +50,7 @@ pub(super) struct Remedy {
 pub(super) fn by_hand(title: String, commands: Vec<String>, node: Target) -> model::Remedy {
     let text = if commands.is_empty() { title.clone() } else { "run these commands".to_owned() };
     model::Remedy {
+        relocation: None,
         title: Cow::Owned(title),
         impact: Cow::Borrowed("The rule does not state the effect."),
         steps: vec![model::Step::manual(node, Effect::Varies, text, commands)],

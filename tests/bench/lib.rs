@@ -19,6 +19,7 @@ mod variables;
 pub use churn::churn;
 pub use fault::{Fault, Swarm, faults};
 pub use health::healthy;
+pub use printed::HOST as HOST_COMMANDS;
 pub use report::Report;
 pub use run::{Bench, Outcome, Verdict};
 pub use table::table;

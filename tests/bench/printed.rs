@@ -21,7 +21,7 @@ const FURTHER: u32 = 2;
 const FADING: Duration = Duration::from_secs(180);
 
 /// What every host has and a node of the lab has not: `sudo`, and a service manager that waits for the engine.
-const HOST: &str = r#"
+pub const HOST: &str = r#"
 sudo() { "$@"; }
 systemctl() {
     case "$1" in

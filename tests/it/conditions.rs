@@ -1,9 +1,10 @@
 //! Which findings follow from which.
 #![expect(clippy::unwrap_used, reason = "a check that does not exist has to stop the test")]
 
+use crate::support::{fixtures, folder_bundle};
 use checks::built_in;
-use facts::Timestamp;
-use model::conditions::{EDGES, Graph};
+use model::View;
+use model::conditions::{EDGES, Model};
 use model::{Condition, Evidence, Finding, Findings, Flow, Severity, Subject};
 
 fn finding(check: &str, subject: Subject) -> Finding {
@@ -21,7 +22,9 @@ fn link(from: &str, to: &str) -> Subject {
 }
 
 fn follows(effect: &Finding, cause: &Finding) -> bool {
-    !Graph::of(std::slice::from_ref(cause), Timestamp::UNIX_EPOCH).causes(effect).is_empty()
+    let snapshot = facts::Snapshot::of(&folder_bundle(&fixtures().join("healthy/one-manager/node1")));
+    let model = Model { view: &View::of(&snapshot), observed: &[], found: &[effect.clone(), cause.clone()] };
+    matches!(&model.root_causes(&[true, true], &[])[..], [root] if root.finding.check == cause.check)
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The integration tests, as one program: one link instead of seven. `cargo test --test it contract::` runs one module;
 //! the tests in `live::` start engines, and are ignored unless `cargo xtask test` or `cargo xtask live` runs them.
 
+mod agreement;
 mod anonymous;
 mod busy_log;
 mod catalogue;

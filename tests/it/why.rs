@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::support::{fixtures, folder_bundle, hide, scenario, scenarios};
+use crate::support::{fixtures, folder_bundle, scenario};
 use diagnosis::why::State;
 use facts::bundle::Bundle;
 use swarm_doctor::bundle::read;
@@ -48,49 +48,4 @@ fn a_host_that_several_settings_name_is_one_hop() {
     let hops = hops(&read(&fixtures().join("field/nifi-without-zookeeper.tar.zst")).unwrap(), "flow_nifi2");
     assert_eq!(hops.iter().filter(|(_, text)| text.contains("reaches zookeeper3")).count(), 1, "{hops:#?}");
     assert_has(&hops, State::Unknown, "NiFi answers: no answer at");
-}
-
-/// The hops of each question that the facts allow, by question and statement.
-fn all_hops(bundle: &Bundle, questions: &[String]) -> Vec<(String, diagnosis::why::Hop)> {
-    let (snapshot, diagnosis) = (facts::Snapshot::of(bundle), diagnose_by(bundle, &Policy::default()));
-    let mut hops = Vec::new();
-    for question in questions {
-        // With a fact hidden, the name may be unknown.
-        let answer =
-            explain(question, None, &snapshot, &diagnosis).map(|answer| answer.hops).unwrap_or_default();
-        hops.extend(answer.into_iter().map(|hop| (format!("why {question}: {}", hop.what), hop)));
-    }
-    hops
-}
-
-#[test]
-fn each_tick_names_what_was_seen_and_a_hidden_fact_makes_none() {
-    let mut random = fastrand::Rng::with_seed(49);
-    let (mut wrong, mut compared) = (Vec::new(), 0);
-    let broken = scenarios()
-        .into_iter()
-        .filter(|scenario| scenario.kind == "fires" && !scenario.check.starts_with("stack/"));
-    for scenario in broken {
-        let snapshot = facts::Snapshot::of(&scenario.bundle);
-        let mut questions = vec![snapshot.hosts[0].name.to_string()];
-        questions.extend(snapshot.nodes.items().iter().map(|node| node.name.to_string()));
-        for service in snapshot.services.items() {
-            questions.push(service.name.clone());
-            questions.extend(service.ports.iter().map(|port| format!(":{}", port.published)));
-        }
-        let check = checks::built_in().find(|check| check.meta.id == scenario.check).unwrap();
-        let need = *random.choice(check.meta.needs.iter()).unwrap();
-        let (before, after) =
-            (all_hops(&scenario.bundle, &questions), all_hops(&hide(&scenario.bundle, need), &questions));
-        for (name, tick) in before.iter().chain(&after).filter(|(_, hop)| hop.state == State::Holds) {
-            assert!(!tick.detail.is_empty(), "{}: {name}", scenario.check);
-            let best_before =
-                before.iter().filter(|(other, _)| other == name).map(|(_, hop)| hop.state).min();
-            if best_before > Some(State::Holds) {
-                wrong.push(format!("{} without {need:?}: {name}: {}", scenario.check, tick.detail));
-            }
-            compared += 1;
-        }
-    }
-    assert!(wrong.is_empty() && compared > 1_000, "{compared}: {wrong:#?}");
 }

@@ -42,7 +42,7 @@ fn wait_for_managers(lab: &Lab, wanted: &[&str]) {
 }
 
 /// Runs the printed commands (`on NODE: COMMAND`) in order. TOKEN is the output of the last `join-token` command.
-fn run_printed(lab: &Lab, said: &str, wanted: &dyn Fn(&str) -> bool) {
+pub(super) fn run_printed(lab: &Lab, said: &str, wanted: &dyn Fn(&str) -> bool) {
     let mut token = String::new();
     for line in said.lines() {
         let Some((name, command)) = line.trim().strip_prefix("on ").and_then(|line| line.split_once(": "))

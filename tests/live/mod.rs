@@ -24,6 +24,7 @@ mod healthy;
 mod ingress_fix;
 mod members;
 mod merged;
+mod moved;
 mod one_manager;
 mod quiet;
 mod reports;

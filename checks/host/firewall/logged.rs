@@ -4,6 +4,7 @@ use catalogue::{Kind, shows};
 use facts::host::{Address, Protocol};
 use facts::log::{Line, Log, Program};
 use facts::{Host, Seen};
+use model::freshness;
 use model::links::gossip::gossip_members::joined_addr;
 use model::links::open_port::{Direction, open_port};
 use model::members::local_addresses::is_private;
@@ -11,10 +12,8 @@ use model::{Confidence, Evidence, Findings, Flow, Subject, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-/// How far back packets count, in seconds.
-const WINDOW_SECONDS: i64 = 600;
 /// The last packet must not be older than this, in seconds: firewalls log a few packets a minute at most.
-const FRESH_SECONDS: i64 = 300;
+const FRESH_SECONDS: i64 = freshness::PERIODIC.as_secs();
 /// How many packets from one node to one port count.
 const PACKETS: u32 = 3;
 
@@ -65,7 +64,7 @@ pub(in crate::host) fn report_logged(
 ) -> bool {
     let now = log.now(view.snapshot.taken);
     let mut blocked: BTreeMap<(IpAddr, u16, Protocol), (u32, &Line)> = BTreeMap::new();
-    for line in log.lines.iter().filter(|line| line.age(now) <= WINDOW_SECONDS) {
+    for line in log.lines.iter().filter(|line| line.age(now) <= freshness::RECENT.as_secs()) {
         let packet = Some(line).filter(|line| line.program == Program::Kernel);
         let Some(packet) = packet.and_then(|line| Packet::of(&line.message)) else { continue };
         // Strangers of the Internet knock at every port.

@@ -4,6 +4,7 @@ use facts::Host;
 use facts::Order as _;
 use facts::service::{Service, Task};
 use facts::swarm::Node;
+use model::freshness;
 use model::networks::address_demand::Demand;
 use model::placement::satisfies;
 use model::tasks::task_slots::{seconds_since, slots};
@@ -35,8 +36,6 @@ check! {
     for each Host: run
 }
 
-/// How many seconds a rejected task counts.
-const FRESH_SECONDS: i64 = 120;
 /// The first engine release without the bug of generic resources.
 const FIXED: u16 = 24;
 
@@ -45,7 +44,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
     let tasks = view.snapshot.tasks.get()?;
     let nodes = view.snapshot.nodes.get()?;
-    let fresh = |task: &&Task| seconds_since(task.since, view) <= FRESH_SECONDS;
+    let fresh = |task: &&Task| seconds_since(task.since, view) <= freshness::RETRIED.as_secs();
     let lacks_address = |task: &Task| shows(Kind::NoAddress, &task.error);
     for service in services.iter() {
         // A slot that runs a task again has recovered.

@@ -1,4 +1,5 @@
 use facts::{Availability, Host};
+use model::freshness;
 use model::members::refused_requests::{refused_requests, within_minutes};
 use model::{Confidence, Evidence, Findings, Judged, Target, View};
 
@@ -25,15 +26,14 @@ check! {
     for each Host: run
 }
 
-/// For how many minutes a failure is reported.
-const MINUTES: i64 = 10;
 const TIMED_OUT: &str = "attaching to network failed, make sure your network options are correct";
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
-    let failed = refused_requests(log)
-        .rfind(|request| request.reason.contains(TIMED_OUT) && within_minutes(request.at, now, MINUTES));
+    let failed = refused_requests(log).rfind(|request| {
+        request.reason.contains(TIMED_OUT) && within_minutes(request.at, now, freshness::RECENT.as_mins())
+    });
     let Some(failed) = failed else { return Ok(()) };
     let node = host.info.get().ok().map(|info| &info.swarm.node_id);
     // A worker has no node list; then the availability is one cause of several.

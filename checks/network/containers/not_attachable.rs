@@ -1,5 +1,6 @@
 use facts::network::Network;
 use facts::{Host, Timestamp};
+use model::freshness;
 use model::members::refused_requests::{refused_requests, within_minutes};
 use model::remedies::remove_network::{about_services, create_again_in_use};
 use model::{Evidence, Findings, Judged, Subject, Target, View};
@@ -25,8 +26,6 @@ check! {
     for each Host: run
 }
 
-/// For how many minutes a refusal is reported.
-const MINUTES: i64 = 10;
 /// The words of the manager around the name of the network.
 const REFUSAL: (&str, &str) = ("desc = network ", " not manually attachable");
 
@@ -34,7 +33,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
     let mut seen = BTreeSet::new();
-    for refused in refused_requests(log).rev().filter(|refused| within_minutes(refused.at, now, MINUTES)) {
+    for refused in refused_requests(log)
+        .rev()
+        .filter(|refused| within_minutes(refused.at, now, freshness::RECENT.as_mins()))
+    {
         let Some(network) = network_of(refused.reason) else { continue };
         if !seen.insert(network) || is_over(host, network, refused.at) {
             continue;

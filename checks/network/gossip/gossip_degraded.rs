@@ -1,6 +1,7 @@
 use catalogue::{Kind, sign};
 use facts::Host;
 use facts::log::{Line, Program};
+use model::freshness;
 use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
@@ -28,10 +29,8 @@ check! {
     for each Host: run
 }
 
-/// Reports older than this do not count, in seconds.
-const WINDOW_SECONDS: i64 = 300;
 /// The last report must not be older than this, in seconds: it is repeated every minute.
-const FRESH_SECONDS: i64 = 120;
+const FRESH_SECONDS: i64 = freshness::RETRIED.as_secs();
 /// How many reports count.
 const REPORTS: usize = 4;
 /// The lowest score that counts.
@@ -40,7 +39,7 @@ const SCORE: u32 = 3;
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
-    let in_window = log.within(now, WINDOW_SECONDS);
+    let in_window = log.within(now, freshness::PERIODIC.as_secs());
     let reports: Vec<(&Line, u32)> = in_window.filter_map(|line| Some((line, score(line)?))).collect();
     let Some((last, score)) = reports.last().filter(|(line, _)| line.age(now) <= FRESH_SECONDS) else {
         return Ok(());

@@ -1,5 +1,6 @@
 use facts::Host;
 use facts::log::{Line, Program};
+use model::freshness;
 use model::links::gossip::gossip_members::addresses;
 use model::{Confidence, Evidence, Findings, Judged, Subject, View};
 use std::collections::BTreeMap;
@@ -28,8 +29,6 @@ check! {
     for each Host: run
 }
 
-/// Changes older than this do not count, in seconds.
-const WINDOW_SECONDS: i64 = 600;
 /// How many failures of one node count.
 const FAILURES: usize = 3;
 
@@ -37,7 +36,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
     let mut failures: BTreeMap<&str, Vec<&Line>> = BTreeMap::new();
-    for line in log.within(now, WINDOW_SECONDS) {
+    for line in log.within(now, freshness::RECENT.as_secs()) {
         match change(line) {
             Some((node, Change::Failed)) => failures.entry(node).or_default().push(line),
             Some((node, Change::Replaced)) => drop(failures.entry(node).or_default().pop()),

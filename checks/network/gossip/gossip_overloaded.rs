@@ -1,6 +1,7 @@
 use catalogue::{Kind, sign};
 use facts::Host;
 use facts::log::{Line, Program};
+use model::freshness;
 use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
@@ -25,27 +26,23 @@ check! {
     for each Host: run
 }
 
-/// Lines older than this do not count, in seconds.
-const WINDOW_SECONDS: i64 = 600;
-/// The last line must not be older than this, in seconds.
-const FRESH_SECONDS: i64 = 300;
 /// How many lines count.
 const TIMES: usize = 3;
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
-    let in_window = log.within(now, WINDOW_SECONDS);
+    let in_window = log.within(now, freshness::RECENT.as_secs());
     let signs: Vec<(&Line, String)> = in_window.filter_map(|line| Some((line, state(line)?))).collect();
     let [(first, _), .., (last, state)] = signs.as_slice() else { return Ok(()) };
-    if signs.len() < TIMES || last.age(now) > FRESH_SECONDS {
+    if signs.len() < TIMES || last.age(now) > freshness::PERIODIC.as_secs() {
         return Ok(());
     }
     let summary = format!(
         "gossip on {} dropped messages {} times in {} min: {state}",
         host.name,
         signs.len(),
-        WINDOW_SECONDS / 60
+        freshness::RECENT.as_secs() / 60
     );
     out.report(host, summary, Evidence::log(log, last))
         .with(Evidence::log(log, first))

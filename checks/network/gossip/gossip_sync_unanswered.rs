@@ -2,6 +2,7 @@ use catalogue::engine_version::EngineVersion;
 use facts::join_progress::since_start;
 use facts::log::{BULK_SYNC, Line, Program};
 use facts::{Host, NodeName, Timestamp};
+use model::freshness;
 use model::links::gossip::gossip_members::addresses;
 use model::links::open_port::{Direction, open_port, run_on_peer};
 use model::{Confidence, Evidence, Findings, Flow, Judged, Step, Subject, View};
@@ -36,7 +37,7 @@ check! {
 /// Lines older than this do not count, in seconds.
 const WINDOW_SECONDS: i64 = 900;
 /// The last line must not be older than this, in seconds: each of a few nodes has its turn every two minutes.
-const FRESH_SECONDS: i64 = 300;
+const FRESH_SECONDS: i64 = freshness::PERIODIC.as_secs();
 /// How many lines about one node count.
 const TIMES: usize = 3;
 /// The versions that wait for more answers than there are: the first with the fault, and the first without it.

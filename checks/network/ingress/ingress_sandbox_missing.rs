@@ -2,6 +2,7 @@ use facts::join_progress::since_start;
 use facts::log::{Line, Log, has_part};
 use facts::network::Network;
 use facts::{Host, Seen};
+use model::freshness;
 use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
@@ -28,8 +29,6 @@ check! {
 
 /// The namespace of the ingress load balancer.
 const SANDBOX: &str = "ingress_sbox";
-/// How many seconds a line counts if the namespaces were not listed.
-const FRESH_SECONDS: i64 = 600;
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let networks = host.networks.get()?;
@@ -71,7 +70,7 @@ fn failed_balancer<'a>(log: &'a Log, ingress: &Network, now: i64) -> Option<&'a 
         has_part(&line.message, "Unable to find load balancing endpoint")
             && line.message.contains(ingress.id.as_str())
     };
-    let fresh = |line: &&Line| line.at.is_none_or(|at| now - at.as_second() <= FRESH_SECONDS);
+    let fresh = |line: &&Line| line.at.is_none_or(|at| now - at.as_second() <= freshness::RECENT.as_secs());
     since_start(log).iter().rev().find(of_ingress).filter(fresh)
 }
 

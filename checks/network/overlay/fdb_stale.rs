@@ -5,6 +5,7 @@ use facts::log::Line;
 use facts::network::Network;
 use facts::overlay::{DataPlane, Overlay};
 use facts::{Host, NodeName, Seen};
+use model::freshness;
 use model::links::overlay_echo::{
     Joins, OverlayEcho, data_path_addr, is_on_underlay, is_up, probed_overlays, without_entry,
 };
@@ -168,9 +169,9 @@ fn refused_entries(host: &Host, view: &View<'_>, networks: &Seen<Vec<Network>>, 
 
 /// How many times an engine reports an address within [`MISSED_SECONDS`], if connections to it go on.
 const MISSES: u32 = 5;
-const MISSED_SECONDS: i64 = 300;
+const MISSED_SECONDS: i64 = freshness::PERIODIC.as_secs();
 /// The last report must not be older than this, in seconds: the kernel asks again with each connection.
-const LAST_MISS_SECONDS: i64 = 60;
+const LAST_MISS_SECONDS: i64 = freshness::CONTINUOUS.as_secs();
 
 /// Reports addresses of overlays to which containers send, and for which the engine knows no endpoint. Only engines before 17.12
 /// log them.

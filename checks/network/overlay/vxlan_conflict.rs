@@ -3,6 +3,7 @@ use facts::log::{Line, Log};
 use facts::network::Network;
 use facts::overlay::{EngineNamespaces, VxlanDevice};
 use facts::{Host, Seen};
+use model::freshness;
 use model::remedy::shell_quote;
 use model::{Confidence, Effect, Evidence, Finding, Findings, Judged, Remedy, Severity, Step, View};
 
@@ -31,7 +32,7 @@ check! {
 }
 
 /// How many seconds a failed task counts. A rejected task is replaced every few seconds.
-const FRESH_SECONDS: i64 = 600;
+const FRESH_SECONDS: i64 = freshness::RECENT.as_secs();
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let networks = host.networks.get()?;

@@ -4,6 +4,7 @@ use facts::host::{Address, Route};
 use facts::log::{Line, Program};
 use facts::network::Network;
 use facts::{Gap, Host, Seen};
+use model::freshness;
 use model::networks::free_subnet::free_subnet;
 use model::remedies::larger_subnet::with_subnet;
 use model::remedies::remove_network::{create_again_in_use, save_and_remove};
@@ -37,7 +38,6 @@ check! {
 
 /// How many times the error has to be logged, within how many seconds before the end of the log.
 const TIMES: usize = 2;
-const WINDOW_SECONDS: i64 = 600;
 /// The private ranges from which the engine takes its bridge networks.
 const POOLS: [(Ipv4Addr, u8); 2] = [(Ipv4Addr::new(172, 16, 0, 0), 12), (Ipv4Addr::new(192, 168, 0, 0), 16)];
 /// The range from which the swarm takes its overlays, unless `--default-addr-pool` names another.
@@ -48,7 +48,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let networks = host.networks.get()?;
     let now = log.now(view.snapshot.taken);
     let lines: Vec<&Line> =
-        log.within(now, WINDOW_SECONDS).filter(|line| line.program == Program::Engine).collect();
+        log.within(now, freshness::RECENT.as_secs()).filter(|line| line.program == Program::Engine).collect();
     let no_pool = |line: &Line| shows(Kind::NoPool, line.error());
     let conflicts = |line: &&&Line| no_pool(line) || shows(Kind::PoolOverlaps, line.error());
     let Some(last) = lines.iter().rev().find(conflicts) else { return Ok(()) };

@@ -1,6 +1,7 @@
 use catalogue::{Kind, shows};
 use facts::service::{Service, Task};
 use facts::{Host, TaskState};
+use model::freshness;
 use model::networks::address_demand::{Demand, uses};
 use model::phrase::joined;
 use model::remedies::larger_subnet::larger_subnet;
@@ -30,7 +31,7 @@ check! {
 
 /// A rejected task is replaced every few seconds, until so many addresses are reserved for rejected tasks that the next
 /// ones stay New without a message.
-const FRESH_SECONDS: i64 = 120;
+const FRESH_SECONDS: i64 = freshness::RETRIED.as_secs();
 
 /// How many seconds a task may be New.
 const NEW_SECONDS: i64 = 10;

@@ -1,6 +1,7 @@
 use catalogue::{Kind, first_sign};
 use facts::log::{Line, Program};
 use facts::{Host, SignedDuration};
+use model::freshness;
 use model::{Evidence, Findings, Judged, Severity, View};
 use std::collections::BTreeMap;
 
@@ -28,8 +29,6 @@ check! {
     for each Host: run
 }
 
-/// How far back events count.
-const WINDOW: SignedDuration = SignedDuration::from_hours(1);
 /// How many events count. A driver logs a hang every two seconds until the reset, which is one event.
 const EVENTS: usize = 3;
 const ONE_EVENT: SignedDuration = SignedDuration::from_secs(30);
@@ -47,7 +46,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let now = log.now(view.snapshot.taken);
     let mut events: BTreeMap<(String, Kind), Vec<&Line>> = BTreeMap::new();
     for line in &log.lines {
-        let Some(at) = line.at.filter(|at| now.duration_since(*at) <= WINDOW) else { continue };
+        let Some(at) = line.at.filter(|at| now.duration_since(*at) <= freshness::EVENT) else { continue };
         let Some(key) = event(line) else { continue };
         let lines = events.entry(key).or_default();
         let last = lines.last().and_then(|last| last.at);

@@ -5,44 +5,63 @@ use super::paste::Paste;
 use catalogue::{Meaning, Place};
 use facts::Order as _;
 use facts::log::Level;
+use model::Severity;
 use model::conditions::Layer;
-use model::{Condition, Severity};
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
-/// An answer with all conditions that its own ones need. A run stops at a condition that it sees hold; a paste shows none.
-struct Placed {
-    answer: Answer,
-    below: BTreeSet<Condition>,
+/// The place of an answer. The first field that differs decides, and `false` comes first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    worst_effect: Reverse<Severity>,
+    is_consequence: bool,
+    is_notice: bool,
+    is_survived: bool,
+    is_pointer: bool,
+    is_assumed: bool,
+    is_vague: bool,
+    is_not_fatal: bool,
+    severity: Reverse<Severity>,
+    layer: Layer,
+    generality: Option<usize>,
+    line: u32,
 }
 
 /// Sorts the answers, and marks those that may follow from the first.
 pub(super) fn ordered(answers: Vec<Answer>) -> Vec<Answer> {
-    let all: Vec<_> = answers.into_iter().map(Placed::of).collect();
-    let has_end = all.iter().any(|it| it.answer.level == Some(Level::Fatal) && !is_pointer(&it.answer));
-    let rank = |placed: &Placed| {
-        let Placed { answer, .. } = placed;
-        let follows = all.iter().any(|other| other.leads_to(placed));
-        let effects = all.iter().filter(|other| placed.leads_to(other));
-        // A program that goes on after a common error, such as a missing file, logs it below the level of errors.
-        // Next to a fatal line, that holds for any warning.
-        let is_survived = answer.is_mild() && (has_end || answer.is_vague && answer.own_level.is_some());
-        let is_weak = is_survived || is_pointer(answer) || answer.is_assumed;
-        let own = if is_weak { answer.severity.min(Severity::Warning) } else { answer.severity };
-        let severity = effects.map(|other| other.answer.severity).fold(own, Severity::max);
-        let layer = answer.role().layer().unwrap_or(Layer::Task);
-        let doubts =
-            (follows, is_notice(answer), is_survived, is_pointer(answer), answer.is_assumed, answer.is_vague);
-        let position = (layer, generality(answer), answer.line);
-        (Reverse(severity), doubts, answer.own_level != Some(Level::Fatal), Reverse(own), position)
-    };
-    let ranks: Vec<_> = all.iter().map(rank).collect();
-    let mut ranked: Vec<_> = ranks.into_iter().zip(all).collect();
+    let ranks: Vec<Rank> = answers.iter().map(|answer| rank(answer, &answers)).collect();
+    let mut ranked: Vec<_> = ranks.into_iter().zip(answers).collect();
     ranked.order_by_key(|(rank, _)| *rank);
-    if let Some(((_, first), others)) = ranked.split_first_mut() {
-        others.iter_mut().for_each(|(_, other)| other.answer.follows = first.leads_to(other));
+    let mut answers: Vec<Answer> = ranked.into_iter().map(|(_, answer)| answer).collect();
+    if let Some((first, others)) = answers.split_first_mut() {
+        for other in others {
+            other.follows = leads_to(first, other);
+        }
     }
-    ranked.into_iter().map(|(_, placed)| placed.answer).collect()
+    answers
+}
+
+fn rank(answer: &Answer, all: &[Answer]) -> Rank {
+    let has_fatal_line = all.iter().any(|other| other.level == Some(Level::Fatal) && !is_pointer(other));
+    // A program that goes on after a common error, such as a missing file, logs it below the level of errors.
+    // Next to a fatal line, that holds for any warning.
+    let is_survived = answer.is_mild() && (has_fatal_line || answer.is_vague && answer.own_level.is_some());
+    let is_weak = is_survived || is_pointer(answer) || answer.is_assumed;
+    let severity = if is_weak { answer.severity.min(Severity::Warning) } else { answer.severity };
+    let effects = all.iter().filter(|other| leads_to(answer, other));
+    Rank {
+        worst_effect: Reverse(effects.map(|effect| effect.severity).fold(severity, Severity::max)),
+        is_consequence: all.iter().any(|other| leads_to(other, answer)),
+        is_notice: is_notice(answer),
+        is_survived,
+        is_pointer: is_pointer(answer),
+        is_assumed: answer.is_assumed,
+        is_vague: answer.is_vague,
+        is_not_fatal: answer.own_level != Some(Level::Fatal),
+        severity: Reverse(severity),
+        layer: answer.role().layer().unwrap_or(Layer::Task),
+        generality: generality(answer),
+        line: answer.line,
+    }
 }
 
 /// Puts the meanings first for which another line speaks.
@@ -75,27 +94,13 @@ fn generality(answer: &Answer) -> Option<usize> {
     Place::Symptom.rows().iter().position(|other| other.id == row.id)
 }
 
-impl Placed {
-    fn of(answer: Answer) -> Self {
-        let (mut below, mut next) = (BTreeSet::new(), answer.role().shows.to_vec());
-        while let Some(condition) = next.pop() {
-            next.extend(condition.needs().iter().filter(|need| below.insert(**need)));
-        }
-        Self { answer, below }
-    }
-
-    /// Whether it needs a condition that the other one breaks.
-    fn needs(&self, other: &Self) -> bool {
-        let (own, role) = (self.answer.role(), other.answer.role());
-        role.broken().any(|it| self.below.contains(&it))
-            || role.explains.iter().any(|it| own.shows.contains(it))
-    }
-
-    fn leads_to(&self, other: &Self) -> bool {
-        let (cause, effect) = (&self.answer, &other.answer);
-        // A symptom with many causes does not explain a message that names its own.
-        let is_enough = effect.is_vague || !cause.is_vague && cause.severity >= effect.severity;
-        let is_known = !cause.is_assumed || is_pointer(effect);
-        cause.severity > Severity::Info && is_known && is_enough && other.needs(self) && !self.needs(other)
-    }
+fn leads_to(cause: &Answer, effect: &Answer) -> bool {
+    // A symptom with many causes does not explain a message that names its own.
+    let is_enough = effect.is_vague || !cause.is_vague && cause.severity >= effect.severity;
+    let is_known = !cause.is_assumed || is_pointer(effect);
+    cause.severity > Severity::Info
+        && is_known
+        && is_enough
+        && effect.role().can_follow_from(cause.role())
+        && !cause.role().can_follow_from(effect.role())
 }

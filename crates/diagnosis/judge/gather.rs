@@ -6,6 +6,7 @@ use facts::bundle::{Bundle, Manifest};
 use facts::swarm::Node;
 use facts::swarm::saved_ip;
 use facts::{Need, NodeName, Snapshot, Timestamp};
+use model::members::identity::{Identity, Roster, known_to};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -49,6 +50,9 @@ impl From<Bundle> for Member {
 pub struct Profile {
     host: NodeName,
     taken: Timestamp,
+    /// Who it is, and which other nodes it knows of.
+    identity: Option<Identity>,
+    known: Vec<Identity>,
     /// The swarm it is in, by its engine, else by its certificate.
     cluster: Option<String>,
     /// Its node ID, by its engine, else by its certificate.
@@ -74,7 +78,9 @@ pub struct Profile {
 }
 
 /// What a profile is made of.
-const PROFILED: [Need; 7] = [
+const PROFILED: [Need; 9] = [
+    Need::Hosts,
+    Need::Probes,
     Need::OsRelease,
     Need::Info,
     Need::SwarmState,
@@ -128,6 +134,8 @@ impl Profile {
             interfaces?.iter().find(|interface| interface.holds(addr))
         };
         Self {
+            identity: host.map(Identity::of_host),
+            known: known_to(snapshot),
             engine_id: info.and_then(|info| filled(info.id.clone())),
             machine: os.and_then(|os| os.machine_digest.clone()),
             kernel: os.and_then(|os| filled(os.kernel.split('.').take(2).collect::<Vec<_>>().join("."))),
@@ -163,6 +171,7 @@ pub(super) struct Gathered {
     pub(super) notes: Vec<String>,
     /// The names of nodes by their address.
     pub(super) names: BTreeMap<IpAddr, NodeName>,
+    pub(super) roster: Roster,
 }
 
 impl Gathered {
@@ -198,8 +207,16 @@ impl Gathered {
             );
         }
         let names = names(&members);
-        let hosts = members.into_iter().map(|member| member.host).collect();
-        Self { hosts, places, lead: lead.unwrap_or(0), notes, names }
+        let (mut hosts, mut examined, mut known) = (Vec::new(), Vec::new(), Vec::new());
+        for member in members {
+            // The nodes of another swarm may have the same addresses.
+            if member.cluster.is_none() || member.cluster == swarm {
+                examined.extend(member.identity.map(|own| Identity { name: member.host.clone(), ..own }));
+                known.extend(member.known);
+            }
+            hosts.push(member.host);
+        }
+        Self { hosts, places, lead: lead.unwrap_or(0), notes, names, roster: Roster::new(examined, known) }
     }
 }
 
@@ -214,7 +231,12 @@ pub fn names(members: &[Profile]) -> BTreeMap<IpAddr, NodeName> {
         match member.addr {
             Some((addr, true)) => drop(names.insert(addr, member.host.clone())),
             Some((addr, false)) => drop(names.entry(addr).or_insert_with(|| member.host.clone())),
-            None => {}
+            // A host that has left is still dialled at its address.
+            None => {
+                if let Some(addr) = member.identity.as_ref().and_then(|own| own.present) {
+                    names.entry(addr).or_insert_with(|| member.host.clone());
+                }
+            }
         }
     }
     names

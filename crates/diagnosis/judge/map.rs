@@ -5,6 +5,9 @@ use facts::Order as _;
 use facts::link::{Attempt, Outcome, Peer, Probe};
 use facts::swarm::Node;
 use facts::{Host, Snapshot};
+use model::View;
+use model::conditions::Observation;
+use model::conditions::observe::{self, Observer};
 use std::collections::BTreeMap;
 
 /// The nodes and the paths between them.
@@ -84,18 +87,35 @@ pub(super) struct PathsTo {
 /// Up to how many nodes a path that works is described. Reports of larger swarms describe the broken ones only.
 const DESCRIBED: usize = 64;
 
-/// The paths from a host to each node that it knows. `nodes` are judged together.
-pub(super) fn paths_from(host: &Host, nodes: usize, thresholds: model::Thresholds) -> Vec<PathsTo> {
-    let to = |(probes, row): (&[Probe], Row)| {
-        // Unknown and inapplicable paths are left out.
-        let decided = |path: &Path| matches!(path.state, State::Proven | State::Refuted);
-        let mut paths: Vec<Path> = row.paths.into_iter().filter(decided).collect();
-        for path in paths.iter_mut().filter(|path| nodes > DESCRIBED && path.state == State::Proven) {
-            (path.says, path.why) = (String::new(), String::new());
+/// How many paths that work are observations of each node in a larger swarm, to bound the memory.
+const SAMPLED_PATHS: usize = 3;
+
+/// Adds what a host shows to `observed`, and returns its paths to each node that it knows. `nodes` are judged together.
+pub(super) fn observe_host(
+    host: &Host,
+    view: &View<'_>,
+    nodes: usize,
+    observed: &mut Vec<Observation>,
+) -> Vec<PathsTo> {
+    observed.extend(observe::host(host));
+    let observer = Observer::on(host);
+    let mut all = Vec::new();
+    for (probes, Row { mut paths, .. }) in rows(host, view.thresholds) {
+        let Some(peer) = probes.first().map(|probe| probe.peer.clone()) else { continue };
+        let name = view.name_of_peer(&peer);
+        paths.retain(|path| matches!(path.state, State::Proven | State::Refuted));
+        for path in &mut paths {
+            let is_routine = nodes > DESCRIBED && path.state == State::Proven;
+            if !is_routine || all.len() < SAMPLED_PATHS {
+                observed.extend(observer.probes(&name, path));
+            }
+            if is_routine {
+                (path.says, path.why) = (String::new(), String::new());
+            }
         }
-        Some(PathsTo { peer: probes.first()?.peer.clone(), paths, echo_us: echo(probes) })
-    };
-    rows(host, thresholds).filter_map(to).collect()
+        all.push(PathsTo { peer, paths, echo_us: echo(probes) });
+    }
+    all
 }
 
 /// The nodes while they are gathered, and by what they are found again.

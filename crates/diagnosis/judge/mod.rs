@@ -1,6 +1,5 @@
 //! Judging: every check over one snapshot, and their findings in the order in which a person should read them.
 
-mod causes;
 mod config_drift;
 mod gather;
 mod header;
@@ -12,6 +11,8 @@ use crate::policy::{Excuse, Policy};
 use facts::Order as _;
 use facts::bundle::{ArtifactStatus, Manifest};
 use facts::{Gap, Need, Snapshot, Source, Why};
+use model::conditions::observe::{self, Observer};
+use model::conditions::{Model, Observation};
 use model::{Check, Finding, Findings, Severity, Step, Str, Subject, View};
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -23,6 +24,7 @@ use terminal::exit::{ExitCode, FailOn};
 pub use gather::{Member, Profile, names};
 pub use header::{Header, PeerAnswers};
 pub use map::{Link, Map, Role, Spot};
+pub use model::conditions::Cause;
 pub use swarm::{judge_each, judge_swarm};
 
 /// The id under which reports list the nodes that were to be examined and were not.
@@ -37,6 +39,8 @@ pub struct Diagnosis {
     pub map: Map,
     /// What is wrong: causes, worst first, each with what follows from it.
     pub findings: Vec<Cause>,
+    /// What facts and probes show about the conditions, and what checks left unknown.
+    pub observed: Vec<Observation>,
     /// The verdict of each check, in the order of the checks.
     pub verdicts: Vec<Verdict>,
     /// What is wrong and does not count, and why.
@@ -52,15 +56,6 @@ pub struct Diagnosis {
     pub open_steps: Vec<Step>,
     /// What happened in the last day, where `run` has the logs of all examined nodes at once.
     pub timeline: Option<crate::timeline::Timeline>,
-}
-
-/// A finding with what follows from it.
-#[derive(Clone, Debug)]
-pub struct Cause {
-    /// The finding.
-    pub finding: Finding,
-    /// Findings that would not be there without it.
-    pub consequences: Vec<Finding>,
 }
 
 /// A finding that does not count.
@@ -170,7 +165,7 @@ impl Diagnosis {
 
     /// All findings, each cause followed by its consequences.
     pub fn all_findings(&self) -> impl Iterator<Item = &Finding> {
-        self.findings.iter().flat_map(|cause| std::iter::once(&cause.finding).chain(&cause.consequences))
+        self.findings.iter().flat_map(Cause::findings)
     }
 }
 
@@ -184,18 +179,13 @@ pub fn judge<'a>(
     let view = View { thresholds: policy.thresholds, errors: policy.catalogue.errors, ..View::of(snapshot) };
     let checks: Vec<&dyn Check> =
         checks.into_iter().filter(|check| policy.selection.judges(check.meta())).collect();
-    concluded(
-        run_all(&checks, &view),
-        snapshot,
-        Header { peers: header::peers(snapshot, policy.thresholds), ..header::header(snapshot, manifest) },
-        Map::of(
-            snapshot,
-            snapshot.hosts.iter().map(|host| map::paths_from(host, 1, policy.thresholds)).collect(),
-        ),
-        manifest,
-        policy,
-        false,
-    )
+    let (mut paths, mut observed) = (Vec::new(), Vec::new());
+    for host in &snapshot.hosts {
+        paths.push(map::observe_host(host, &view, 1, &mut observed));
+    }
+    let header =
+        Header { peers: header::peers(snapshot, policy.thresholds), ..header::header(snapshot, manifest) };
+    concluded(run_all(&checks, &view), observed, &view, header, Map::of(snapshot, paths), manifest, policy)
 }
 
 /// Runs the checks on several processors, and then those that judge what the others left. The order stays.
@@ -224,13 +214,16 @@ fn run_all<'c>(checks: &[&'c dyn Check], view: &View<'_>) -> Vec<(Findings<'c>, 
 /// The diagnosis from the findings of all checks. With several hosts, several of them may have found the same problem.
 fn concluded(
     mut looked: Vec<(Findings<'_>, Duration)>,
-    snapshot: &Snapshot,
+    mut observed: Vec<Observation>,
+    view: &View<'_>,
     header: Header,
     map: Map,
     manifest: &Manifest,
     policy: &Policy,
-    several: bool,
 ) -> Diagnosis {
+    let snapshot = view.snapshot;
+    let observer = Observer::of_swarm(snapshot);
+    observed.splice(0..0, observe::node_list(snapshot));
     let mut found = Vec::new();
     let mut judged = Vec::new();
     let withheld = facts::hidden::withheld_on(&[snapshot]);
@@ -242,6 +235,7 @@ fn concluded(
         if let Some(severity) = policy.severities.get(out.meta.id.as_ref()) {
             out.found.iter_mut().for_each(|finding| finding.severity = *severity);
         }
+        observed.extend(observer.misses(&out));
         let asked = asked(&out, manifest);
         found.append(&mut out.found);
         let asked = asked && policy.selection.asks(out.meta);
@@ -270,7 +264,7 @@ fn concluded(
         key(one).cmp(&key(other)).then_with(|| one.finding.summary.cmp(&other.finding.summary))
     });
     let checks: Vec<_> = judged.iter().map(|(out, ..)| out.meta).collect();
-    let mut findings = causes::fold(found, &counting, &checks, several, manifest.taken);
+    let mut findings = Model { view, observed: &observed, found: &found }.root_causes(&counting, &checks);
     // The cause of a selected check's finding is shown, and no other finding of unselected checks.
     let asks =
         |finding: &Finding| judged.iter().any(|(out, asked, _)| *asked && out.meta.id == finding.check);
@@ -289,6 +283,7 @@ fn concluded(
         header,
         map,
         findings,
+        observed,
         verdicts,
         ignored,
         notes,

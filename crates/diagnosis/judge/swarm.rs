@@ -6,7 +6,7 @@
 //! not limit how many nodes there are.
 
 use super::gather::{Gathered, Member, Profile};
-use super::map::{PathsTo, paths_from};
+use super::map::{PathsTo, observe_host};
 use super::scattered::scattered;
 use super::{Diagnosis, Header, Map, concluded, header, looked};
 use crate::policy::Policy;
@@ -14,10 +14,10 @@ use facts::Order as _;
 use facts::bundle::Manifest;
 use facts::log::Level;
 use facts::{Fact, Gap, Host, Need, NodeName, Snapshot, Source};
+use model::conditions::Observation;
 use model::{Check, Confidence, Finding, Findings, Severity, Subject, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
-use std::net::IpAddr;
 use std::num::NonZero;
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
@@ -121,6 +121,7 @@ struct JudgedFacts {
     place: usize,
     host: Host,
     paths: Vec<PathsTo>,
+    observed: Vec<Observation>,
     /// Whether its log has errors that its own findings do not explain. They are compared with the findings of all nodes.
     unexplained: bool,
 }
@@ -178,7 +179,7 @@ impl<'a, 'p> Judging<'a, 'p> {
             manifest.host.clone_from(name);
             snapshot.hosts.iter_mut().for_each(|host| host.name.clone_from(name));
         }
-        let view = view(&snapshot, &self.gathered.names, self.policy);
+        let view = view(&snapshot, &self.gathered, self.policy);
         let mut outs: Vec<Option<(Findings<'_>, Duration)>> = self.checks.iter().map(|_| None).collect();
         let mut found = Vec::new();
         for remaining in [false, true] {
@@ -196,7 +197,8 @@ impl<'a, 'p> Judging<'a, 'p> {
         let unexplained = self.checks.iter().zip(&outs).any(|(check, out)| {
             check.meta().remaining && out.as_ref().is_some_and(|(out, _)| !out.found.is_empty())
         });
-        let paths = paths_from(snapshot.hosts.first()?, self.gathered.hosts.len(), self.policy.thresholds);
+        let mut observed = Vec::new();
+        let paths = observe_host(snapshot.hosts.first()?, &view, self.gathered.hosts.len(), &mut observed);
         snapshot.keep(&self.kept);
         let mut host = snapshot.hosts.pop()?;
         if let Fact::Seen(log) = &mut host.log
@@ -206,7 +208,7 @@ impl<'a, 'p> Judging<'a, 'p> {
             log.value.lines.retain(|line| line.level >= Level::Warning);
             log.value.lines.shrink_to_fit();
         }
-        let host = JudgedFacts { place, host, paths, unexplained };
+        let host = JudgedFacts { place, host, paths, observed, unexplained };
         Some(JudgedHost { host, cluster: snapshot, manifest, outs })
     }
 
@@ -216,14 +218,15 @@ impl<'a, 'p> Judging<'a, 'p> {
         let (mut whole, manifest) = speaker?;
         // The host with the best view of the swarm comes first. They ended in no order.
         seen.order_by_key(|host| (host.place != lead, host.place));
-        let (mut paths, mut places) = (Vec::new(), Vec::new());
-        for JudgedFacts { place, host, paths: from_host, unexplained } in seen {
+        let (mut paths, mut places, mut observed) = (Vec::new(), Vec::new(), Vec::new());
+        for JudgedFacts { place, host, paths: from_host, observed: on_host, unexplained } in seen {
+            observed.extend(on_host);
             whole.hosts.push(host);
             paths.push(from_host);
             places.push((place, unexplained));
         }
-        let Gathered { hosts, notes, names, .. } = self.gathered;
-        let view = view(&whole, &names, self.policy);
+        let Gathered { hosts, notes, .. } = &self.gathered;
+        let view = view(&whole, &self.gathered, self.policy);
         for out in outs.iter_mut().filter(|out| !out.check.each_host()) {
             let began = Instant::now();
             let mut judged = looked(out.check, &view, &[]);
@@ -234,12 +237,13 @@ impl<'a, 'p> Judging<'a, 'p> {
             });
             out.add(OF_SWARM, judged, began.elapsed());
         }
-        explain_remaining(&mut whole, &places, &mut outs, &names, self.policy);
-        let looked = outs.into_iter().map(|out| out.united(&hosts)).collect();
-        let header = Header { members: hosts, ..header::header(&whole, &manifest) };
+        explain_remaining(&mut whole, &places, &mut outs, &self.gathered, self.policy);
+        let looked = outs.into_iter().map(|out| out.united(hosts)).collect();
+        let header = Header { members: hosts.clone(), ..header::header(&whole, &manifest) };
         let map = Map::of(&whole, paths);
-        let mut diagnosis = concluded(looked, &whole, header, map, &manifest, self.policy, true);
-        diagnosis.notes.splice(0..0, notes);
+        let view = self::view(&whole, &self.gathered, self.policy);
+        let mut diagnosis = concluded(looked, observed, &view, header, map, &manifest, self.policy);
+        diagnosis.notes.splice(0..0, notes.clone());
         diagnosis.notes.extend(scattered(&diagnosis.findings));
         Some((whole, diagnosis))
     }
@@ -265,7 +269,7 @@ fn explain_remaining(
     whole: &mut Snapshot,
     places: &[(usize, bool)],
     outs: &mut [Whole<'_>],
-    names: &BTreeMap<IpAddr, NodeName>,
+    gathered: &Gathered,
     policy: &Policy,
 ) {
     if !places.iter().any(|(_, unexplained)| *unexplained) {
@@ -280,7 +284,7 @@ fn explain_remaining(
         whole.hosts.push(host);
         for out in outs.iter_mut().filter(|out| *unexplained && out.check.meta().remaining) {
             let began = Instant::now();
-            let view = view(whole, names, policy);
+            let view = view(whole, gathered, policy);
             let mut judged = looked(out.check, &view, &found);
             locate_on(&mut judged, whole.hosts.first());
             out.found.retain(|(of, _)| of != place);
@@ -336,6 +340,7 @@ fn of_cluster(need: Need) -> bool {
 /// Adds the name of the host that was judged to each source.
 fn locate_on(out: &mut Findings<'_>, host: Option<&Host>) {
     let name = host.map(|host| host.name.as_str()).unwrap_or_default();
+    out.found.iter_mut().for_each(|finding| finding.vantage = Some(name.into()));
     locate(out, |source| source.origin = format!("{name}: {}", source.origin));
 }
 
@@ -345,10 +350,11 @@ fn locate(out: &mut Findings<'_>, place: impl Fn(&mut Source)) {
     out.unknown.iter_mut().for_each(|(_, gap)| place(&mut gap.source));
 }
 
-/// What checks see of a snapshot, with the names of all nodes.
-fn view<'a>(snapshot: &'a Snapshot, names: &'a BTreeMap<IpAddr, NodeName>, policy: &Policy) -> View<'a> {
+/// What checks see of a snapshot, with the names and identities of all nodes.
+fn view<'a>(snapshot: &'a Snapshot, gathered: &'a Gathered, policy: &Policy) -> View<'a> {
     View {
-        names: Some(names),
+        names: Some(&gathered.names),
+        roster: Some(&gathered.roster),
         thresholds: policy.thresholds,
         errors: policy.catalogue.errors,
         ..View::of(snapshot)

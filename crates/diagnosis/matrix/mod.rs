@@ -1,15 +1,14 @@
 //! The paths from this node to every other node, by layer: proven, refuted or unknown, with the reason.
 
-mod path;
-
-use facts::link::Probe;
-use facts::{Host, NodeName, Snapshot, Timestamp};
+use facts::{NodeName, Snapshot, Timestamp};
 use model::Thresholds;
 use serde::Serialize;
 use std::collections::BTreeMap;
-use std::fmt;
 use std::net::IpAddr;
 use terminal::exit::ExitCode;
+
+pub(crate) use model::links::path_tests::rows;
+pub use model::links::tested::{Layer, Path, Row, State};
 
 /// The paths from this node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -26,106 +25,6 @@ pub struct Matrix {
     pub peers: Vec<Row>,
     /// Why no other node is known, if none is.
     pub why: Option<String>,
-}
-
-/// The paths to one other node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Row {
-    /// Its hostname, else its address.
-    pub name: String,
-    /// Its address.
-    pub addr: String,
-    /// One for each layer, in their order.
-    pub paths: Vec<Path>,
-}
-
-/// The path to one other node on one layer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Path {
-    /// The layer.
-    pub layer: Layer,
-    /// Its state.
-    pub state: State,
-    /// The state in a word or two, such as `refused`.
-    pub says: String,
-    /// Whether the host refused a connection to the gossip port.
-    #[serde(skip)]
-    pub refused: bool,
-    /// The observation behind the state, or why there is none.
-    pub why: String,
-}
-
-/// A layer of a path.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Layer {
-    /// Whether the host answers an ICMP echo.
-    Icmp,
-    /// Whether the manager port accepts connections.
-    Manager,
-    /// Whether the gossip port accepts connections.
-    GossipTcp,
-    /// Whether gossip datagrams pass in both directions.
-    GossipUdp,
-    /// Whether overlay packets pass in both directions.
-    Vxlan,
-    /// The packet loss.
-    Loss,
-    /// Whether overlay packets of full size pass.
-    Mtu,
-    /// Whether packets of encrypted overlays pass in both directions.
-    Esp,
-    /// Whether the clocks are synchronised.
-    Clock,
-}
-
-/// The state of a path.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum State {
-    /// It works.
-    Proven,
-    /// It does not work.
-    Refuted,
-    /// Nothing was observed.
-    Unknown,
-    /// It does not exist.
-    None,
-}
-
-impl Layer {
-    /// All of them, from the lowest up.
-    pub const ALL: [Self; 9] = {
-        use Layer::*;
-        [Icmp, Manager, GossipTcp, GossipUdp, Vxlan, Loss, Mtu, Esp, Clock]
-    };
-}
-
-impl fmt::Display for Layer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Icmp => "icmp",
-            Self::Manager => "2377/tcp",
-            Self::GossipTcp => "7946/tcp",
-            Self::GossipUdp => "7946/udp",
-            Self::Vxlan => "vxlan",
-            Self::Loss => "loss",
-            Self::Mtu => "mtu",
-            Self::Esp => "esp",
-            Self::Clock => "clock",
-        })
-    }
-}
-
-impl Serialize for Layer {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
-    }
-}
-
-/// The other nodes that a host knows, each with its probes and its paths.
-pub(crate) fn rows(host: &Host, thresholds: Thresholds) -> impl Iterator<Item = (&[Probe], Row)> {
-    let paths = model::paths(host).unwrap_or_default();
-    paths.into_iter().map(move |path| (path.reach.probes, path::row(host, &path, thresholds)))
 }
 
 impl Matrix {

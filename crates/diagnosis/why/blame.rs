@@ -77,6 +77,7 @@ impl<'a> Asking<'a, '_> {
             .filter_map(|known| known.failure.as_ref()?.at)
             .any(|at| seconds_since(Some(at), self.view) <= FAILING_WITHIN_SECONDS);
         let has_error = self
+            .model
             .found
             .iter()
             .any(|finding| finding.severity == Severity::Error && is_about(finding, server.name));
@@ -90,10 +91,11 @@ impl<'a> Asking<'a, '_> {
         })
     }
 
-    /// The connections of a service that fail both in its log and in our probe.
-    fn failed_paths<'c>(&self, caller: &'c Caller<'a>) -> Vec<Trace<'a, 'c>> {
-        let traces = caller.dependencies.iter().map(|dependency| Trace::of(caller, dependency, self.view));
-        traces.filter(|trace| trace.fault.is_some() && trace.is_tried()).collect()
+    /// The first connection of a service that fails both in its log and in our probe.
+    fn failed_path<'c>(&self, caller: &'c Caller<'a>) -> Option<Trace<'a, 'c>> {
+        let mut traces =
+            caller.dependencies.iter().map(|dependency| Trace::of(caller, dependency, self.view));
+        traces.find(|trace| trace.fault.is_some() && trace.is_tried())
     }
 
     /// Gives the answer a cause at this service. A failure is never left without one.
@@ -101,7 +103,7 @@ impl<'a> Asking<'a, '_> {
         let caller = self.caller(name);
         // A page that is not found has nothing to do with the connections that the service makes for other pages.
         if !matches!(sent.request.front.reply, Reply::Status(400..500)) {
-            for trace in caller.map(|caller| self.failed_paths(caller)).unwrap_or_default().iter().take(1) {
+            if let Some(trace) = &caller.and_then(|caller| self.failed_path(caller)) {
                 let summary = self.explain(trace);
                 self.hop(State::Broken, format!("{name} reaches {}", trace.dependency), summary);
             }

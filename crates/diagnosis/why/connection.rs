@@ -3,7 +3,6 @@
 use super::{Asking, State, Unknown};
 use facts::Order as _;
 use facts::connection::{Dependency, Origin};
-use facts::link::Outcome;
 use model::networks::network_names::network_name;
 use model::paths::listening::deaf;
 use model::paths::{Caller, Fault, Server, Trace, report};
@@ -127,9 +126,7 @@ impl<'a, 'v> Asking<'a, 'v> {
                 self.answer.elsewhere.extend(task.node.clone());
             }
             _ if accepts => self.hop(State::Holds, listens, "its socket was seen"),
-            _ if trace.connects().any(|connect| connect.outcome == Outcome::Open) => {
-                self.hop(State::Holds, listens, "a probe connects")
-            }
+            _ if trace.has_connected() => self.hop(State::Holds, listens, "a probe connects"),
             _ => self.not_examined(listens, &server.instances),
         }
         if let Some((network, (_, node))) = server.network.zip(caller.container) {
@@ -155,9 +152,7 @@ impl<'a, 'v> Asking<'a, 'v> {
                     let summary = self.explain(&trace);
                     self.hop(State::Broken, what, summary);
                 }
-                None if trace.connects().any(|connect| connect.outcome == Outcome::Open) => {
-                    self.hop(State::Holds, what, "a probe connects")
-                }
+                None if trace.has_connected() => self.hop(State::Holds, what, "a probe connects"),
                 // Without a port there was nothing to connect to.
                 None if trace.dependency.port.is_none() && trace.resolved().is_some() => {
                     let addrs = trace.resolved().map(listed).unwrap_or_default();

@@ -2,9 +2,8 @@
 
 use crate::judge::{Cause, Diagnosis};
 use crate::why::{Answer, Hop, Question, Sent, State};
-use facts::Order as _;
 use facts::{NodeName, Snapshot};
-use model::conditions::Graph;
+use model::conditions::Model;
 use model::{Finding, View};
 use terminal::error::ExpectedError;
 use terminal::exit::ExitCode;
@@ -53,12 +52,11 @@ pub fn explain(
 ) -> Result<Explanation, ExpectedError> {
     let question = Question::of(subject, target).map_err(ExpectedError::usage)?;
     let found: Vec<Finding> = diagnosis.all_findings().cloned().collect();
-    let metas = checks::built_in().map(|check| &check.meta);
-    let open: Vec<_> =
-        metas.filter(|meta| diagnosis.open().any(|verdict| verdict.check == meta.id)).collect();
+    let view = View::of(snapshot);
+    let model = Model { view: &view, observed: &diagnosis.observed, found: &found };
     let (sent, note) = requests(&question, snapshot);
-    let Answer { mut hops, found: mut own, mut related, elsewhere } =
-        crate::why::answer(&question, &View::of(snapshot), &found, &open, &sent).map_err(|unknown| {
+    let Answer { mut hops, found: mut own, related, elsewhere } =
+        crate::why::answer(&question, &view, model, &sent).map_err(|unknown| {
             let hint = hint(&unknown.name, unknown.known.iter().map(String::as_str));
             ExpectedError::usage(format!(
                 "there is no service, stack, container or node {:?}{hint}",
@@ -71,22 +69,10 @@ pub fn explain(
     for text in hops.iter_mut().flat_map(|hop| [&mut hop.what, &mut hop.detail]) {
         *text = withheld.mask(text);
     }
-    let graph = Graph::of(&found, snapshot.taken);
-    let mut causes: Vec<Cause> = Vec::new();
-    for finding in own {
-        let same =
-            || found.iter().find(|other| other.is_same_problem(&finding) && other.hops == finding.hops);
-        match graph.causes(&finding).first().map(|at| &found[*at]).or_else(same) {
-            Some(cause) => related.push(cause.clone()),
-            None if causes.iter().any(|cause| cause.finding.is_same_problem(&finding)) => {}
-            None => causes.push(Cause { finding, consequences: Vec::new() }),
-        }
+    for observation in hops.iter_mut().flat_map(|hop| &mut hop.observations) {
+        observation.evidence = withheld.mask(&observation.evidence);
     }
-    let is_related = |cause: &&Cause| {
-        related.contains(&cause.finding) || cause.consequences.iter().any(|it| related.contains(it))
-    };
-    causes.extend(diagnosis.findings.iter().filter(is_related).cloned());
-    causes.order_by_key(|cause| std::cmp::Reverse(cause.finding.severity));
+    let causes = model.causes_behind(&diagnosis.findings, related, own);
     // A URL is repeated without its password.
     let subject = match question {
         Question::Url(url) if subject.contains('@') => &url.to_string(),

@@ -12,24 +12,15 @@ mod route;
 mod service;
 
 pub use explanation::{Explanation, explain};
+pub use model::conditions::State;
 pub use question::Question;
 pub use request::Sent;
 
 use facts::NodeName;
+use model::conditions::{Basis, Evaluation, Model, Observation};
 use model::paths::{Caller, callers};
-use model::{Condition, Finding, Meta, Severity, Subject, View};
+use model::{Condition, Finding, Severity, Subject, View};
 use std::collections::BTreeSet;
-
-/// Whether a hop holds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum State {
-    /// It was seen to hold.
-    Holds,
-    /// It was not seen.
-    Unknown,
-    /// It was seen to be broken.
-    Broken,
-}
 
 /// One thing that has to hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,6 +31,8 @@ pub struct Hop {
     pub what: String,
     /// What was seen, or why nothing was.
     pub detail: String,
+    /// What decides it, for a hop that shows conditions of the model. Those of a single port or request have only their detail.
+    pub observations: Vec<Observation>,
 }
 
 /// The answer to a question.
@@ -68,25 +61,22 @@ pub struct Unknown {
 struct Asking<'a, 'v> {
     view: &'v View<'a>,
     callers: &'v [Caller<'a>],
-    /// The findings of the run, and the checks that it could not complete.
-    found: &'v [Finding],
-    open: &'v [&'v Meta],
+    model: Model<'v>,
     answer: Answer,
 }
 
-/// Answers a question from a run: its facts, its findings, the checks that it could not complete, and the requests that it sent.
+/// Answers a question from a run: its facts, its model, and the requests that it sent.
 ///
 /// # Errors
 /// If the question names no service, stack, container or node.
 pub fn answer<'a>(
     question: &Question,
     view: &View<'a>,
-    found: &[Finding],
-    open: &[&Meta],
+    model: Model<'_>,
     sent: &[Sent<'a>],
 ) -> Result<Answer, Unknown> {
     let callers = callers(view, |_, _| ());
-    let mut asking = Asking { view, callers: &callers, found, open, answer: Answer::default() };
+    let mut asking = Asking { view, callers: &callers, model, answer: Answer::default() };
     match question {
         Question::Name(name) => asking.name(name)?,
         Question::Connection { client, host, port } => asking.connection(client, host, *port)?,
@@ -99,36 +89,35 @@ pub fn answer<'a>(
 
 impl Asking<'_, '_> {
     fn hop(&mut self, state: State, what: impl Into<String>, detail: impl Into<String>) {
-        self.answer.hops.push(Hop { state, what: what.into(), detail: detail.into() });
+        self.answer.hops.push(Hop {
+            state,
+            what: what.into(),
+            detail: detail.into(),
+            observations: Vec::new(),
+        });
     }
 
     /// Notes the warnings and errors that fit; returns the summary of the worst.
     fn relate(&mut self, fits: impl Fn(&Finding) -> bool) -> Option<(Severity, String)> {
-        let related = self.found.iter().filter(|it| it.severity > Severity::Info && fits(it));
+        let related = self.model.found.iter().filter(|it| it.severity > Severity::Info && fits(it));
         self.answer.related.extend(related.clone().cloned());
         related.rev().max_by_key(|it| it.severity).map(|it| (it.severity, it.summary.clone()))
     }
 
-    /// A hop for some conditions. A finding breaks it, and it holds only by an observation: with neither, there is no hop.
-    fn of_conditions(
-        &mut self,
-        what: &str,
-        is_it: impl Fn(Condition) -> bool,
-        place: impl Fn(&Finding) -> bool,
-        observed: Option<(State, String)>,
-    ) {
-        let broken = self.relate(|finding| {
-            finding.role.broken().any(|it| is_it(it) && finding.breaks(it)) && place(finding)
-        });
-        let open = self.open.iter().find(|check| check.role.broken().any(&is_it));
-        match (broken, open, observed) {
-            (Some((_, summary)), ..) | (None, _, Some((State::Broken, summary))) => {
-                self.hop(State::Broken, what, summary)
+    /// Shows what the model knows as a hop. Where it knows nothing, there is no hop.
+    fn present(&mut self, what: &str, evaluation: Evaluation<'_>) {
+        let state = evaluation.state();
+        let Evaluation { deciding: observations, findings } = evaluation;
+        let detail = match observations.as_slice() {
+            [] => return,
+            [first, ..] if state != State::Holds => first.evidence.clone(),
+            [first, _, ..] if first.basis == Basis::Probe => {
+                format!("all {} probes succeed", observations.len())
             }
-            (None, Some(check), _) => self.hop(State::Unknown, what, format!("{} is incomplete", check.id)),
-            (None, None, Some((state, detail))) => self.hop(state, what, detail),
-            (None, None, None) => {}
-        }
+            facts => facts.iter().map(|fact| fact.evidence.as_str()).collect::<Vec<_>>().join("; "),
+        };
+        self.answer.related.extend(findings.into_iter().cloned());
+        self.answer.hops.push(Hop { state, what: what.to_owned(), detail, observations });
     }
 
     /// A service, a container, a stack or a node.
@@ -167,12 +156,11 @@ impl Asking<'_, '_> {
                     format!("{name} runs"),
                     format!("not on this node; the list of services: {}", gap.why),
                 );
-                self.of_conditions(
-                    "the managers answer",
-                    |it| matches!(it, Condition::Engine | Condition::Quorum),
-                    |_| true,
-                    None,
-                );
+                let managers = self.model.evaluate(&[Condition::Engine, Condition::Quorum], &|_| true);
+                // That this node's own engine answers shows nothing about the managers.
+                if managers.state() != State::Holds {
+                    self.present("the managers answer", managers);
+                }
                 return Ok(());
             }
         };

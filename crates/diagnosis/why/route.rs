@@ -1,12 +1,14 @@
 //! The hops of a request from outside: the published port, and the route of the proxy behind it.
 
-use super::{Asking, State, is_about};
+use super::{Asking, State};
 use facts::NodeName;
 use facts::connection::Origin;
 use facts::host::Protocol;
 use facts::service::{Service, base_name};
 use model::Condition;
+use model::Subject;
 use model::apps::traefik_rule::values;
+use model::conditions::observe::Observer;
 use model::paths::{Server, listening};
 
 impl<'a> Asking<'a, '_> {
@@ -84,10 +86,11 @@ impl<'a> Asking<'a, '_> {
                     "no label has such a rule; a file of Traefik may have one",
                 );
             };
-            let is_of_route =
-                |finding: &model::Finding| is_about(finding, &service.name) || is_about(finding, &proxy.name);
-            let observed = Some((State::Holds, format!("a label of {} has a rule for it", service.name)));
-            self.of_conditions(&what, |it| it == Condition::Proxy, is_of_route, observed);
+            let ends = [Subject::from(service), Subject::from(proxy)];
+            let mut route = self.model.evaluate(&[Condition::Proxy], &|place| ends.contains(place));
+            let label = Ok((State::Holds, format!("a label of {} has a rule for it", service.name)));
+            route.add(Observer::of_swarm(self.view.snapshot).reads(Condition::Proxy, service.into(), label));
+            self.present(&what, route);
             return self.follow(caller, &service.name, service.traefik_port().map(|(_, port)| port));
         }
         let upstreams = caller.dependencies.iter().filter_map(|it| match &it.origin {

@@ -4,12 +4,10 @@ use super::{Asking, State, is_about};
 use facts::NodeName;
 use facts::host::{Listener, Protocol};
 use facts::service::{PublishedPort, Service};
+use model::conditions::observe;
 use model::paths::listening::{self, deaf};
 use model::paths::{Instance, Server};
-use model::placement::has_to_run;
-use model::tasks::task_slots::listed;
 use model::{Condition, Severity};
-use std::collections::BTreeSet;
 
 impl<'a> Asking<'a, '_> {
     pub(super) fn service(&mut self, service: &'a Service) {
@@ -50,66 +48,30 @@ impl<'a> Asking<'a, '_> {
 
     /// Whether it runs all its tasks; returns whether any runs.
     pub(super) fn runs(&mut self, server: &Server<'a>) -> bool {
-        let what = format!("{} runs", server.name);
-        if let (Some(_), Err(gap)) = (server.service, self.view.snapshot.tasks.get()) {
-            self.hop(State::Unknown, what, gap.why.to_string());
-            return false;
-        }
-        let nodes = self.view.snapshot.nodes.get().map(|all| all.as_slice()).unwrap_or_default();
-        let running = server.instances.len();
-        let wanted = server.service.filter(|it| !it.job).map_or(running, |service| match service.replicas {
-            Some(replicas) => usize::try_from(replicas).unwrap_or(usize::MAX),
-            None => nodes.iter().filter(|node| has_to_run(service, node)).count(),
-        });
-        let on: BTreeSet<_> = server.instances.iter().filter_map(|it| it.node.as_ref()).collect();
-        let on = match on.len() {
-            0 => String::new(),
-            1..=3 => format!(", on {}", listed(&Vec::from_iter(on))),
-            many => format!(", on {many} nodes"),
-        };
-        let is_job = server.service.is_some_and(|it| it.job);
+        let counted = observe::replicas(server, self.view);
         // Between two exits, a task that keeps crashing is listed as running.
-        let crashes = self.found.iter().any(|finding| {
-            finding.severity == Severity::Error
-                && finding.role.shows.contains(&Condition::Running)
-                && is_about(finding, server.name)
-        });
-        let (state, but) = match running >= wanted && (running > 0 || is_job) {
-            false => (State::Broken, String::new()),
-            true if crashes => (State::Broken, ", but they keep exiting".to_owned()),
-            true => match self.view.snapshot.nodes.get() {
-                // A task on a node that is down stays listed as running, too.
-                Err(gap) if gap.why.leaves_open() => {
-                    (State::Unknown, format!(", but the list of nodes: {}", gap.why))
-                }
-                _ => (State::Holds, String::new()),
-            },
-        };
-        self.hop(state, what, format!("{running} of {wanted} tasks{on}{but}"));
-        if state == State::Broken {
-            self.relate(|it| is_about(it, server.name));
+        let mut evaluation = self
+            .model
+            .evaluate(&[Condition::Replicas, Condition::Running], &|place| *place == counted.subject);
+        // The number of tasks says more here than a finding, which is shown as the cause.
+        if counted.state == evaluation.state() {
+            evaluation.deciding.clear();
         }
-        running > 0
+        evaluation.add(counted);
+        if evaluation.state() == State::Broken {
+            self.relate(|finding| is_about(finding, server.name));
+        }
+        self.present(&format!("{} runs", server.name), evaluation);
+        !server.instances.is_empty()
     }
 
     pub(super) fn mesh(&mut self) {
         use Condition::{
             Backends, Balancer, Chains, ForwardRules, Forwarding, Ingress, IngressSandbox, Ipvs, MeshRules,
         };
-        let of_mesh = |it| {
-            matches!(
-                it,
-                Ipvs | Chains
-                    | Forwarding
-                    | ForwardRules
-                    | Ingress
-                    | IngressSandbox
-                    | MeshRules
-                    | Balancer
-                    | Backends
-            )
-        };
-        self.of_conditions("the routing mesh works", of_mesh, |_| true, None);
+        let needed =
+            [Ipvs, Chains, Forwarding, ForwardRules, Ingress, IngressSandbox, MeshRules, Balancer, Backends];
+        self.present("the routing mesh works", self.model.evaluate(&needed, &|_| true));
     }
 
     /// Whether the tasks listen where a published port leads.

@@ -2,9 +2,11 @@
 
 mod archive;
 mod freshness;
+mod relocate;
 mod restore;
 mod save;
 
+pub(crate) use relocate::relocate;
 pub use restore::restore;
 pub use save::save;
 

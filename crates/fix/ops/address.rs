@@ -3,6 +3,8 @@
 use super::{Change, Operation, Planned};
 use crate::error::{FixError, Result};
 use crate::{FixContext, Level};
+use facts::host::Address;
+use model::add_address;
 use serde::{Deserialize, Serialize};
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
@@ -19,18 +21,15 @@ const PORT: u16 = 2377;
 /// An address of an interface.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct AddressAdd {
-    device: String,
-    addr: IpAddr,
-    prefix: u8,
+    pub(super) device: String,
+    pub(super) addr: IpAddr,
+    pub(super) prefix: u8,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) as_source: bool,
 }
 
-pub(super) async fn plan(
-    planned: &mut Planned,
-    device: &str,
-    addr: IpAddr,
-    prefix: u8,
-    context: &FixContext<'_>,
-) -> Result<()> {
+pub(super) async fn plan(planned: &mut Planned, add: AddressAdd, context: &FixContext<'_>) -> Result<()> {
+    let addr = add.addr;
     let unusable = match addr {
         IpAddr::V4(addr) => addr.is_link_local() || addr.is_loopback() || addr.is_unspecified(),
         IpAddr::V6(addr) => addr.is_unicast_link_local() || addr.is_loopback() || addr.is_unspecified(),
@@ -44,7 +43,7 @@ pub(super) async fn plan(
     if is_taken(addr, context).await {
         return Err(FixError::Refused(format!("another host holds {addr}")));
     }
-    planned.push(Operation::Address(AddressAdd { device: device.into(), addr, prefix }));
+    planned.push(Operation::Address(add));
     Ok(())
 }
 
@@ -60,19 +59,23 @@ async fn is_taken(addr: IpAddr, context: &FixContext<'_>) -> bool {
 }
 
 impl AddressAdd {
-    fn argv(&self, verb: &str) -> Vec<String> {
+    fn commands(&self) -> Vec<Vec<String>> {
+        add_address(&self.device, Address { addr: self.addr, prefix: self.prefix }, self.as_source)
+    }
+
+    fn removal(&self) -> Vec<String> {
         let addr = format!("{}/{}", self.addr, self.prefix);
-        ["ip", "addr", verb, &addr, "dev", &self.device].map(str::to_owned).to_vec()
+        ["ip", "addr", "del", &addr, "dev", &self.device].map(str::to_owned).to_vec()
     }
 }
 
 impl Change for AddressAdd {
     fn describe(&self) -> String {
-        self.argv("add").join(" ")
+        self.commands().iter().map(|argv| argv.join(" ")).collect::<Vec<_>>().join(" && ")
     }
 
     fn describe_revert(&self) -> String {
-        self.argv("del").join(" ")
+        self.removal().join(" ")
     }
 
     fn level(&self) -> Level {
@@ -84,7 +87,7 @@ impl Change for AddressAdd {
     }
 
     async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        context.system.run(&self.argv("add"), LIMIT).map(drop)
+        self.commands().iter().try_for_each(|argv| context.system.run(argv, LIMIT).map(drop))
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
@@ -93,7 +96,7 @@ impl Change for AddressAdd {
 
     async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
         if context.system.holds(self.addr) {
-            context.system.run(&self.argv("del"), LIMIT)?;
+            context.system.run(&self.removal(), LIMIT)?;
         }
         Ok(())
     }

@@ -99,7 +99,7 @@ fn may_run(context: &FixContext<'_>) -> bool {
 }
 
 /// Stops dockerd, so that it stays stopped.
-pub(super) fn stop(context: &FixContext<'_>) -> Result<()> {
+pub(crate) fn stop(context: &FixContext<'_>) -> Result<()> {
     if !may_run(context) {
         return Ok(());
     }

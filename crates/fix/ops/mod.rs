@@ -25,7 +25,7 @@ mod sysctl;
 mod unversioned;
 
 pub(super) use before_undo::{check_undo, undo_notes};
-pub(super) use engine::start as start_engine;
+pub(super) use engine::{start as start_engine, stop as stop_engine};
 pub(super) use file::FileEdit;
 pub(super) use membership::COPY;
 pub(super) use new_cluster::{aftermath, rejoining};
@@ -206,8 +206,14 @@ impl Planned {
             Step::ReloadEngine { .. } => engine::plan(self, engine::Action::Reload, context),
             Step::StartEngine { .. } => engine::plan(self, engine::Action::Start, context),
             Step::RestartEngine { .. } => engine::plan(self, engine::Action::Restart, context),
-            Step::AddAddress { device, addr, prefix, .. } => {
-                address::plan(self, device, *addr, *prefix, context).await
+            Step::AddAddress { device, addr, prefix, as_source, .. } => {
+                let add = address::AddressAdd {
+                    device: device.clone(),
+                    addr: *addr,
+                    prefix: *prefix,
+                    as_source: *as_source,
+                };
+                address::plan(self, add, context).await
             }
             Step::UpdateService { service, changes, .. } => {
                 service::plan(self, service, changes, context).await

@@ -4,12 +4,19 @@
 
 mod condition;
 mod edges;
-mod graph;
+mod evaluate;
+mod impact;
+mod observation;
+pub mod observe;
+mod roots;
+mod spread;
 
 pub use condition::{Condition, Layer};
 pub use edges::EDGES;
-pub use graph::Graph;
-pub use graph::possible_causes;
+pub use evaluate::{Evaluation, Model};
+pub use observation::{Basis, Observation, State};
+pub use roots::Cause;
+pub use spread::possible_causes;
 
 /// What the findings of a check say about conditions. Advice, and a fault that has no effect yet, say nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -29,6 +36,23 @@ impl Role {
     /// The conditions that a finding says are broken.
     pub fn broken(self) -> impl Iterator<Item = Condition> {
         self.shows.iter().chain(self.explains).copied()
+    }
+
+    /// Whether its findings can follow from those of `cause`, where nothing is known of the conditions between them.
+    pub fn can_follow_from(self, cause: Self) -> bool {
+        if cause.explains.iter().any(|explained| self.shows.contains(explained)) {
+            return true;
+        }
+        let mut is_needed = [false; Condition::ALL.len()];
+        let mut unvisited = self.shows.to_vec();
+        while let Some(condition) = unvisited.pop() {
+            for need in condition.needs() {
+                if !std::mem::replace(&mut is_needed[*need as usize], true) {
+                    unvisited.push(*need);
+                }
+            }
+        }
+        cause.broken().any(|condition| is_needed[condition as usize])
     }
 
     /// The layer of the lowest one.

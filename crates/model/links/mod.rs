@@ -6,6 +6,8 @@ pub mod extent;
 pub mod gossip;
 pub mod open_port;
 pub mod overlay_echo;
+pub mod path_tests;
 pub mod reachability;
 pub mod swarm_ports;
 pub mod table;
+pub mod tested;

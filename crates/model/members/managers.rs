@@ -20,6 +20,7 @@ pub struct Managers {
 pub struct Manager {
     /// Its hostname, else its address.
     pub label: String,
+    pub addr: std::net::IpAddr,
     /// Its node id, where it is known.
     pub id: Option<NodeId>,
     /// What the probes of it showed.
@@ -114,7 +115,12 @@ impl Managers {
                 _ if host_answers => Standing::EngineOff,
                 _ => Standing::Silent,
             };
-            others.push(Manager { label: probe.peer.label(), id: probe.peer.node_id.clone(), standing });
+            others.push(Manager {
+                label: probe.peer.label(),
+                addr: probe.peer.addr,
+                id: probe.peer.node_id.clone(),
+                standing,
+            });
         }
         Ok(Self { others, own })
     }

@@ -1,5 +1,6 @@
 //! Managers, workers, their addresses and their joins.
 
+pub mod identity;
 pub mod join_evidence;
 pub mod join_failure;
 pub mod local_addresses;

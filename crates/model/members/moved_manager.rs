@@ -2,7 +2,7 @@
 
 use super::local_addresses::{is_docker_bridge, is_routable};
 use crate::View;
-use facts::link::{Outcome, Probe};
+use facts::link::Outcome;
 use facts::swarm::{Node, NodeState};
 use facts::{Gap, Host, Seen};
 use std::collections::BTreeSet;
@@ -28,16 +28,6 @@ pub fn moved_managers<'a>(host: &Host, nodes: &'a [Node]) -> Vec<MovedManager<'a
         (ready && !answers(host, raft.ip())).then_some(MovedManager { node, raft, session })
     };
     nodes.iter().filter_map(moved).collect()
-}
-
-/// The managers that answer at the address of another one: the address that raft has for each, and its present one.
-pub fn displaced_managers(probes: &[Probe]) -> Vec<(IpAddr, IpAddr)> {
-    let displaced = |there: &Probe| {
-        let id = there.answered_by.as_ref().filter(|id| there.peer.node_id.as_ref() != Some(*id))?;
-        let known = probes.iter().find(|it| it.peer.node_id.as_ref() == Some(id))?;
-        Some((known.peer.addr, there.peer.addr))
-    };
-    probes.iter().filter_map(displaced).collect()
 }
 
 /// The manager whose address one of the interfaces has, although the host advertises an address that it does not have.

@@ -129,6 +129,11 @@ impl<'a, 't> Trace<'a, 't> {
         self.probe()?.resolved.as_deref().ok().filter(|addrs| !addrs.is_empty())
     }
 
+    /// Whether one of our probes connects.
+    pub fn has_connected(&self) -> bool {
+        self.connects().any(|connect| connect.outcome == Outcome::Open)
+    }
+
     /// The connections that show something about the path.
     pub fn connects(&self) -> impl Iterator<Item = &'t Connect> + use<'t> {
         self.probe().into_iter().flat_map(|probe| &probe.connects).filter(|it| !it.outcome.is_untested())

@@ -38,11 +38,6 @@ fn leave_and_join(node: &NodeName, new: &str, manager: bool, view: &View<'_>) ->
     vec![leave, join, remove_old_entry(node, view)]
 }
 
-/// The other way for a worker that reaches no manager: all nodes have new addresses. Its engine may not start with the old state.
-pub fn join_renumbered(host: &Host) -> Step {
-    step!("shared/join-renumbered", host, swarm = format!("{}/swarm", root(host)))
-}
-
 /// The manager through which `node` can join: one that the node list shows as reachable, else one that `node` knows.
 pub fn join_target(node: &NodeName, view: &View<'_>) -> Option<SocketAddr> {
     let usable = |addr: IpAddr| !addr.is_loopback() && !addr.is_unspecified();

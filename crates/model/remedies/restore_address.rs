@@ -3,8 +3,8 @@
 use crate::members::local_addresses::uplink_address;
 use crate::remedy::shell_quote;
 use crate::{Evidence, Remedy, Step, View};
+use facts::Host;
 use facts::host::{Address, Interface, NeighbourState};
-use facts::{Host, NodeName};
 use std::net::IpAddr;
 
 /// Another machine that answers ARP for an address.
@@ -35,9 +35,13 @@ pub fn holder_of(host: &Host, addr: IpAddr, view: &View<'_>) -> Option<Holder> {
 pub fn restore_address(host: &Host, addr: IpAddr, device: Option<&str>, view: &View<'_>) -> Remedy {
     let node = host.name.clone();
     let step = match (device, prefix_length(host, addr, view)) {
-        (Some(device), Some(prefix)) => {
-            Step::AddAddress { node: node.into(), device: device.to_owned(), addr, prefix }
-        }
+        (Some(device), Some(prefix)) => Step::AddAddress {
+            node: node.into(),
+            device: device.to_owned(),
+            addr,
+            prefix,
+            as_source: has_to_be_source(host, addr, view),
+        },
         (device, prefix) => {
             // Beside an address that has the routes, the old one needs no network.
             let has_routes = host.interfaces.get().is_ok_and(|all| uplink_address(all).is_some());
@@ -49,23 +53,13 @@ pub fn restore_address(host: &Host, addr: IpAddr, device: Option<&str>, view: &V
     };
     let place =
         device.map_or_else(|| format!("to {}", host.name), |device| format!("to {device} of {}", host.name));
-    remedy!("shared/add-address-again", host, addr, place)
-        .then(std::iter::once(step).chain(make_source(host, addr, view)))
+    remedy!("shared/add-address-again", host, addr, place).then([step])
 }
 
 /// A second address in one subnet is not the source of packets, and the other nodes accept overlay packets only from this one.
-fn make_source(host: &Host, addr: IpAddr, view: &View<'_>) -> Option<Step> {
-    let has_others = view.snapshot.nodes.get().is_ok_and(|nodes| nodes.len() > 1);
-    let interfaces = host.interfaces.get().ok().filter(|_| has_others)?;
-    let interface = interfaces.iter().find(|it| it.addresses.iter().any(|own| own.covers(addr)))?;
-    let (IpAddr::V4(own), prefix) = (addr, interface.addresses.iter().find(|own| own.covers(addr))?.prefix)
-    else {
-        return None;
-    };
-    let network = std::net::Ipv4Addr::from_bits(
-        own.to_bits() & u32::MAX.checked_shl(32_u32.saturating_sub(prefix.into()))?,
-    );
-    Some(step!("shared/set-source-address", host, network, prefix, interface = interface.name, addr))
+fn has_to_be_source(host: &Host, addr: IpAddr, view: &View<'_>) -> bool {
+    let mut addresses = host.interfaces.items().iter().flat_map(|interface| &interface.addresses);
+    view.snapshot.nodes.items().len() > 1 && addr.is_ipv4() && addresses.any(|own| own.covers(addr))
 }
 
 /// Connects the host to the network of the nodes again, in which it had `addr`; `stopped` is the interface that is down.
@@ -85,15 +79,6 @@ pub fn move_address_back(
     let prefix = prefix_length(host, addr, view).map_or_else(|| "PREFIX".to_owned(), |it| it.to_string());
     let device = shell_quote(device);
     remedy!("shared/move-address-back", host, addr, holder = holder.name, shell_device = device, prefix)
-}
-
-/// Gives each of these hosts its old address. To swap addresses by commands would cut off whoever types them.
-pub fn give_addresses_back(moved: impl IntoIterator<Item = (NodeName, IpAddr)>) -> Remedy {
-    Remedy::new(
-        "Give each node the address that it joined with",
-        "The hosts restart. The managers keep their state, and elect a leader once most have their old address.",
-        moved.into_iter().map(|(node, addr)| step!("shared/give-address-back", node, addr)).collect(),
-    )
 }
 
 /// The prefix length of the network of `addr`: from an interface in that network, here or on another examined host; else 24

@@ -1,8 +1,10 @@
 //! One step of a remedy on one node. The printed command and the operation of `--fix` are two renderings of it.
 
+mod address;
 mod instruction;
 mod known_error;
 
+pub use address::add_address;
 pub use catalogue::{Command, Effect};
 pub use instruction::Instruction;
 pub use known_error::KnownRemedy;
@@ -12,9 +14,11 @@ use crate::remedies::rejoin::join_command;
 use crate::remedies::remove_network::create_again;
 use crate::service_change::update_command;
 use crate::{FirewallChange, JsonRepair, ServiceChange, Target, port_option};
+use catalogue::quote::shell_line;
 use catalogue::quote::shell_quote;
 use facts::NodeName;
 use facts::engine::{EngineAction, EngineService};
+use facts::host::Address;
 use facts::network::Network;
 use facts::service::PublishedPort;
 use std::net::{IpAddr, SocketAddr};
@@ -206,6 +210,8 @@ pub enum Step {
         addr: IpAddr,
         /// The length of its prefix.
         prefix: u8,
+        /// Whether packets to its subnet have to leave from it, and not from another address of the interface.
+        as_source: bool,
     },
     /// An instruction that only a person can carry out.
     Manual(Instruction),
@@ -388,8 +394,13 @@ impl Step {
                 )
             }
             Self::Init { advertise, .. } => format!("create a swarm that advertises {advertise}"),
-            Self::AddAddress { device, addr, prefix, .. } => {
-                format!("add the address {addr}/{prefix} to the interface {device}")
+            Self::AddAddress { device, addr, prefix, as_source, .. } => {
+                let source = if *as_source {
+                    ", and send from it: the other nodes accept overlay packets only from there"
+                } else {
+                    ""
+                };
+                format!("add the address {addr}/{prefix} to the interface {device}{source}")
             }
         }
     }
@@ -466,8 +477,11 @@ impl Step {
             Self::Leave { force: false, .. } => one("docker swarm leave"),
             Self::Join { advertise, through, .. } => vec![join_command(advertise.as_deref(), *through)],
             Self::Init { advertise, .. } => vec![format!("docker swarm init --advertise-addr {advertise}")],
-            Self::AddAddress { device, addr, prefix, .. } => {
-                vec![format!("ip addr add {addr}/{prefix} dev {}", shell_quote(device))]
+            Self::AddAddress { device, addr, prefix, as_source, .. } => {
+                add_address(device, Address { addr: *addr, prefix: *prefix }, *as_source)
+                    .iter()
+                    .map(shell_line)
+                    .collect()
             }
             Self::Manual(instruction) | Self::Alternative(instruction) => {
                 instruction.commands.iter().map(Command::line).collect()

@@ -7,6 +7,7 @@ pub mod caddy;
 pub mod data_folder;
 pub mod engine_access;
 pub mod secrets;
+pub mod variables;
 mod view;
 
 pub use view::{Setting, Workload};

@@ -16,6 +16,8 @@ pub(crate) struct OneFinding<'a> {
     summary: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     known_error: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unsettled: Option<&'a str>,
     evidence: Vec<Proof<'a>>,
     remedy: Option<JsonRemedy<'a>>,
     /// Absent in a consequence.
@@ -90,6 +92,7 @@ fn one(finding: &Finding) -> OneFinding<'_> {
         subject: json_subject(&finding.subject),
         summary: &finding.summary,
         known_error: finding.known_error,
+        unsettled: finding.unsettled.as_deref(),
         evidence: finding.evidence().iter().map(proof).collect(),
         remedy: finding.remedy.as_ref().map(json_remedy),
         consequences: None,

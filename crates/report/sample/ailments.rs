@@ -146,6 +146,7 @@ fn stale(_: &View<'_>, out: &mut Findings<'_>) -> Judged {
         Step::manual(model::Target::Node(node.into()), Effect::ResetsMembership, text, [command.into()])
     };
     let remedy = Remedy {
+        relocation: None,
         title: "Rejoin the manager from its present address".into(),
         impact: "the swarm has one manager fewer until the node has joined again".into(),
         steps: vec![
@@ -197,6 +198,7 @@ fn dns(_: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let first = Evidence::Line { source: log, line: 51_200, at: None, text: long_line() };
     let node = NodeName::from("m1");
     let remedy = Remedy {
+        relocation: None,
         title: "Name servers that answer".into(),
         impact: "containers get the new servers when they start the next time".into(),
         steps: vec![Step::manual(
@@ -225,6 +227,7 @@ fn ipvs(_: &View<'_>, out: &mut Findings<'_>) -> Judged {
         first,
     )
     .remedy(Remedy {
+        relocation: None,
         title: "Load the module".into(),
         impact: "services answer on their virtual addresses from then on".into(),
         steps: vec![Step::LoadModule { node: model::Target::Node(node), module: "ip_vs".into() }],

@@ -1,14 +1,14 @@
 //! One path of the table that the checks read, as a cell for each layer.
 
-use super::State::{self, Proven, Refuted, Unknown};
-use super::{Layer, Path, Row};
+use super::tested::State::{self, Proven, Refuted, Unknown};
+use super::tested::{Layer, Path, Row};
+use crate::{OverlayEcho, Thresholds};
 use facts::gossip_capture::{Gossip, PeerCapture};
 use facts::host::Protocol;
 use facts::link::{Attempt, Outcome, Peer, Probe};
 use facts::overlay::{Capture, Echo, EchoPath};
 use facts::swarm::GOSSIP_PORT;
 use facts::{Gap, Host};
-use model::{OverlayEcho, Thresholds};
 use std::cmp::Reverse;
 
 /// The state of a path, a word or two for the table, and the reason; or why nothing was observed.
@@ -31,7 +31,13 @@ fn absent(why: &str) -> Unseen {
     Unseen(State::None, why.to_owned())
 }
 
-pub(super) fn row(host: &Host, path: &model::Path<'_>, thresholds: Thresholds) -> Row {
+/// The other nodes that a host knows, each with its probes and its paths.
+pub fn rows(host: &Host, thresholds: Thresholds) -> impl Iterator<Item = (&[Probe], Row)> {
+    let paths = crate::paths(host).unwrap_or_default();
+    paths.into_iter().map(move |path| (path.reach.probes, row(host, &path, thresholds)))
+}
+
+fn row(host: &Host, path: &crate::Path<'_>, thresholds: Thresholds) -> Row {
     let (peer, probes) = (path.reach.peer, path.reach.probes);
     let tcp = |port| Attempt::Connect { protocol: Protocol::Tcp, port };
     let refuses =
@@ -95,7 +101,7 @@ fn gossip(host: &Host, peer: &Peer) -> Cell {
 }
 
 /// The echoes of a node over encrypted overlays, or over the others; never none.
-fn shared<'a>(host: &Host, path: &model::Path<'a>, encrypted: bool) -> Result<Vec<OverlayEcho<'a>>, Unseen> {
+fn shared<'a>(host: &Host, path: &crate::Path<'a>, encrypted: bool) -> Result<Vec<OverlayEcho<'a>>, Unseen> {
     let overlays = host.overlays.get()?;
     let of_kind = || overlays.iter().filter(|overlay| overlay.encrypted == encrypted);
     let kind = if encrypted { "encrypted overlay" } else { "overlay" };
@@ -109,7 +115,7 @@ fn shared<'a>(host: &Host, path: &model::Path<'a>, encrypted: bool) -> Result<Ve
     }
 }
 
-fn overlay_echo(host: &Host, path: &model::Path<'_>, encrypted: bool) -> Cell {
+fn overlay_echo(host: &Host, path: &crate::Path<'_>, encrypted: bool) -> Cell {
     let shared = shared(host, path, encrypted)?;
     let OverlayEcho { overlay, plane, peer } =
         shared.iter().find(|it| it.peer.answers()).unwrap_or(&shared[0]);
@@ -144,7 +150,7 @@ fn captured_esp(host: &Host, peer: &Peer) -> Option<String> {
 }
 
 /// The packet loss over an overlay or on the underlay, whichever is higher.
-fn loss(path: &model::Path<'_>, thresholds: Thresholds) -> Cell {
+fn loss(path: &crate::Path<'_>, thresholds: Thresholds) -> Cell {
     let none = absent("not probed: no echo was answered, or the bundle is of an older version");
     let (overlay, burst) =
         path.bursts().min_by_key(|(_, burst)| Reverse(burst.loss_percent())).ok_or(none)?;
@@ -153,7 +159,7 @@ fn loss(path: &model::Path<'_>, thresholds: Thresholds) -> Cell {
     Ok((state, format!("{} %", burst.loss_percent()), format!("{place}: {burst}")))
 }
 
-fn mtu(host: &Host, path: &model::Path<'_>) -> Cell {
+fn mtu(host: &Host, path: &crate::Path<'_>) -> Cell {
     let shared = shared(host, path, false).or_else(|_| shared(host, path, true))?;
     if let Some((echo, limit)) = shared.iter().find_map(|it| Some((it, it.peer.limit(it.plane.mtu)?))) {
         let (name, mtu, stops) = (&echo.overlay.name, echo.plane.mtu, limit.stops);

@@ -1,46 +1,50 @@
-//! Connects findings through the conditions that they are about.
+//! How a fault spreads: which finding follows from which, through the needs of their conditions.
 
-use super::{Condition, edges};
+use super::{Condition, Model, edges};
 use crate::{Finding, Flow, Meta, Severity, Str, Subject};
 use facts::Order as _;
 use facts::host::Protocol;
 use facts::swarm::GOSSIP_PORT;
-use facts::{NodeName, SignedDuration, Timestamp};
+use facts::{NodeName, Timestamp};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-
-/// The age from which log lines alone no longer prove that a condition is broken now.
-const PAST: SignedDuration = SignedDuration::from_mins(10);
 
 /// Findings, each with its position.
 type Listed<'a> = Vec<(usize, &'a Finding)>;
 
 /// The findings of one run, by the conditions that they say are broken.
-pub struct Graph<'a> {
+pub(super) struct Spread<'a> {
     found: &'a [Finding],
     /// Grouped by check: its findings do not explain each other, and there may be thousands.
     broken: BTreeMap<Condition, BTreeMap<&'a str, Listed<'a>>>,
     by_check: BTreeMap<&'a str, Listed<'a>>,
     now: Timestamp,
+    has_several_hosts: bool,
 }
 
-impl<'a> Graph<'a> {
-    /// The graph of what was found at that time.
-    pub fn of(found: &'a [Finding], now: Timestamp) -> Self {
-        let mut graph = Self { found, broken: BTreeMap::new(), by_check: BTreeMap::new(), now };
+impl<'a> Spread<'a> {
+    pub(super) fn new(model: Model<'a>) -> Self {
+        let (found, snapshot) = (model.found, model.view.snapshot);
+        let mut spread = Self {
+            found,
+            broken: BTreeMap::new(),
+            by_check: BTreeMap::new(),
+            now: snapshot.taken,
+            has_several_hosts: snapshot.hosts.len() > 1,
+        };
         for (at, finding) in found.iter().enumerate() {
-            graph.by_check.entry(finding.check.as_ref()).or_default().push((at, finding));
-            for condition in finding.role.broken().filter(|condition| finding.breaks(*condition)) {
-                let checks = graph.broken.entry(condition).or_default();
+            spread.by_check.entry(finding.check.as_ref()).or_default().push((at, finding));
+            for condition in finding.broken() {
+                let checks = spread.broken.entry(condition).or_default();
                 checks.entry(finding.check.as_ref()).or_default().push((at, finding));
             }
         }
-        graph
+        spread
     }
 
     /// The positions of the findings from which this one may follow, the best first: one about the same subject, then the
     /// nearest condition, then an error of the service that it needs.
-    pub fn causes(&self, effect: &Finding) -> Vec<usize> {
+    pub(super) fn causes(&self, effect: &Finding) -> Vec<usize> {
         let mut causes = Vec::new();
         for (condition, distance) in below(&effect.check, effect.role.shows, &effect.rests_on) {
             let checks = self.broken.get(&condition).into_iter().flatten();
@@ -64,37 +68,54 @@ impl<'a> Graph<'a> {
     }
 
     /// The cause among the findings of the checks that a rule of a user names.
-    pub fn named(&self, effect: &Finding, checks: &[Str]) -> Option<usize> {
+    pub(super) fn named(&self, effect: &Finding, checks: &[Str]) -> Option<usize> {
         let mut of_checks = checks.iter().filter_map(|check| self.by_check.get(check.as_ref())).flatten();
         of_checks.find(|(_, cause)| cause.reaches(effect)).map(|(at, _)| *at)
     }
 
     /// The same broken paths as another node reports them: the finding about most paths, and of these the first.
-    pub fn other_end(&self, finding: &Finding) -> Option<usize> {
-        let (node, peers) = finding.ends().filter(|(_, peers)| !peers.is_empty())?;
-        let alike = self.by_check.get(&*finding.check)?.iter().filter(|(_, it)| it.has_any(&finding.flows));
-        let alike: Vec<_> = alike.filter_map(|(at, it)| Some((*at, it.ends()?))).collect();
-        let whole: BTreeSet<_> = alike.iter().filter(|(_, it)| it.1.is_empty()).map(|(_, it)| it.0).collect();
-        let are_whole = peers.iter().all(|peer| whole.contains(peer));
-        let has_paths = |(other, theirs): (&NodeName, &[NodeName])| match peers {
-            [peer] if other == node => theirs.is_empty() || theirs.contains(peer),
-            _ if theirs.is_empty() => are_whole && peers.contains(other),
-            _ => theirs == peers || peers.contains(other) && theirs.contains(node),
-        };
-        let rank = |(node, peers): (_, &[NodeName])| (!peers.is_empty(), peers.len() == 1, node);
-        let before = alike.into_iter().filter(|(_, it)| rank(*it) < rank((node, peers)) && has_paths(*it));
-        before.min_by_key(|(_, ends)| rank(*ends)).map(|(at, _)| at)
-    }
+    pub(super) fn other_end(&self, finding: &Finding) -> Option<usize> {
+        let (node, peers) =
+            finding.ends().filter(|(_, peers)| self.has_several_hosts && !peers.is_empty())?;
+        let mut reports = Vec::new();
+        for (at, other) in self.by_check.get(&*finding.check)? {
+            if let Some((reporter, its_peers)) = other.ends().filter(|_| other.has_any(&finding.flows)) {
+                reports.push((*at, reporter, its_peers));
+            }
+        }
+        // A node that names no peers is cut off from all of them.
+        let cut_off: BTreeSet<_> = reports
+            .iter()
+            .filter(|(.., its_peers)| its_peers.is_empty())
+            .map(|(_, reporter, _)| *reporter)
+            .collect();
+        let are_peers_cut_off = peers.iter().all(|peer| cut_off.contains(peer));
+        let rank = |reporter, its_peers: &[NodeName]| (!its_peers.is_empty(), its_peers.len() == 1, reporter);
 
-    /// Whether only old log lines speak for the finding.
-    pub fn is_past(&self, finding: &Finding) -> bool {
-        finding.last_logged().is_some_and(|at| self.now.duration_since(at) > PAST)
+        let (mut best, mut best_rank) = (None, rank(node, peers));
+        for (at, reporter, its_peers) in reports {
+            if rank(reporter, its_peers) >= best_rank {
+                continue;
+            }
+            let has_same_paths = match peers {
+                // A wider report of this very node.
+                [peer] if reporter == node => its_peers.is_empty() || its_peers.contains(peer),
+                // Each peer has lost all nodes, so the fault is on their side.
+                _ if its_peers.is_empty() => are_peers_cut_off && peers.contains(reporter),
+                // A node on the same side of a partition, or on the other side.
+                _ => its_peers == peers || peers.contains(reporter) && its_peers.contains(node),
+            };
+            if has_same_paths {
+                (best, best_rank) = (Some(at), rank(reporter, its_peers));
+            }
+        }
+        best
     }
 
     /// Over how many needs a finding explains another. What is only at risk, or was broken some time ago, does not spread.
     fn range(&self, cause: &Finding, effect: &Finding) -> usize {
         match cause.severity {
-            Severity::Error if !self.is_past(cause) || self.is_past(effect) => usize::MAX,
+            Severity::Error if !cause.is_past(self.now) || effect.is_past(self.now) => usize::MAX,
             Severity::Info => 0,
             _ => 1,
         }
@@ -111,7 +132,7 @@ fn below(check: &str, shown: &[Condition], rests_on: &[Condition]) -> BTreeMap<C
             continue;
         }
         distances.insert(condition, distance);
-        if distance == 0 || !condition.is_seen() {
+        if distance == 0 || !condition.may_survive() {
             next.extend(condition.needs().iter().map(|need| (*need, distance + 1)));
         }
     }
@@ -140,6 +161,11 @@ fn port_of(flow: Flow) -> Condition {
 }
 
 impl Finding {
+    /// The conditions that it says are broken.
+    pub fn broken(&self) -> impl Iterator<Item = Condition> {
+        self.role.broken().filter(|condition| self.breaks(*condition))
+    }
+
     /// Whether it breaks this condition of its check. A finding about some flows leaves the other ports open.
     pub fn breaks(&self, condition: Condition) -> bool {
         use Condition::{DataPort, Encryption, GossipPort, ManagerPort};

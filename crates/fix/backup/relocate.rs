@@ -1,0 +1,80 @@
+//! `--fix --advertise-addr`: moves the only manager to its new address, by a backup and a restore.
+
+use super::{Expected, agree, restore, save};
+use crate::FixContext;
+use crate::consent::Consent;
+use crate::ops::{start_engine, stop_engine};
+use model::remedy::Relocation;
+use options::{Backup, Fixing, Restore, Source};
+use terminal::error::ExpectedError;
+use terminal::exit::ExitCode;
+use terminal::{Console, MessageKind};
+
+/// Moves the swarm, once that is confirmed. The backup stays in the state directory.
+pub(crate) async fn relocate(
+    Relocation { old, new: addr, .. }: &Relocation,
+    consent: Consent,
+    source: &Source,
+    fixing: &Fixing,
+    context: &FixContext<'_>,
+    console: &Console,
+) -> Expected<()> {
+    let refused = |why: &str| ExpectedError::refused(format!("the swarm was not moved: {why}"));
+    let time = context.system.now().strftime("%Y%m%dT%H%M%SZ");
+    let file = fixing.receipts.state_dir.join(format!("before-move-{time}.tar.zst"));
+    console.say(MessageKind::Plain, &format!("Move the swarm to {addr}:"));
+    console.lines(&[
+        format!("back it up to {}", file.display()),
+        "stop dockerd, and all tasks on this node with it".to_owned(),
+        format!("restore the backup at {addr}; each worker then has to leave and join again"),
+    ]);
+    if fixing.dry_run {
+        console.say(MessageKind::Plain, "Nothing was changed.");
+        return Ok(());
+    }
+    // A wrong key would show only after the stop, and leave the manager locked.
+    if context.get("/swarm").await?["Spec"]["EncryptionConfig"]["AutoLockManagers"] == true {
+        return Err(refused(
+            "it has autolock, so have the unlock key ready and type the commands that `run` prints",
+        ));
+    }
+    agree(consent, "--yes with --confirm confirms it", context, console).await?;
+
+    let (source, receipts) = (source.clone(), fixing.receipts.clone());
+    let backup = Backup {
+        file: Some(file.clone()),
+        force: false,
+        stop: false,
+        yes: true,
+        data_root: None,
+        source,
+        receipts,
+    };
+    if save(&backup, console).await? != ExitCode::Healthy {
+        return Err(refused("its backup may be out of date"));
+    }
+    let request = Restore {
+        file,
+        advertise_addr: Some(addr.to_string()),
+        // The manager that had this address is this host, whoever answers there now.
+        lost: vec![old.to_string()],
+        key_stdin: false,
+        dry_run: false,
+        yes: true,
+        confirm: vec![format!("restore={}", context.here)],
+        data_root: context.get("/info").await?["DockerRootDir"].as_str().map(Into::into),
+        source: backup.source,
+        receipts: backup.receipts,
+    };
+    context.ensure_not_interrupted().await?;
+    stop_engine(context)?;
+    let restored = restore(&request, console).await;
+    // A restore that is refused or rolled back leaves the old state, and the engine as it found it.
+    if restored.is_err()
+        && context.system.engine_pid().is_none()
+        && let Err(error) = start_engine(context).await
+    {
+        console.say(MessageKind::Bad, &format!("dockerd did not start again: {error}"));
+    }
+    restored.map(drop)
+}

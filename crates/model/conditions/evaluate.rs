@@ -1,0 +1,89 @@
+//! The state of conditions, from observations and findings.
+
+use super::observe::Observer;
+use super::{Basis, Condition, Observation, State};
+use crate::{Finding, Severity, Subject, View};
+use facts::Order as _;
+use std::cmp::Reverse;
+
+/// All that one examination knows about the conditions.
+#[derive(Clone, Copy)]
+pub struct Model<'m> {
+    pub view: &'m View<'m>,
+    /// What facts and probes show, and what checks left open.
+    pub observed: &'m [Observation],
+    /// What checks found.
+    pub found: &'m [Finding],
+}
+
+/// What is known about some conditions at some places.
+#[derive(Default)]
+pub struct Evaluation<'m> {
+    /// The observations that decide. They all have the same state, which is the worst that was seen.
+    pub deciding: Vec<Observation>,
+    /// The findings that break one of the conditions, the worst first.
+    pub findings: Vec<&'m Finding>,
+}
+
+impl Evaluation<'_> {
+    /// Their common state. Without any observation it is unknown.
+    pub fn state(&self) -> State {
+        self.deciding.first().map_or(State::Unknown, |observation| observation.state)
+    }
+
+    /// Takes one more observation into account. A worse one overrules all better ones.
+    pub fn add(&mut self, observation: Observation) {
+        if observation.state > self.state() {
+            self.deciding.clear();
+        }
+        if self.deciding.is_empty() || observation.state == self.state() {
+            self.deciding.push(observation);
+        }
+    }
+}
+
+impl<'m> Model<'m> {
+    /// The state of one condition for one subject.
+    pub fn state(self, condition: Condition, subject: &Subject) -> State {
+        self.evaluate(&[condition], &|place| place == subject).state()
+    }
+
+    /// Evaluates conditions together, at all places that `is_asked` accepts.
+    pub fn evaluate(self, conditions: &[Condition], is_asked: &dyn Fn(&Subject) -> bool) -> Evaluation<'m> {
+        let mut evaluation = Evaluation::default();
+        let mut problems: Vec<&Finding> =
+            self.found.iter().filter(|found| found.severity > Severity::Info).collect();
+        problems.order_by_key(|finding| Reverse(finding.severity));
+        for finding in problems {
+            let Some(condition) = finding.broken().find(|broken| conditions.contains(broken)) else {
+                continue;
+            };
+            let nodes = finding.on_nodes.iter().cloned().map(Subject::Node);
+            let Some(place) = finding.places().cloned().chain(nodes).find(is_asked) else { continue };
+            evaluation.add(self.broken_by(finding, condition, place));
+            evaluation.findings.push(finding);
+        }
+        for observation in self.observed.iter().filter(|seen| conditions.contains(&seen.condition)) {
+            // A check that could not complete on one node might have found a fault anywhere.
+            let is_anywhere = matches!(observation.basis, Basis::Gap { .. })
+                && !matches!(observation.subject, Subject::Service(_));
+            if is_anywhere || is_asked(&observation.subject) {
+                evaluation.add(observation.clone());
+            }
+        }
+        evaluation
+    }
+
+    fn broken_by(self, finding: &Finding, condition: Condition, subject: Subject) -> Observation {
+        let Observer { vantage, at } = Observer::of_swarm(self.view.snapshot);
+        Observation {
+            condition,
+            subject,
+            state: State::Broken,
+            basis: Basis::Finding,
+            evidence: finding.summary.clone(),
+            vantage: finding.vantage.clone().unwrap_or(vantage),
+            at: finding.last_logged().unwrap_or(at),
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! Whom a fault hurts.
+
+use super::{Condition, Layer};
+use crate::paths::callers;
+use crate::{Finding, Subject, View};
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+
+/// What a fault breaks for users, from the most to the least.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Impact {
+    /// A node, a network or the managers, and so any service.
+    Swarm,
+    /// A service that has a published port or a route of a proxy, or that such a service depends on.
+    Site,
+    /// A service that another one connects to.
+    Dependency,
+    /// A service that nothing is seen to use.
+    Isolated,
+}
+
+/// The impact of the faults in one swarm.
+pub(super) struct Impacts<'m> {
+    view: &'m View<'m>,
+    /// Worked out on first use, because a healthy run does not need it.
+    services: OnceCell<BTreeMap<&'m str, Impact>>,
+}
+
+impl<'m> Impacts<'m> {
+    pub(super) fn new(view: &'m View<'m>) -> Self {
+        Self { view, services: OnceCell::new() }
+    }
+
+    pub(super) fn of_finding(&self, finding: &Finding) -> Impact {
+        match (&finding.subject, finding.role.layer()) {
+            // A proxy serves sites, whatever way their requests take to it.
+            _ if finding.broken().any(|condition| condition == Condition::Proxy) => Impact::Site,
+            (Subject::Service(name), _) => {
+                let services = self.services.get_or_init(|| used_services(self.view));
+                services.get(name.as_str()).copied().unwrap_or(Impact::Isolated)
+            }
+            // A worker reports its failing tasks without knowing their service.
+            (_, Some(Layer::Task)) => Impact::Isolated,
+            _ => Impact::Swarm,
+        }
+    }
+}
+
+fn used_services<'m>(view: &View<'m>) -> BTreeMap<&'m str, Impact> {
+    let mut impacts = BTreeMap::new();
+    let mut servers_by_client: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for caller in callers(view, |_, _| ()) {
+        let networks = caller.networks();
+        for dependency in &caller.dependencies {
+            // Each stack may have its own `db`.
+            let mut named = view.services_called(dependency.host.trim_start_matches("tasks."));
+            let server = named
+                .find(|service| service.networks.iter().any(|joined| networks.contains(&joined.as_str())));
+            if let Some(server) = server.filter(|server| server.name != caller.name) {
+                impacts.insert(server.name.as_str(), Impact::Dependency);
+                servers_by_client.entry(caller.name).or_default().push(&server.name);
+            }
+        }
+    }
+    let services = view.snapshot.services.items().iter();
+    let entrances = services.filter(|service| !service.ports.is_empty() || service.traefik_port().is_some());
+    let mut reached: Vec<&str> = entrances.map(|service| service.name.as_str()).collect();
+    while let Some(name) = reached.pop() {
+        impacts.insert(name, Impact::Site);
+        reached.extend(servers_by_client.remove(name).unwrap_or_default());
+    }
+    impacts
+}

@@ -1,0 +1,173 @@
+//! The root causes, in the order in which to deal with them.
+
+use super::impact::{Impact, Impacts};
+use super::spread::Spread;
+use super::{Basis, Condition, Layer, Model};
+use crate::{Confidence, Finding, Meta, Severity, Subject};
+use facts::Order as _;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// A finding with what follows from it.
+#[derive(Clone, Debug)]
+pub struct Cause {
+    /// The finding.
+    pub finding: Finding,
+    /// Findings that would not be there without it.
+    pub consequences: Vec<Finding>,
+}
+
+impl Cause {
+    /// The finding, and then its consequences.
+    pub fn findings(&self) -> impl Iterator<Item = &Finding> {
+        std::iter::once(&self.finding).chain(&self.consequences)
+    }
+
+    /// The severity of the worst of them: a warning that stops the engine is an error.
+    pub fn severity(&self) -> Severity {
+        self.findings().map(|finding| finding.severity).fold(Severity::Info, Ord::max)
+    }
+}
+
+/// The place of a root cause in a report. The first field that differs decides, and `false` comes first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Priority {
+    severity: Reverse<Severity>,
+    /// Only old log lines show it.
+    is_past: bool,
+    /// It is a warning about a host or an engine that has broken nothing yet.
+    is_risk: bool,
+    impact: Impact,
+    has_no_consequence: bool,
+}
+
+impl Model<'_> {
+    /// Puts each finding under its root cause, and orders the causes by what they break.
+    ///
+    /// `counts` is false for each finding that the user ignores: its consequences go to the next cause, or stand alone. Equal
+    /// causes keep the order of `checks`.
+    pub fn root_causes(self, counts: &[bool], checks: &[&Meta]) -> Vec<Cause> {
+        let positions: BTreeMap<&str, usize> =
+            checks.iter().enumerate().map(|(position, check)| (check.id.as_ref(), position)).collect();
+        let position_of = |finding: &Finding| positions.get(finding.check.as_ref()).copied();
+
+        let spread = Spread::new(self);
+        let mut parents = vec![None; self.found.len()];
+        for (index, finding) in self.found.iter().enumerate() {
+            let named =
+                position_of(finding).and_then(|check| spread.named(finding, &checks[check].caused_by));
+            let makes_no_circle = |cause: &usize| lineage(*cause, &parents).all(|above| above != index);
+            let parent = named.into_iter().chain(spread.causes(finding)).find(makes_no_circle);
+            parents[index] = parent.or_else(|| spread.other_end(finding).filter(makes_no_circle));
+        }
+
+        let mut by_root: BTreeMap<usize, Cause> = BTreeMap::new();
+        for index in (0..self.found.len()).filter(|index| counts[*index]) {
+            let root = lineage(index, &parents).filter(|above| counts[*above]).last().unwrap_or(index);
+            let cause = by_root
+                .entry(root)
+                .or_insert_with(|| Cause { finding: self.found[root].clone(), consequences: Vec::new() });
+            if root != index {
+                let mut consequence = self.found[index].clone();
+                // The remedy of the cause is the remedy of its consequences.
+                consequence.remedy = None;
+                cause.consequences.push(consequence);
+            }
+        }
+
+        let tie_break = |finding: &Finding| {
+            let weight = Reverse((finding.severity, finding.confidence));
+            (weight, position_of(finding), finding.subject.clone(), finding.summary.clone())
+        };
+        let impacts = Impacts::new(self.view);
+        let mut causes: Vec<Cause> = by_root.into_values().collect();
+        if causes.len() > 1 {
+            causes.order_by_key(|cause| (self.priority(cause, &impacts), tie_break(&cause.finding)));
+        }
+        for Cause { finding, consequences } in &mut causes {
+            consequences.order_by_key(tie_break);
+            finding.reveal_suspicion();
+            finding.unsettled = self.unknown_need(finding);
+            if finding.unsettled.is_some() {
+                finding.confidence = finding.confidence.min(Confidence::Medium);
+            }
+        }
+        causes
+    }
+
+    /// The causes that answer a question: those `roots` of the run that lead to a `related` finding or to one that the question
+    /// `raised`, and the raised ones that the run does not explain.
+    pub fn causes_behind(
+        self,
+        roots: &[Cause],
+        mut related: Vec<Finding>,
+        raised: Vec<Finding>,
+    ) -> Vec<Cause> {
+        let spread = Spread::new(self);
+        let mut causes: Vec<Cause> = Vec::new();
+        for finding in raised {
+            let cause = spread.causes(&finding).first().map(|index| &self.found[*index]);
+            let twin =
+                self.found.iter().find(|other| other.is_same_problem(&finding) && other.hops == finding.hops);
+            match cause.or(twin) {
+                Some(known) => related.push(known.clone()),
+                None if causes.iter().any(|cause| cause.finding.is_same_problem(&finding)) => {}
+                None => causes.push(Cause { finding, consequences: Vec::new() }),
+            }
+        }
+        for root in roots {
+            if root.findings().any(|finding| related.contains(finding)) {
+                causes.push(root.clone());
+            }
+        }
+        causes.order_by_key(|cause| Reverse(cause.severity()));
+        causes
+    }
+
+    fn priority(self, cause: &Cause, impacts: &Impacts<'_>) -> Priority {
+        let (severity, has_no_consequence) = (cause.severity(), cause.consequences.is_empty());
+        let is_below_swarm = cause.finding.role.layer() <= Some(Layer::Engine);
+        Priority {
+            severity: Reverse(severity),
+            is_past: has_no_consequence && cause.finding.is_past(self.view.snapshot.taken),
+            is_risk: has_no_consequence && severity < Severity::Error && is_below_swarm,
+            impact: cause
+                .findings()
+                .map(|finding| impacts.of_finding(finding))
+                .fold(Impact::Isolated, Ord::min),
+            has_no_consequence,
+        }
+    }
+
+    /// A need of a root cause that may be the real root, and how to find out.
+    fn unknown_need(self, root: &Finding) -> Option<String> {
+        let has_reason = !root.role.explains.is_empty() || root.known_error.is_some();
+        if has_reason || root.severity < Severity::Error {
+            return None;
+        }
+        let needs: Vec<Condition> = root.role.shows.iter().flat_map(|shown| shown.needs()).copied().collect();
+        if let Subject::Node(node) = &root.subject
+            && needs.contains(&Condition::Engine)
+            && self.view.snapshot.hosts.iter().all(|host| host.name != *node)
+        {
+            return Some(format!(
+                "The cause may be on {node}, which was not examined. Run swarm-doctor there."
+            ));
+        }
+        // Other gaps, such as a request that timed out, are usually effects of the fault itself.
+        let hidden = self.observed.iter().find(|observation| {
+            observation.basis == Basis::Gap { needs_root: true }
+                && needs.contains(&observation.condition)
+                && root.affected_by(&observation.subject)
+        })?;
+        Some(format!(
+            "It is unknown whether {}. Run swarm-doctor as root to find out.",
+            hidden.condition.text()
+        ))
+    }
+}
+
+/// A finding, its cause, the cause of that one, and so on. It ends, because no finding becomes the cause of its own cause.
+fn lineage(from: usize, parents: &[Option<usize>]) -> impl Iterator<Item = usize> {
+    std::iter::successors(Some(from), |index| parents[*index])
+}

@@ -1,0 +1,200 @@
+//! Who each node is, worked out once from all examined nodes.
+//!
+//! Addresses and hostnames do not identify a node: they change, are swapped, and are copied with a disk. So each node is known by
+//! its ID, with the address that the swarm has for it and the one that it has now.
+
+use super::local_addresses::{is_docker_bridge, uplink_address};
+use facts::host::Address;
+use facts::swarm::{LocalState, saved_ip};
+use facts::{Host, NodeId, NodeName, Order as _, Snapshot};
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+/// One node, or one examined host that is no node.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Identity {
+    pub name: NodeName,
+    pub id: Option<NodeId>,
+    /// The address that it joined with, which the others dial.
+    pub joined: Option<IpAddr>,
+    /// The address at which it was found, if it was.
+    pub present: Option<IpAddr>,
+    /// The interface with that address, on an examined host.
+    pub uplink: Option<Uplink>,
+    pub is_manager: bool,
+    pub membership: Membership,
+}
+
+/// An interface with its address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Uplink {
+    pub device: String,
+    pub address: Address,
+}
+
+/// Whether a node is still in the swarm.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Membership {
+    /// It was examined, and has the state of a member.
+    Member,
+    /// It was examined: its engine runs, is in no swarm, and has no node certificate.
+    Outside,
+    /// Others list it, or its own state could not be read.
+    Unconfirmed,
+}
+
+impl Identity {
+    /// What a host knows about itself, also while its engine is down.
+    pub fn of_host(host: &Host) -> Self {
+        let swarm = host.info.peek().map(|info| &info.swarm);
+        let certificate = host.certificate.peek();
+        let saved = host.swarm_state.peek().and_then(Option::as_ref);
+        let saved_addr =
+            saved.and_then(|state| saved_ip(&state.advertise_addr).or(saved_ip(&state.local_addr)));
+        let joined = swarm.and_then(|swarm| swarm.node_addr).or(saved_addr);
+        let (id, uplink) = (host.own_id(), uplink(host, joined));
+        let membership = match swarm.map(|swarm| &swarm.state) {
+            Some(LocalState::Inactive) if certificate == Some(&None) => Membership::Outside,
+            _ if id.is_some() => Membership::Member,
+            _ => Membership::Unconfirmed,
+        };
+        Self {
+            name: host.name.clone(),
+            id,
+            joined,
+            present: uplink.as_ref().map(|uplink| uplink.address.addr),
+            uplink,
+            is_manager: certificate
+                .into_iter()
+                .flatten()
+                .any(|certificate| certificate.unit == "swarm-manager"),
+            membership,
+        }
+    }
+
+    /// Its old and its present address, if they differ.
+    pub fn moved(&self) -> Option<(IpAddr, IpAddr)> {
+        self.joined.zip(self.present).filter(|(joined, present)| joined != present)
+    }
+}
+
+/// The interface that has the address with which the host joined, or else its first uplink.
+fn uplink(host: &Host, joined: Option<IpAddr>) -> Option<Uplink> {
+    let interfaces = host.interfaces.peek()?;
+    for interface in interfaces.iter().filter(|interface| !is_docker_bridge(interface)) {
+        if let Some(address) = interface.addresses.iter().find(|own| Some(own.addr) == joined) {
+            return Some(Uplink { device: interface.name.clone(), address: *address });
+        }
+    }
+    uplink_address(interfaces)
+        .map(|(device, address)| Uplink { device: device.to_owned(), address: *address })
+}
+
+/// The nodes that a snapshot names: those in its node list, or else the managers that its first host remembers.
+pub fn known_to(snapshot: &Snapshot) -> Vec<Identity> {
+    let Some(host) = snapshot.hosts.first() else { return Vec::new() };
+    let probes = host.probes.peek().into_iter().flatten();
+    // A manager shows its certificate at whatever address it has now.
+    let certified: Vec<_> =
+        probes.filter_map(|probe| Some((probe.answered_by.as_ref()?, probe.peer.addr))).collect();
+    let mut known = Vec::new();
+    let mut add = |name: Option<NodeName>, id: &NodeId, joined: Option<IpAddr>, is_manager| {
+        let present = certified.iter().find(|(shown, _)| *shown == id).map(|(_, addr)| *addr);
+        let Some(name) = name.or_else(|| Some(NodeName(present.or(joined)?.to_string()))) else { return };
+        let membership = Membership::Unconfirmed;
+        known.push(Identity {
+            name,
+            id: Some(id.clone()),
+            joined,
+            present,
+            uplink: None,
+            is_manager,
+            membership,
+        });
+    };
+    if let Some(nodes) = snapshot.nodes.peek() {
+        for node in nodes {
+            let raft_addr = node.manager.as_ref().and_then(|manager| manager.addr).map(|addr| addr.ip());
+            add(Some(node.name.clone()), &node.id, raft_addr.or(node.addr), node.manager.is_some());
+        }
+    } else {
+        let reported = host.info.peek().into_iter().flat_map(|info| &info.swarm.managers);
+        for manager in reported.chain(host.remembered_managers.peek().into_iter().flatten()) {
+            let addr = manager.addr.ip();
+            let line = host.hosts_file.peek().and_then(|file| file.0.iter().find(|line| line.addr == addr));
+            let name = line.and_then(|line| line.names.first()).map(|name| NodeName(name.to_string()));
+            add(name, &manager.node_id, Some(addr), true);
+        }
+    }
+    known
+}
+
+/// All nodes, the managers first.
+#[derive(Clone, Debug, Default)]
+pub struct Roster(Vec<Identity>);
+
+impl Roster {
+    /// What examined hosts say about themselves, and what they know of the rest. A host knows itself best.
+    pub fn new(examined: Vec<Identity>, mut known: Vec<Identity>) -> Self {
+        let mut ids: BTreeSet<_> = examined.iter().map(|node| node.id.clone()).collect();
+        // Of several accounts of one node, one that has found it counts.
+        known.order_by_key(|node| node.present.is_none());
+        known.retain(|node| ids.insert(node.id.clone()));
+        let mut nodes = [examined, known].concat();
+        nodes.order_by(|one, other| (!one.is_manager, &one.name).cmp(&(!other.is_manager, &other.name)));
+        Self(nodes)
+    }
+
+    pub fn of_snapshot(snapshot: &Snapshot) -> Self {
+        Self::new(snapshot.hosts.iter().map(Identity::of_host).collect(), known_to(snapshot))
+    }
+
+    pub fn nodes(&self) -> &[Identity] {
+        &self.0
+    }
+
+    /// The nodes that have the address of a manager or of a moved node, or whose own address such a node has.
+    pub fn swapped(&self) -> Vec<&Identity> {
+        let moved: Vec<&Identity> = self.0.iter().filter(|node| node.moved().is_some()).collect();
+        let took = |taker: &Identity, owner: &Identity| taker.id != owner.id && taker.present == owner.joined;
+        let is_involved = |node: &&Identity| {
+            // A manager that is found at its own address has lost nothing.
+            let displaced =
+                |other: &Identity| other.is_manager && other.present.is_none() && took(node, other);
+            moved.iter().any(|other| took(node, other) || took(other, node)) || self.0.iter().any(displaced)
+        };
+        moved.iter().copied().filter(is_involved).collect()
+    }
+
+    /// The host at this address, if it was examined and is in no swarm.
+    pub fn outsider_at(&self, addr: IpAddr) -> Option<&Identity> {
+        // The node that joined with this address may live on at another one.
+        if self.0.iter().any(|node| node.joined == Some(addr) && node.present.is_some()) {
+            return None;
+        }
+        self.0.iter().find(|node| node.membership == Membership::Outside && node.present == Some(addr))
+    }
+
+    /// Of several examined hosts with this ID, one that lacks the address of the node while another has it.
+    pub fn clone_of(&self, id: &str) -> Option<&Identity> {
+        let mut twins = self.0.iter().filter(|node| node.id.as_ref().is_some_and(|own| own.as_str() == id));
+        twins.clone().find(|node| node.present.is_some() && node.present == node.joined)?;
+        twins.find(|node| node.moved().is_some())
+    }
+
+    /// The network in which the nodes joined, if there are several and none that was found is still in it.
+    pub fn lost_network(&self) -> Option<Address> {
+        /// Swarm does not record the prefix length, so these are tried, the most common first.
+        const PREFIXES: [u8; 5] = [24, 23, 22, 20, 16];
+        let joined: Vec<IpAddr> = self.0.iter().filter_map(|node| node.joined).collect();
+        let [addr @ IpAddr::V4(_), _, ..] = joined[..] else { return None };
+        let mut networks = PREFIXES.into_iter().map(|prefix| Address { addr, prefix });
+        let network = networks.find(|network| joined.iter().all(|addr| network.covers(*addr)))?;
+        let uplinks: Vec<&Uplink> = self.0.iter().filter_map(|node| node.uplink.as_ref()).collect();
+        // The old addresses can work again only among hosts that still share a link.
+        let link = uplinks.first()?.address;
+        let have_moved_together =
+            !link.overlaps(&network) && uplinks.iter().all(|own| link.covers(own.address.addr));
+        have_moved_together.then_some(Address { addr: network.network(), ..network })
+    }
+}

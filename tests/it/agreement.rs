@@ -1,0 +1,129 @@
+//! Properties of the model on all fixtures: `why` agrees with `run`, and a tick needs an observation.
+//!
+//! Each fixture is judged whole, and again with one kind of fact hidden that the seed picks. `SWARM_DOCTOR_HIDE_ALL=1` hides
+//! each kind in turn.
+
+#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
+
+use crate::support::{fixtures, folder_bundle, hide, scenarios};
+use diagnosis::judge::Diagnosis;
+use diagnosis::policy::Policy;
+use diagnosis::why::{Explanation, State, explain};
+use facts::bundle::Bundle;
+use facts::{Need, Snapshot};
+use model::conditions::Model;
+use model::{Severity, Subject, View};
+use std::collections::BTreeMap;
+
+/// Each bundle with its name, and with the facts that its fault is most likely to rest on.
+fn all_fixtures() -> Vec<(String, Bundle, Vec<Need>)> {
+    let mut all = Vec::new();
+    for scenario in scenarios() {
+        let check = checks::built_in().find(|check| check.meta.id == scenario.check).unwrap();
+        all.push((
+            format!("{}/{}", scenario.check, scenario.kind),
+            scenario.bundle,
+            check.meta.needs.to_vec(),
+        ));
+    }
+    let paths =
+        |pattern| glob::glob(&format!("{}/{pattern}", fixtures().display())).unwrap().map(Result::unwrap);
+    for path in paths("field/*.tar.zst").chain(paths("*.tar.zst")) {
+        bundle::each(&path, &mut |bundle| all.push((path.display().to_string(), bundle, Need::ALL.to_vec())))
+            .unwrap();
+    }
+    for path in paths("healthy/*/*/manifest.json") {
+        all.push((path.display().to_string(), folder_bundle(path.parent().unwrap()), Need::ALL.to_vec()));
+    }
+    all
+}
+
+/// Each node, service and published port, with the subject that findings have for it.
+fn questions(snapshot: &Snapshot) -> BTreeMap<String, Option<Subject>> {
+    let mut questions = BTreeMap::new();
+    for name in snapshot.nodes.items().iter().map(|node| &node.name).chain([&snapshot.hosts[0].name]) {
+        questions.insert(name.to_string(), Some(Subject::Node(name.clone())));
+    }
+    for service in snapshot.services.items() {
+        questions.insert(service.name.clone(), Some(service.into()));
+        questions.extend(service.ports.iter().map(|port| (format!(":{}", port.published), None)));
+    }
+    questions
+}
+
+/// The best state of each hop of each question. What an answer gets wrong is added to `wrong`.
+fn ask(
+    bundle: &Bundle,
+    questions: &BTreeMap<String, Option<Subject>>,
+    wrong: &mut Vec<String>,
+) -> BTreeMap<String, State> {
+    let snapshot = Snapshot::of(bundle);
+    let run = diagnosis::judged(&snapshot, &bundle.manifest, &Policy::default());
+    let mut states = BTreeMap::new();
+    for (question, subject) in questions {
+        // With a fact hidden, the name may be unknown.
+        let Ok(answer) = explain(question, None, &snapshot, &run) else { continue };
+        wrong.extend(
+            disagreement(&answer, subject.as_ref(), &run, &snapshot)
+                .map(|what| format!("why {question}: {what}")),
+        );
+        for hop in answer.hops {
+            let best = states.entry(format!("why {question}: {}", hop.what)).or_insert(hop.state);
+            *best = hop.state.min(*best);
+        }
+    }
+    states
+}
+
+fn disagreement(
+    answer: &Explanation,
+    subject: Option<&Subject>,
+    run: &Diagnosis,
+    snapshot: &Snapshot,
+) -> Option<String> {
+    let found: Vec<_> = run.all_findings().cloned().collect();
+    let model = Model { view: &View::of(snapshot), observed: &run.observed, found: &found };
+    for hop in &answer.hops {
+        if hop.state == State::Holds && hop.detail.is_empty() {
+            return Some(format!("a tick without an observation: {}", hop.what));
+        }
+        for seen in &hop.observations {
+            let states = [hop.state, model.state(seen.condition, &seen.subject)];
+            if states.contains(&State::Holds) && states.contains(&State::Broken) {
+                return Some(format!("{:?} is {states:?}", seen.condition));
+            }
+        }
+    }
+    let error =
+        found.iter().find(|finding| finding.severity == Severity::Error && Some(&finding.subject) == subject);
+    if let Some(error) = error.filter(|_| answer.state() != State::Broken || answer.causes.is_empty()) {
+        return Some(format!("it misses {}", error.check));
+    }
+    let ranks = answer
+        .causes
+        .iter()
+        .filter_map(|cause| run.findings.iter().position(|root| root.finding == cause.finding));
+    (!ranks.is_sorted()).then(|| "its causes are in another order".to_owned())
+}
+
+#[test]
+fn why_agrees_with_run_and_a_hidden_fact_makes_no_tick() {
+    let mut random = fastrand::Rng::with_seed(49);
+    let hides_all = std::env::var_os("SWARM_DOCTOR_HIDE_ALL").is_some();
+    let (mut failures, mut ticks) = (Vec::new(), 0);
+    for (name, bundle, likely) in all_fixtures() {
+        let (questions, mut wrong) = (questions(&Snapshot::of(&bundle)), Vec::new());
+        let before = ask(&bundle, &questions, &mut wrong);
+        for need in if hides_all { Need::ALL.to_vec() } else { Vec::from_iter(random.choice(likely)) } {
+            for (hop, state) in ask(&hide(&bundle, need), &questions, &mut wrong) {
+                ticks += usize::from(state == State::Holds);
+                if state == State::Holds && before.get(&hop) > Some(&State::Holds) {
+                    wrong.push(format!("without {need:?} it is a tick: {hop}"));
+                }
+            }
+        }
+        wrong.dedup();
+        failures.extend(wrong.iter().map(|what| format!("{name}: {what}")));
+    }
+    assert!(failures.is_empty() && ticks > 1_000, "{ticks} ticks: {failures:#?}");
+}
