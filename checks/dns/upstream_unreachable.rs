@@ -139,7 +139,7 @@ fn drops_questions(host: &Host, log: &Seen<Log>, now: Timestamp, out: &mut Findi
     let Some((last, waiting)) = dropped.last().filter(|(last, _)| last.age(now) <= FRESH_SECONDS) else {
         return Ok(());
     };
-    if dropped.iter().map(|(line, _)| line.repeated).sum::<u32>() < FAILURES {
+    if log.shows_less(dropped.iter().map(|(line, _)| line.repeated).sum(), FAILURES) {
         return Ok(());
     }
     let containers = host.containers.items();

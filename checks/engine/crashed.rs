@@ -62,17 +62,20 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let Some(reason) = reason else { return Ok(()) };
     let oom = is_oom_kill(reason);
     let exhausted = exit_cause(reason.program, &reason.message, host, view).filter(|_| is_exhaustion(reason));
-    let at = last.at.map(|at| at.strftime(" at %Y-%m-%d %H:%M:%S UTC").to_string()).unwrap_or_default();
+    let at = log
+        .date_of(last)
+        .map(|at| at.strftime(", last at %Y-%m-%d %H:%M:%S UTC").to_string())
+        .unwrap_or_default();
     let times = if exits.len() == 1 { "once".to_owned() } else { format!("{} times", exits.len()) };
     let version = EngineVersion::of_log(log);
     let package = package(&log.lines, reason);
     let summary = if oom {
-        format!("the kernel killed dockerd because memory was exhausted: {times}, last{at}; it was restarted")
+        format!("the kernel killed dockerd because memory was exhausted: {times}{at}; it was restarted")
     } else if let Some(cause) = &exhausted {
-        format!("dockerd ended {times}, last{at}, and was restarted: {}", cause.cause())
+        format!("dockerd ended {times}{at}, and was restarted: {}", cause.cause())
     } else {
         let place = package.map(|package| format!(" in {package}")).unwrap_or_default();
-        format!("dockerd crashed{place}: {times}, last{at}; it was restarted")
+        format!("dockerd crashed{place}: {times}{at}; it was restarted")
     };
     let finding = out.report(host, summary, Evidence::log(log, reason));
     finding.with(Evidence::log(log, last)).confidence(Confidence::Medium).known_error(&exhausted);

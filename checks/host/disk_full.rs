@@ -133,7 +133,7 @@ fn by_log(host: &Host, gap: Gap, view: &View<'_>, out: &mut Findings<'_>) -> Jud
     let lines = log.lines.iter().filter(by_engine).filter(is_present);
     let failed: Vec<_> = lines.filter_map(|line| Some((line, own_file(line)?))).collect();
     let Some((last, (folder, read_only))) = failed.last() else { return Err(gap) };
-    if failed.iter().map(|(line, _)| line.repeated).sum::<u32>() < OFTEN {
+    if log.shows_less(failed.iter().map(|(line, _)| line.repeated).sum(), OFTEN) {
         return Err(gap);
     }
     let state = if *read_only { "is on a file system that is mounted read-only" } else { "is full" };

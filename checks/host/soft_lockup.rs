@@ -32,7 +32,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let stuck = |line: &&Line| shows(Kind::CpuStuck, &line.message);
     let lines: Vec<&Line> = recent_kernel(log, view, freshness::EVENT.as_mins()).filter(stuck).collect();
     let [last, others @ ..] = lines.as_slice() else { return Ok(()) };
-    if others.is_empty() {
+    if log.shows_less(lines.len(), 2) {
         return Ok(());
     }
     let node = &host.name;
@@ -41,7 +41,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         "processors of {node} stalled {} times in the last hour, for up to {longest} s (soft lockup)",
         lines.len()
     );
-    let finding = out.report(host, summary, Evidence::log(log, last));
+    let finding = out.report(host, summary, Evidence::log(log, last)).counts_lines("");
     finding.with_all(others.iter().take(2).map(|line| Evidence::log(log, line)));
     finding.confidence(Confidence::Medium).remedy(remedy!("host/end-soft-lockups", host));
     Ok(())

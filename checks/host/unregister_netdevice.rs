@@ -34,7 +34,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let (Some(last), Some(first)) = (lines.first(), lines.last()) else { return Ok(()) };
     let Some((until, since)) = last.at.zip(first.at) else { return Ok(()) };
     let lasts = until.duration_since(since);
-    if log.now(view.snapshot.taken).duration_since(until) > freshness::CONTINUOUS || lasts < LASTING {
+    if log.now(view.snapshot.taken).duration_since(until) > freshness::CONTINUOUS
+        || log.shows_less(lasts, LASTING)
+    {
         return Ok(());
     }
     let node = &host.name;
@@ -45,6 +47,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         lasts.as_mins()
     );
     out.report(host, summary, Evidence::log(log, last))
+        .counts_lines("no container starts or stops")
         .with(Evidence::log(log, first))
         .remedy(remedy!("host/update-kernel-reboot", host));
     Ok(())

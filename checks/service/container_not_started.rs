@@ -69,7 +69,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let lasting = by_state.into_values().filter(|(_, count, last)| {
         let is_over = last.is_task_failure() && got_to_its_image(log, last);
-        *count >= OFTEN && age(last).is_some_and(|age| age.as_secs() <= PRESENT_SECONDS) && !is_over
+        !log.shows_less(*count, OFTEN)
+            && age(last).is_some_and(|age| age.as_secs() <= PRESENT_SECONDS)
+            && !is_over
     });
     for (Failure { state, step, known }, _, last) in lasting {
         let service = match service_of(last, host) {

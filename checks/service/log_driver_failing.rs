@@ -44,7 +44,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     for (driver, (count, line, error)) in failures {
         let present = line.at.is_some_and(|at| now.duration_since(at).as_secs() <= PRESENT_SECONDS);
-        if count < OFTEN || !present {
+        if log.shows_less(count, OFTEN) || !present {
             continue;
         }
         let summary =
@@ -54,7 +54,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if let Evidence::Line { text, .. } = &mut evidence {
             *text = format!("{driver}: {error}");
         }
-        out.report(Subject::Node(host.name.clone()), summary, evidence).remedy(remedy!(
+        out.report(Subject::Node(host.name.clone()), summary, evidence).counts_lines(error).remedy(remedy!(
             "service/restore-log-server",
             host,
             driver

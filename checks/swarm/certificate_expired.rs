@@ -1,8 +1,8 @@
 use catalogue::{Kind, shows};
 use facts::swarm::{Certificate, LocalState};
 use facts::{Gap, Host, Seen};
+use model::data_root::root;
 use model::engine::copied_log::{component_error, is_copy};
-use model::engine::data_root::root;
 use model::phrase::minute;
 use model::remedies::init_flags::init_flags;
 use model::remedies::rejoin::join_target;

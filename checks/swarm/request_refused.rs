@@ -1,5 +1,6 @@
 use catalogue::{Found, Kind, Place, shows};
 use facts::join_progress::since_start;
+use facts::log::Extent;
 use facts::log::{Line, Log, Program};
 use facts::swarm::LocalState;
 use facts::{Host, Seen};
@@ -32,30 +33,34 @@ check! {
 }
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let info = host.info.get()?;
+    // Of a pasted message it is unknown whether the refusal is over.
+    let state = match host.info.get() {
+        Err(_) if host.log.get().is_ok_and(|log| log.extent == Extent::OneMessage) => None,
+        info => Some(&info?.swarm.state),
+    };
     let log = host.log.get()?;
     let now = view.snapshot.taken;
     let refused = log.lines.iter().rev().find_map(|line| Some((line, refusal(line, view)?)));
     let Some((line, error)) = refused else {
-        if info.swarm.state == LocalState::Inactive {
+        if state == Some(&LocalState::Inactive) {
             failed_init(host, log, view, out);
         }
         return Ok(());
     };
-    let is_member = matches!(info.swarm.state, LocalState::Active | LocalState::Locked);
+    let is_member = matches!(state, Some(LocalState::Active | LocalState::Locked));
     let is_old = line.at.is_none_or(|at| !within_minutes(at, now, freshness::EVENT.as_mins()));
     // The last three protect a swarm that works.
     let (failed, over, severity) = match error.row.kind {
         Some(Kind::Enter) => ("this host could not create or join a swarm", is_member, Severity::Error),
         Some(Kind::Unlock) => {
-            ("this manager was not unlocked", info.swarm.state == LocalState::Active, Severity::Error)
+            ("this manager was not unlocked", state == Some(&LocalState::Active), Severity::Error)
         }
         Some(Kind::Leave) => ("this manager did not leave the swarm", !is_member || is_old, Severity::Info),
         Some(Kind::Demote) => ("a manager was not demoted", is_old, Severity::Info),
         Some(Kind::Remove) => ("a node was not removed", is_old, Severity::Info),
         _ => ("a request was refused", is_old, Severity::Warning),
     };
-    if over {
+    if over && state.is_some() {
         return Ok(());
     }
     let summary = format!("{failed}: {}", error.cause());

@@ -59,7 +59,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let times: u32 = failures.iter().map(|line| line.repeated.max(1)).sum();
     let overdue = |seconds: f64| seconds > next_failure_within(&failures).min(LATEST_SECONDS);
     // The agent logs no success. A failure that is due and did not happen means that the last attempt succeeded.
-    if times < ENOUGH || ago(last).is_none_or(overdue) {
+    if log.shows_less(times, ENOUGH) || ago(last).is_none_or(overdue) {
         return Ok(());
     }
     let error = last.error();
@@ -98,7 +98,11 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
     };
     let known = host.info.get().into_iter().flat_map(|info| &info.value.swarm.managers);
-    out.report(host, summary, Evidence::log(log, last))
+    let finding = out.report(host, summary, Evidence::log(log, last));
+    if first_sign(&REFUSALS, error).is_none_or(|(_, found)| found.row.cause.contains("{times}")) {
+        finding.counts_lines(innermost(error));
+    }
+    finding
         .on_nodes(known.map(|manager| view.name_of(manager.addr.ip())))
         .confidence(confidence)
         .remedy(remedy);

@@ -21,9 +21,34 @@ pub struct Log {
     /// which is complete up to the time of collection.
     #[serde(default)]
     pub ends: Option<Timestamp>,
+    /// How much of the host's log it is.
+    #[serde(skip)]
+    pub extent: Extent,
+}
+
+/// How much of a log is known.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Extent {
+    /// It was read from the host.
+    #[default]
+    Whole,
+    /// Someone pasted these lines. Their times give their order, but may lack the year, the zone or all of it.
+    Pasted,
+    /// Someone asks about this one message. How often it came is unknown.
+    OneMessage,
 }
 
 impl Log {
+    /// Whether a message is seen to be too rare or too brief to matter.
+    pub fn shows_less<T: PartialOrd>(&self, seen: T, needed: T) -> bool {
+        seen < needed && self.extent != Extent::OneMessage
+    }
+
+    /// The time of one of its lines, if that is certain enough to be printed.
+    pub fn date_of(&self, line: &Line) -> Option<Timestamp> {
+        line.at.filter(|_| self.extent == Extent::Whole)
+    }
+
     /// The time up to which the log is known: its end if it is a copy, else the time at which the facts were taken.
     pub fn now(&self, taken: Timestamp) -> Timestamp {
         self.ends.unwrap_or(taken)

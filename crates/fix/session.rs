@@ -95,7 +95,11 @@ impl Session<'_> {
                 "--fix=",
             );
             relocate(relocation, consent, &self.run.source, self.fixing, &context, self.console).await?;
-            return Ok(Ended { diagnosis: Some(self.examine().await?), summary: String::new(), exit: None });
+            let summary = match plans_only {
+ true => String::new(),
+ false => "The swarm has moved. Let each worker join again first, with the commands above this report.".to_owned(),
+};
+            return Ok(Ended { diagnosis: Some(self.examine().await?), summary, exit: None });
         }
         if plans_only {
             self.show(&diagnosis, &context).await?;

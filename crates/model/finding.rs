@@ -227,6 +227,8 @@ pub struct Finding {
     pub remedy: Option<Remedy>,
     /// For a root cause with a need that is unknown: which one, and what would settle it.
     pub unsettled: Option<String>,
+    /// Where the summary counts log lines: what a single one adds to the title of the check, possibly nothing.
+    pub gist: Option<String>,
     /// The node from which it was seen, where several were examined.
     pub vantage: Option<NodeName>,
     /// For a broken path, its hops from the client on; the last one is broken.
@@ -367,6 +369,12 @@ impl Finding {
         }
     }
 
+    /// Says that the summary counts log lines, and gives the [`Self::gist`] that `explain` prints for a single one.
+    pub fn counts_lines(&mut self, gist: impl Into<String>) -> &mut Self {
+        self.gist = Some(gist.into());
+        self
+    }
+
     /// Adds evidence.
     pub fn with(&mut self, evidence: Evidence) -> &mut Self {
         self.evidence.push(evidence);
@@ -434,6 +442,7 @@ impl<'a> Findings<'a> {
             remedy: None,
             unsettled: None,
             vantage: None,
+            gist: None,
             on_nodes: Vec::new(),
             peers: Vec::new(),
             flows: Vec::new(),

@@ -20,6 +20,7 @@ mod withhold;
 
 pub mod apps;
 pub mod conditions;
+pub mod data_root;
 pub mod engine;
 pub mod file_edit;
 pub mod freshness;

@@ -1,7 +1,6 @@
 //! Properties of the model on all fixtures: `why` agrees with `run`, and a tick needs an observation.
 //!
-//! Each fixture is judged whole, and again with one kind of fact hidden that the seed picks. `SWARM_DOCTOR_HIDE_ALL=1` hides
-//! each kind in turn.
+//! Each fixture is judged whole, and again with one kind of fact hidden that the seed picks. `SWARM_DOCTOR_SEED` sets another seed.
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
@@ -108,13 +107,13 @@ fn disagreement(
 
 #[test]
 fn why_agrees_with_run_and_a_hidden_fact_makes_no_tick() {
-    let mut random = fastrand::Rng::with_seed(49);
-    let hides_all = std::env::var_os("SWARM_DOCTOR_HIDE_ALL").is_some();
+    let mut random =
+        fastrand::Rng::with_seed(std::env::var("SWARM_DOCTOR_SEED").map_or(49, |seed| seed.parse().unwrap()));
     let (mut failures, mut ticks) = (Vec::new(), 0);
     for (name, bundle, likely) in all_fixtures() {
         let (questions, mut wrong) = (questions(&Snapshot::of(&bundle)), Vec::new());
         let before = ask(&bundle, &questions, &mut wrong);
-        for need in if hides_all { Need::ALL.to_vec() } else { Vec::from_iter(random.choice(likely)) } {
+        if let Some(need) = random.choice(likely) {
             for (hop, state) in ask(&hide(&bundle, need), &questions, &mut wrong) {
                 ticks += usize::from(state == State::Holds);
                 if state == State::Holds && before.get(&hop) > Some(&State::Holds) {

@@ -4,8 +4,8 @@
 use crate::support::{fixtures, folder_bundle};
 use checks::built_in;
 use model::View;
-use model::conditions::{EDGES, Model};
-use model::{Condition, Evidence, Finding, Findings, Flow, Severity, Subject};
+use model::conditions::{Basis, EDGES, Model, Observation, State};
+use model::{Condition, Confidence, Evidence, Finding, Findings, Flow, Severity, Subject};
 
 fn finding(check: &str, subject: Subject) -> Finding {
     let meta = &built_in().find(|it| it.meta.id == check).unwrap().meta;
@@ -22,9 +22,7 @@ fn link(from: &str, to: &str) -> Subject {
 }
 
 fn follows(effect: &Finding, cause: &Finding) -> bool {
-    let snapshot = facts::Snapshot::of(&folder_bundle(&fixtures().join("healthy/one-manager/node1")));
-    let model = Model { view: &View::of(&snapshot), observed: &[], found: &[effect.clone(), cause.clone()] };
-    matches!(&model.root_causes(&[true, true], &[])[..], [root] if root.finding.check == cause.check)
+    matches!(&roots(&[effect.clone(), cause.clone()], &[])[..], [root] if root.check == cause.check)
 }
 
 #[test]
@@ -51,7 +49,7 @@ fn a_fault_spreads_over_many_needs_to_the_services_on_its_node() {
 }
 
 #[test]
-fn a_need_of_a_condition_that_holds_explains_nothing_above_it() {
+fn a_need_that_a_condition_survives_explains_nothing_above_it() {
     let latent = finding("engine/live-restore", node("node1"));
     assert!(follows(&finding("engine/unreachable", node("node1")), &latent));
     assert!(!follows(&finding("network/gossip-port-blocked", link("node1", "node2")), &latent));
@@ -104,4 +102,41 @@ fn each_condition_that_a_row_names_exists() {
     let rows = catalogue::Place::ALL.iter().flat_map(|place| place.rows());
     let names: Vec<_> = rows.filter_map(|row| row.condition.as_deref()).collect();
     assert!(!names.is_empty() && names.iter().all(|name| Condition::named(name).is_some()), "{names:?}");
+}
+
+/// The root causes among these findings, on a manager whose service `web` has a published port.
+fn roots(found: &[Finding], observed: &[Observation]) -> Vec<Finding> {
+    let snapshot = facts::Snapshot::of(&folder_bundle(&fixtures().join("healthy/one-manager/node1")));
+    let model = Model { view: &View::of(&snapshot), observed, found };
+    model.root_causes(&vec![true; found.len()], &[]).into_iter().map(|cause| cause.finding).collect()
+}
+
+#[test]
+fn a_dead_site_comes_before_a_service_that_nothing_uses() {
+    let crashing = |name: &str| finding("service/crash-loop", Subject::Service(name.into()));
+    let roots = roots(&[crashing("batch"), crashing("web"), finding("host/disk-full", node("node3"))], &[]);
+    let subjects: Vec<_> = roots.iter().map(|root| root.subject.to_string()).collect();
+    assert_eq!(subjects, ["node3", "service web", "service batch"]);
+}
+
+#[test]
+fn an_unknown_need_lowers_the_confidence_and_says_what_settles_it() {
+    let down = |name, observed| roots(&[finding("swarm/node-down", node(name))], observed).remove(0);
+    let examined = down("node1", &[]);
+    assert_eq!((examined.confidence, examined.unsettled), (Confidence::High, None));
+    let denied = [Observation {
+        condition: Condition::ManagerPort,
+        subject: node("node1"),
+        state: State::Unknown,
+        basis: Basis::Gap { needs_root: true },
+        evidence: "permission denied".into(),
+        vantage: "node1".into(),
+        at: facts::Timestamp::UNIX_EPOCH,
+    }];
+    for (root, advice) in
+        [(down("node2", &[]), "Run swarm-doctor there"), (down("node1", &denied), "as root")]
+    {
+        assert_eq!(root.confidence, Confidence::Medium);
+        assert!(root.unsettled.unwrap().contains(advice));
+    }
 }

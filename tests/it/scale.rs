@@ -232,7 +232,9 @@ fn many_services() {
             assert!(diagnosis.verdicts.iter().all(|verdict| !verdict.is_open()));
             began.elapsed()
         };
-        let took = (0..5).map(judge).min().unwrap();
+        let mut passes: Vec<_> = (0..5).map(judge).collect();
+        passes.sort();
+        let took = passes[2];
         println!("{count} services, {} tasks: {took:.2?}, {} at most", count * 9, status("VmHWM:"));
         took
     });

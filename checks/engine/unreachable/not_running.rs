@@ -69,10 +69,10 @@ pub(super) fn not_running(
                         } else {
                             ""
                         };
-                        format!("dockerd is not running: it received a stop signal{}{with}", at(line))
+                        format!("dockerd is not running: it received a stop signal{}{with}", at(line, host))
                     }
                     Some(ExitReason::OutOfMemory(line)) => {
-                        let at = at(line);
+                        let at = at(line, host);
                         format!(
                             "dockerd is not running: the kernel killed it{at} because memory was exhausted"
                         )
@@ -121,7 +121,7 @@ fn left_stopped(log: &Log, signal: &Line) -> bool {
 fn left_behind(host: &Host, gap: &Gap, log: &Seen<Log>, signal: &Line, out: &mut Findings<'_>) {
     let summary = format!(
         "dockerd was stopped{} together with containerd, and only containerd was started again, as by an update of its package",
-        at(signal)
+        at(signal, host)
     );
     report_exit(host, gap, summary, log, signal, out).remedy(remedy!("engine/start-after-containerd", host));
 }
@@ -139,8 +139,9 @@ fn start(host: &Host, seen: bool, masked: Option<&EngineService>) -> Remedy {
     remedy
 }
 
-fn at(line: &Line) -> String {
-    line.at.map(|at| at.strftime(" at %Y-%m-%d %H:%M:%S UTC").to_string()).unwrap_or_default()
+fn at(line: &Line, host: &Host) -> String {
+    let date = host.log.peek().and_then(|log| log.date_of(line));
+    date.map(|at| at.strftime(" at %Y-%m-%d %H:%M:%S UTC").to_string()).unwrap_or_default()
 }
 
 /// Whether the log ends with a failure of dockerd. A missing process alone may be hidden from this user.

@@ -34,8 +34,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let now = log.now(view.snapshot.taken);
     let in_window = log.within(now, freshness::RECENT.as_secs());
     let signs: Vec<(&Line, String)> = in_window.filter_map(|line| Some((line, state(line)?))).collect();
-    let [(first, _), .., (last, state)] = signs.as_slice() else { return Ok(()) };
-    if signs.len() < TIMES || last.age(now) > freshness::PERIODIC.as_secs() {
+    let (Some((first, _)), Some((last, state))) = (signs.first(), signs.last()) else { return Ok(()) };
+    if log.shows_less(signs.len(), TIMES) || last.age(now) > freshness::PERIODIC.as_secs() {
         return Ok(());
     }
     let summary = format!(
@@ -45,6 +45,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         freshness::RECENT.as_secs() / 60
     );
     out.report(host, summary, Evidence::log(log, last))
+        .counts_lines(state.to_string())
         .with(Evidence::log(log, first))
         .confidence(Confidence::Medium)
         .remedy(remedy!("network/reduce-gossip", host));

@@ -54,8 +54,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             lines.push(line);
         }
     }
-    for ((name, event), lines) in events.into_iter().filter(|(_, lines)| lines.len() >= EVENTS) {
-        let [first, .., last] = lines.as_slice() else { continue };
+    for ((name, event), lines) in events.into_iter().filter(|(_, lines)| !log.shows_less(lines.len(), EVENTS))
+    {
+        let (Some(first), Some(last)) = (lines.first(), lines.last()) else { continue };
         let times = lines.len();
 
         let remedy = match event {
@@ -67,7 +68,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             host.name,
             event.cause()
         );
-        let finding = out.report(host, summary, Evidence::log(log, last));
+        let finding = out.report(host, summary, Evidence::log(log, last)).counts_lines("");
         finding.with(Evidence::log(log, first)).remedy(remedy);
         if !carries_the_swarm(host, &name) {
             finding.severity(Severity::Warning);

@@ -1,14 +1,14 @@
 //! `explain` for a text: what the messages in a log, in an error or in the output of a command mean.
 //!
-//! `paste` reads the text, `rows` looks its messages up in the catalogue, `trial` asks the checks about them, and `order` puts the
+//! `paste` reads the text, `rows` looks its messages up in the catalogue, `by_checks` asks the checks about them, and `order` puts the
 //! root cause first. Nothing is stated that the text does not say, and no step is destructive.
 
+mod by_checks;
 mod journal;
 mod order;
 mod paste;
 mod rows;
 mod similar;
-mod trial;
 
 use catalogue::{KnownErrors, Meaning, Place, Row};
 use checks::built_in;
@@ -183,7 +183,7 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
     let is_start = |entry: &Entry| entry.logged.as_ref().is_some_and(Line::is_engine_start);
     let of_engine = entries.iter().any(|entry| is_start(entry) || rows::is_of_engine(entry, errors));
     let asked = Asked { errors, of_engine };
-    let mut of_log = asked.possible(trial::of_log(&paste, errors));
+    let mut of_log = asked.possible(by_checks::of_log(&paste, errors));
     for entry in entries {
         let is_here = |answer: &mut Answer| entry.numbers.first() == Some(&answer.line);
         let of_log: Vec<_> = of_log.extract_if(.., is_here).collect();
@@ -272,7 +272,7 @@ fn best(entry: &Entry, asked: Asked, of_log: Vec<Answer>, is_routine: bool) -> V
     if output.is_some() || entry.level() < Level::Info {
         return Vec::from_iter(output);
     }
-    let mut of_checks = asked.possible(trial::of_entry(entry, errors));
+    let mut of_checks = asked.possible(by_checks::of_entry(entry, errors));
     // The checks take the message for a line of the log, where the same words may be the last ones of dockerd.
     if rows::is_of_running_engine(entry, errors) {
         let ends_engine = |it: &Answer| it.role().shows.contains(&Condition::Engine) || it.id() == DAMAGED;

@@ -22,8 +22,11 @@ impl<'a, 'v> Asking<'a, 'v> {
         match (caller.service, caller.container) {
             (Some(service), _) => self.runs(&Server::of(service, &[], self.view)),
             (None, container) => {
-                let on = container.map(|(_, node)| format!("on {node}")).unwrap_or_default();
-                self.hop(State::Holds, format!("{} runs", caller.name), on);
+                let (state, detail) = match container {
+                    Some((_, node)) => (State::Holds, format!("on {node}")),
+                    None => (State::Unknown, "its container is on a node that was not examined".to_owned()),
+                };
+                self.hop(state, format!("{} runs", caller.name), detail);
                 true
             }
         }

@@ -135,6 +135,7 @@ impl Asking<'_, '_> {
             }
             self.app(caller.name);
             self.dependencies(caller);
+            self.other_errors(caller.name);
         } else if services.iter().any(|it| it.stack() == Some(name)) {
             services.iter().filter(|it| it.stack() == Some(name)).for_each(|service| self.service(service));
         } else if let Some(node) = nodes.find(|node| node.as_str() == name) {
@@ -161,6 +162,7 @@ impl Asking<'_, '_> {
                 if managers.state() != State::Holds {
                     self.present("the managers answer", managers);
                 }
+                self.other_errors(name);
                 return Ok(());
             }
         };

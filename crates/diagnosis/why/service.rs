@@ -4,6 +4,7 @@ use super::{Asking, State, is_about};
 use facts::NodeName;
 use facts::host::{Listener, Protocol};
 use facts::service::{PublishedPort, Service};
+use model::Subject;
 use model::conditions::observe;
 use model::paths::listening::{self, deaf};
 use model::paths::{Instance, Server};
@@ -25,14 +26,16 @@ impl<'a> Asking<'a, '_> {
             self.sockets(&service.name, &netns.listeners);
         }
         self.app(&service.name);
-        let before = self.answer.hops.iter().filter(|hop| hop.state == State::Broken).count();
         self.caller(&service.name).into_iter().for_each(|caller| self.dependencies(caller));
-        let is_explained =
-            self.answer.hops.iter().filter(|hop| hop.state == State::Broken).count() > before || before > 0;
-        if let Some((Severity::Error, summary)) =
-            self.relate(|it| is_about(it, &service.name)).filter(|_| !is_explained)
+        self.other_errors(&service.name);
+    }
+
+    /// Relates all findings about a service, and shows an error that none of the hops so far does.
+    pub(super) fn other_errors(&mut self, service: &str) {
+        if let Some((Severity::Error, summary)) = self.relate(|finding| is_about(finding, service))
+            && self.answer.hops.iter().all(|hop| hop.state != State::Broken)
         {
-            self.hop(State::Broken, format!("{} works", service.name), summary);
+            self.hop(State::Broken, format!("{service} works"), summary);
         }
     }
 
@@ -91,11 +94,14 @@ impl<'a> Asking<'a, '_> {
             ))
         };
         let seen: Vec<_> = server.instances.iter().filter_map(why).collect();
-        let is_reported =
-            self.relate(|it| it.role.shows.contains(&Condition::Published) && is_about(it, server.name));
-        match (seen.iter().flatten().next(), is_reported) {
-            (Some(why), _) => self.hop(State::Broken, what, format!("it listens {why}")),
-            (None, Some((_, summary))) => self.hop(State::Broken, what, summary),
+        let subject = Subject::Service(server.name.to_owned());
+        let published = self.model.evaluate(&[Condition::Published], &|place| *place == subject);
+        match seen.iter().flatten().next() {
+            Some(why) => {
+                self.answer.related.extend(published.findings.into_iter().cloned());
+                self.hop(State::Broken, what, format!("it listens {why}"));
+            }
+            _ if !published.deciding.is_empty() => self.present(&what, published),
             _ if server.instances.is_empty() => {}
             _ if seen.is_empty() && !is_delivered => self.not_examined(what, &server.instances),
             _ => self.hop(State::Holds, what, format!("published as {}", port.published)),

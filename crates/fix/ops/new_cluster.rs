@@ -255,6 +255,10 @@ pub(crate) async fn rejoining(managers: &Managers, context: &FixContext<'_>) -> 
         lines.push(format!("on {name}: docker swarm leave"));
         lines.push(format!("on {here}: docker swarm join-token -q worker"));
         lines.push(format!("on {name}: docker swarm join --token TOKEN {join_addr}"));
+        // It joins with a new ID, and its old entry would stay Down.
+        lines.extend(
+            (!workers_know_addr).then(|| format!("on {here}: docker node rm --force {}", text(&node["ID"]))),
+        );
     }
     Ok(lines)
 }

@@ -1,7 +1,7 @@
 //! The state of conditions, from observations and findings.
 
 use super::observe::Observer;
-use super::{Basis, Condition, Observation, State};
+use super::{Basis, Condition, Layer, Observation, State};
 use crate::{Finding, Severity, Subject, View};
 use facts::Order as _;
 use std::cmp::Reverse;
@@ -64,9 +64,10 @@ impl<'m> Model<'m> {
             evaluation.findings.push(finding);
         }
         for observation in self.observed.iter().filter(|seen| conditions.contains(&seen.condition)) {
-            // A check that could not complete on one node might have found a fault anywhere.
-            let is_anywhere = matches!(observation.basis, Basis::Gap { .. })
-                && !matches!(observation.subject, Subject::Service(_));
+            // A check that could not complete might have found a fault anywhere, unless it is about the tasks of one service.
+            let is_of_tasks = matches!(observation.subject, Subject::Service(_))
+                && observation.condition.layer() >= Layer::Task;
+            let is_anywhere = matches!(observation.basis, Basis::Gap { .. }) && !is_of_tasks;
             if is_anywhere || is_asked(&observation.subject) {
                 evaluation.add(observation.clone());
             }

@@ -33,7 +33,7 @@ fn absent(why: &str) -> Unseen {
 
 /// The other nodes that a host knows, each with its probes and its paths.
 pub fn rows(host: &Host, thresholds: Thresholds) -> impl Iterator<Item = (&[Probe], Row)> {
-    let paths = crate::paths(host).unwrap_or_default();
+    let paths = super::table::paths(host).unwrap_or_default();
     paths.into_iter().map(move |path| (path.reach.probes, row(host, &path, thresholds)))
 }
 

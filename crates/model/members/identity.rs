@@ -198,3 +198,55 @@ impl Roster {
         have_moved_together.then_some(Address { addr: network.network(), ..network })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn manager(name: &str, id: &str, joined: &str, present: &str) -> Identity {
+        let address = Address { addr: present.parse().unwrap(), prefix: 24 };
+        Identity {
+            name: name.into(),
+            id: Some(id.into()),
+            joined: joined.parse().ok(),
+            present: Some(address.addr),
+            uplink: Some(Uplink { device: "eth0".into(), address }),
+            is_manager: true,
+            membership: Membership::Member,
+        }
+    }
+
+    #[test]
+    fn the_clone_is_the_twin_without_the_address() {
+        let twins =
+            vec![manager("copy", "a", "10.0.0.1", "10.0.0.9"), manager("first", "a", "10.0.0.1", "10.0.0.1")];
+        assert_eq!(
+            Roster::new(twins[..1].to_vec(), Vec::new()).clone_of("a"),
+            None,
+            "alone, it has only moved"
+        );
+        let roster = Roster::new(twins, Vec::new());
+        assert_eq!(roster.clone_of("a").unwrap().name.as_str(), "copy");
+        assert!(roster.swapped().is_empty());
+    }
+
+    #[test]
+    fn a_stranger_at_the_address_of_a_moved_manager_is_not_that_manager() {
+        let stranger =
+            Identity { id: None, membership: Membership::Outside, ..manager("new", "", "", "10.0.0.1") };
+        let addr = stranger.present.unwrap();
+        assert!(Roster::new(vec![stranger.clone()], Vec::new()).outsider_at(addr).is_some());
+        let roster = Roster::new(vec![stranger, manager("old", "a", "10.0.0.1", "10.0.0.9")], Vec::new());
+        assert_eq!(roster.outsider_at(addr), None);
+    }
+
+    #[test]
+    fn a_network_is_lost_only_if_all_nodes_have_left_it_for_the_same_one() {
+        let lost = |present| {
+            let nodes =
+                vec![manager("one", "a", "10.0.0.1", "10.9.0.1"), manager("two", "b", "10.0.1.2", present)];
+            Roster::new(nodes, Vec::new()).lost_network().map(|network| network.prefix)
+        };
+        assert_eq!(["10.9.0.2", "10.0.1.2", "10.8.0.2"].map(lost), [Some(23), None, None]);
+    }
+}

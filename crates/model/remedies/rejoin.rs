@@ -1,7 +1,7 @@
 //! How a node comes back into the swarm under a new address or with a new identity.
 
 use super::retried;
-use crate::engine::data_root::root;
+use crate::data_root::root;
 use crate::remedy::shell_quote;
 use crate::{Remedy, Step, Target, View};
 use facts::Order as _;

@@ -1,7 +1,7 @@
 //! What to do about a damaged file of the engine's state.
 
 use super::rejoin::{demote, join_command, join_target, remove_old_entry};
-use crate::engine::data_root::root;
+use crate::data_root::root;
 use crate::members::local_addresses::uplink_address;
 use crate::members::state_files::StateFile;
 use crate::{Remedy, View};

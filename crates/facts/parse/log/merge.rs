@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, HashMap};
 /// two files, as with journald and rsyslog side by side, is kept once; a line that one file has twice is kept twice.
 pub fn merge(logs: Vec<Log>) -> Log {
     let (lines, lost) = logs.into_iter().map(|log| (log.lines, log.lost)).unzip();
-    Log { lines: joined(lines, by_line), lost: joined(lost, by_lost), ends: None }
+    Log { lines: joined(lines, by_line), lost: joined(lost, by_lost), ..Log::default() }
 }
 
 /// The parts by which items of two files are the same.

@@ -7,7 +7,7 @@ use super::Explained;
 use super::mounted_files::{chown, is_own_data, make_private};
 use crate::KnownRemedy as _;
 use crate::apps::traefik_provider::with_swarm_provider;
-use crate::engine::data_root::root;
+use crate::data_root::root;
 use crate::service_edit::edit_config;
 use crate::{Effect, Remedy, Step, Target, View, shell_quote};
 use catalogue::Kind;

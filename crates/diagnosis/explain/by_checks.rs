@@ -1,0 +1,137 @@
+//! Asks the checks about a text. It is the only fact that they get, and they are told that it is an excerpt of a log.
+
+use super::paste::{Entry, ORIGIN, Paste, parsed};
+use super::{Advice, Answer};
+use catalogue::KnownErrors;
+use checks::built_in;
+use facts::bundle::{self, ArtifactStatus, Bundle, Manifest};
+use facts::log::Extent;
+use facts::log::{Line, Log};
+use facts::parse::log::{Reading, read};
+use facts::{Fact, Need, SignedDuration, Snapshot, Source, Timestamp, Why};
+use model::{BuiltIn, Check as _, Evidence, Finding, Findings, Risk, View};
+use std::collections::BTreeSet;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+/// The name of a host that the text does not name.
+const NODE: &str = "NODE";
+/// The most hosts of a paste whose lines are judged as a log.
+const HOSTS: usize = 16;
+
+/// The time of all lines in a text without any. Checks only compare it, and print no time of an excerpt.
+const UNDATED: Timestamp = Timestamp::constant(1_700_000_000, 0);
+
+/// What the checks find in the lines of each host, read as its log.
+pub(super) fn of_log(paste: &Paste, errors: KnownErrors) -> Vec<Answer> {
+    // A stamp of syslog has no year, and gets the last one in which it lies before this time.
+    let written =
+        paste.end.and_then(|end| end.checked_add(SignedDuration::from_hours(48)).ok()).unwrap_or(UNDATED);
+    let mut lines = read(ORIGIN, &paste.log, &Reading { written, offset_seconds: 0, since: None }).lines;
+    let mut last = lines.iter().find_map(|line| line.at).unwrap_or(UNDATED);
+    for line in &mut lines {
+        last = *line.at.get_or_insert(last);
+        line.number += u32::try_from(paste.unread_lines).unwrap_or(0);
+    }
+    let entry_at = |number| paste.entries.iter().find(|entry| entry.numbers.binary_search(&number).is_ok());
+    let hosts: BTreeSet<_> = lines.iter().map(|line| &line.host).collect();
+    let mut answers = Vec::new();
+    for host in hosts.into_iter().take(HOSTS) {
+        let own = lines.iter().filter(|line| line.host == *host).cloned().collect();
+        for finding in judged(own, Extent::Pasted, errors) {
+            if let Some(entry) = quoted_lines(&finding).find_map(entry_at) {
+                answers.push(answer(&finding, entry));
+            }
+        }
+    }
+    answers
+}
+
+/// What the checks know about one message, however often it came.
+pub(super) fn of_entry(entry: &Entry, errors: KnownErrors) -> Vec<Answer> {
+    let as_line = || Some(Line { message: entry.text.clone(), ..parsed("level=error msg=error")? });
+    let Some(line) = entry.logged.clone().or_else(as_line) else { return Vec::new() };
+    let mut answers = Vec::new();
+    for finding in judged(vec![Line { at: line.at.or(Some(UNDATED)), ..line }], Extent::OneMessage, errors) {
+        let mut answer = answer(&finding, entry);
+        if let (Some(gist), Some(check)) = (&finding.gist, answer.check) {
+            let sign = super::sign_of(check);
+            answer.summary = if gist.is_empty() { sign } else { format!("{sign}: {gist}") };
+            answer.is_vague = check.role.explains.is_empty();
+        }
+        answers.push(answer);
+    }
+    answers
+}
+
+/// The findings that quote one of the lines, which are all from one host.
+fn judged(lines: Vec<Line>, extent: Extent, errors: KnownErrors) -> Vec<Finding> {
+    let Some(taken) = lines.iter().filter_map(|line| line.at).max() else { return Vec::new() };
+    let mut snapshot = Snapshot::of(&blank(lines[0].host.as_deref().unwrap_or(NODE), taken));
+    let source = |need| Source { need, artifact: String::new(), origin: ORIGIN.into() };
+    if let Some(host) = snapshot.hosts.first_mut() {
+        let value = Log { lines, lost: Vec::new(), ends: Some(taken), extent };
+        host.log = Fact::Seen(facts::Seen { value, source: source(Need::EngineLog) });
+    }
+    let mut view = View::of(&snapshot);
+    view.errors = errors;
+    let found = |check: &'static BuiltIn| {
+        let mut out = Findings::of(&check.meta);
+        // A check that panics has judged nothing.
+        catch_unwind(AssertUnwindSafe(|| check.judge(&view, &mut out)))
+            .map(|()| out.found)
+            .unwrap_or_default()
+    };
+    let all = built_in()
+        .filter(|it| !it.meta.remaining && it.meta.needs.contains(&Need::EngineLog))
+        .flat_map(found);
+    all.filter(|finding| quoted_lines(finding).next().is_some()).collect()
+}
+
+/// A bundle without facts.
+fn blank(host: &str, taken: Timestamp) -> Bundle {
+    let entry = |need, artifact: &str, status| bundle::Entry {
+        need,
+        artifact: artifact.to_owned(),
+        origin: String::new(),
+        status,
+        written: None,
+        took_us: 0,
+    };
+    let unseen = ArtifactStatus::Failed { why: Why::NotApplicable { reason: "only a text is known".into() } };
+    let manifest = Manifest {
+        schema: bundle::SCHEMA.into(),
+        tool: String::new(),
+        host: host.into(),
+        taken,
+        took_ms: 0,
+        utc_offset_seconds: 0,
+        unprivileged: false,
+        root: Some(ORIGIN.into()),
+        entries: Need::ALL.iter().map(|need| entry(*need, need.name(), unseen.clone())).collect(),
+    };
+    Bundle { manifest, artifacts: Default::default() }
+}
+
+fn quoted_lines(finding: &Finding) -> impl Iterator<Item = u32> {
+    finding.evidence().iter().filter_map(|evidence| match evidence {
+        Evidence::Line { line, source, .. } if source.need == Need::EngineLog => Some(*line),
+        _ => None,
+    })
+}
+
+/// A finding as an answer, with the harmless part of its remedy.
+fn answer(finding: &Finding, entry: &Entry) -> Answer {
+    let mut answer =
+        Answer::new(super::meta(&finding.check), finding.severity, finding.summary.clone(), entry);
+    let Some(remedy) = &finding.remedy else { return answer };
+    for step in &remedy.steps {
+        if remedy.risk() == Risk::Destructive || step.effect().needs_two_facts() {
+            // Later steps may depend on the one that is left out.
+            answer.is_withheld = true;
+            break;
+        }
+        let text = format!("On {}: {}", step.target(), step.text());
+        answer.advice.push(Advice::new(text, step.effect(), step.commands()));
+    }
+    answer
+}
