@@ -11,7 +11,7 @@ use futures_util::stream;
 use nix::unistd::{Uid, User};
 use os::process_group::ProcessGroup;
 use serde::Serialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -99,7 +99,11 @@ impl FactVisitor for Wanted<'_> {
             return;
         }
         match fact {
-            Fact::Seen(seen) => drop(self.found.insert(name, json!(seen.value))),
+            Fact::Seen(seen) => {
+                // By way of the text that an artifact is, so that each fact is compiled for one serializer less.
+                let text = serde_json::to_vec_pretty(&seen.value).unwrap_or_default();
+                self.found.insert(name, serde_json::from_slice(&text).unwrap_or_default());
+            }
             Fact::Unseen(gap) => drop(self.missing.get_or_insert_with(|| gap.why.clone())),
         }
     }

@@ -4,13 +4,13 @@ use crate::container::Connect;
 use crate::firewall::{Expr, Field, Ruleset, conditions};
 use crate::host::{ConntrackStats, Interface, Protocol};
 use crate::network::{Network, VirtualServer};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// A network namespace that the engine makes for load balancing.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Sandbox {
     /// Its name, such as `ingress_sbox` or `lb_abcdef123`.
     pub name: String,
@@ -43,7 +43,8 @@ pub struct Sandbox {
 }
 
 /// A real server of IPVS.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Backend {
     /// The firewall mark of the virtual server.
     pub mark: u32,
@@ -54,7 +55,8 @@ pub struct Backend {
 }
 
 /// What a load balancer needs besides its IPVS table.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Rules {
     /// The destinations whose packets get a firewall mark.
     pub marked_addrs: BTreeSet<IpAddr>,

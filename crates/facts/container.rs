@@ -6,12 +6,12 @@ use crate::link::Outcome;
 use crate::service::PublishedPort;
 use crate::{ContainerId, Fact, NetworkId, ServiceId, TaskId};
 use jiff::Timestamp;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
 /// A container of a task on this node.
-#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Container {
     /// Its id.
     pub id: ContainerId,
@@ -50,7 +50,8 @@ pub struct Container {
 }
 
 /// The health check of a running container.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Health {
     /// `CMD` or `CMD-SHELL`, and the command.
     pub test: Vec<String>,
@@ -61,7 +62,8 @@ pub struct Health {
 }
 
 /// The endpoint of a container on one network.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Attachment {
     /// The network's id.
     pub network: NetworkId,
@@ -74,7 +76,8 @@ pub struct Attachment {
 }
 
 /// The network namespace of a container.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Netns {
     /// Interfaces and addresses.
     pub interfaces: Vec<Interface>,
@@ -102,7 +105,7 @@ pub struct Netns {
     pub routes: Option<Vec<Route>>,
     /// Its firewall tables, where one of them may drop packets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<serde_json::Value>")]
+    #[cfg_attr(feature = "schema", schemars(with = "Option<serde_json::Value>"))]
     pub firewall: Option<Ruleset>,
     /// Whether a signal has stopped the first process of the container (SIGSTOP).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -110,7 +113,8 @@ pub struct Netns {
 }
 
 /// A DNS server, and whether it answers from inside a container.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NameServer {
     /// Its address.
     pub addr: IpAddr,
@@ -119,7 +123,8 @@ pub struct NameServer {
 }
 
 /// A TCP connection to an address of a service, from inside a container or a load balancer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Connect {
     /// The VIP of the service, or the address of a task.
     pub addr: IpAddr,
@@ -153,7 +158,8 @@ pub fn dns_query() -> Packet {
 }
 
 /// One question to the embedded DNS server, 127.0.0.11, and its answer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Answer {
     /// The name in the question.
     pub name: String,
@@ -182,11 +188,13 @@ impl Answer {
 }
 
 /// A hosts file.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct HostsFile(pub Vec<HostsLine>);
 
 /// One entry of a hosts file.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct HostsLine {
     /// Its number, from 1.
     pub number: u32,
@@ -206,7 +214,8 @@ impl HostsFile {
 }
 
 /// A resolv.conf.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ResolvConf {
     /// The DNS servers.
     pub servers: Vec<String>,

@@ -3,11 +3,11 @@
 use crate::Text;
 use crate::swarm::Membership;
 use jiff::Timestamp;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The answer to `GET /_ping`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Ping {
     /// The header `Api-Version`: the newest API version of the engine.
     pub api_version: Option<String>,
@@ -16,7 +16,8 @@ pub struct Ping {
 }
 
 /// The used parts of `GET /info`.
-#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Info {
     /// `ID` of the engine, made at its first start; hosts from one disk image may share it.
     pub id: String,
@@ -52,7 +53,8 @@ impl Info {
 }
 
 /// The proxy settings of dockerd.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Proxy {
     /// The proxy for `http` addresses; empty where there is none.
     pub http: String,
@@ -63,7 +65,8 @@ pub struct Proxy {
 }
 
 /// The used parts of `GET /version`, or of the headers of `GET /_ping`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Version {
     /// The engine version, such as `20.10.24`.
     pub engine: String,
@@ -76,7 +79,8 @@ pub struct Version {
 }
 
 /// The content of `daemon.json`.
-#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DaemonJson {
     /// The path it was read from.
     pub path: String,
@@ -96,7 +100,8 @@ impl DaemonJson {
 }
 
 /// Where a text is not valid JSON, or valid JSON is not an object.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Fault {
     /// The line, from 1.
     pub line: u32,
@@ -107,7 +112,8 @@ pub struct Fault {
 }
 
 /// The engine as the operating system reports it, without its API.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct EngineProcess {
     /// The endpoint of the engine, such as `unix:///var/run/docker.sock`.
     pub endpoint: String,
@@ -143,7 +149,8 @@ impl EngineProcess {
 }
 
 /// The service that starts the engine.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct EngineService {
     /// What starts and stops it.
     pub manager: ServiceManager,
@@ -161,7 +168,8 @@ pub struct EngineService {
 }
 
 /// What starts and stops services on a host.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum ServiceManager {
     /// systemd.
@@ -244,7 +252,8 @@ impl EngineService {
 }
 
 /// The file of a unix socket.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SocketFile {
     /// Its path.
     pub path: String,
@@ -259,7 +268,8 @@ pub struct SocketFile {
 }
 
 /// A process.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Process {
     /// Its pid.
     pub pid: u32,

@@ -1,9 +1,7 @@
 //! A fact is a value with its source, or the reason why it is missing.
 
-use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::ser::{Error as _, SerializeMap as _, Serializer};
 use serde::{Deserialize, Serialize};
-use std::borrow::Cow;
 use std::fmt;
 use std::ops::Deref;
 
@@ -45,23 +43,6 @@ impl<T: Serialize> Serialize for Fact<T> {
     }
 }
 
-/// The schema of the value, marked with [`FACT_KEYWORD`].
-impl<T: JsonSchema> JsonSchema for Fact<T> {
-    fn inline_schema() -> bool {
-        true
-    }
-
-    fn schema_name() -> Cow<'static, str> {
-        T::schema_name()
-    }
-
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let mut schema = generator.subschema_for::<T>();
-        schema.insert(FACT_KEYWORD.to_owned(), true.into());
-        schema
-    }
-}
-
 impl<T> Seen<T> {
     /// The gap where it does not decide a question.
     pub fn undecidable(&self, what: impl Into<String>) -> Gap {
@@ -87,7 +68,8 @@ impl<T> Deref for Seen<T> {
 }
 
 /// Where a fact comes from: the artifact in the bundle, and its origin in words.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Source {
     /// The kind of artifact.
     pub need: Need,
@@ -107,7 +89,8 @@ pub struct Gap {
 }
 
 /// Why a fact is missing.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum Why {
     /// This run did not collect it.
@@ -184,7 +167,8 @@ impl Why {
 macro_rules! needs {
     ($($(#[$doc:meta])* $need:ident = $name:literal,)*) => {
         /// One kind of artifact, as checks declare what they need.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
         #[serde(rename_all = "kebab-case")]
         pub enum Need {
             $($(#[$doc])* $need,)*

@@ -1,7 +1,6 @@
 //! The host of a node: its interfaces, sockets, kernel and clock.
 
 use crate::errno;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -9,7 +8,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 pub use netfilter::Protocol;
 
 /// The operating system.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct OsRelease {
     /// The hostname.
     pub hostname: String,
@@ -36,7 +36,8 @@ pub struct OsRelease {
 }
 
 /// A network interface with its addresses.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Interface {
     /// Its name, such as `eth0`.
     pub name: String,
@@ -85,7 +86,8 @@ impl Interface {
 }
 
 /// An address with its prefix length.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Address {
     /// The address.
     pub addr: IpAddr,
@@ -133,7 +135,8 @@ impl Address {
 }
 
 /// An entry of the neighbour table (`ip neighbour`).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Neighbour {
     /// Its address.
     pub addr: IpAddr,
@@ -146,7 +149,8 @@ pub struct Neighbour {
 }
 
 /// The state of a neighbour entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum NeighbourState {
     /// Confirmed within the last seconds.
@@ -160,7 +164,8 @@ pub enum NeighbourState {
 }
 
 /// A route of the main table.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Route {
     /// The network, `0.0.0.0` or `::` with prefix 0 for a default route.
     pub network: IpAddr,
@@ -195,7 +200,8 @@ pub fn mac_bytes(mac: &str) -> Option<[u8; 6]> {
 }
 
 /// A policy rule (`ip rule`) for the packets of some addresses or ports that precedes the main table.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PolicyRule {
     /// Its place among the rules; the lowest comes first, before the main table (32766).
     pub priority: u32,
@@ -217,7 +223,8 @@ pub struct PolicyRule {
 }
 
 /// A routing table other than the main one.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RouteTable {
     /// Its number.
     pub number: u32,
@@ -241,7 +248,8 @@ impl PolicyRule {
 }
 
 /// The type of a route.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum RouteKind {
     /// Forwards packets.
@@ -283,7 +291,8 @@ impl RouteKind {
 }
 
 /// A listening or bound socket.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Listener {
     /// Its protocol.
     pub protocol: Protocol,
@@ -300,7 +309,8 @@ pub struct Listener {
 }
 
 /// The owner of a socket.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum Owner {
     /// A process.
@@ -317,7 +327,8 @@ pub enum Owner {
 }
 
 /// Kernel settings by dotted name, such as `net.ipv4.ip_forward`; missing ones are omitted.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct Sysctls(pub BTreeMap<String, String>);
 
@@ -338,7 +349,8 @@ impl Sysctls {
 }
 
 /// The state of a kernel module.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum ModuleState {
     /// Loaded as a module.
@@ -354,12 +366,14 @@ pub enum ModuleState {
 }
 
 /// Kernel modules by name, such as `ip_vs`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct Modules(pub BTreeMap<String, Module>);
 
 /// One kernel module.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Module {
     /// Its state.
     pub state: ModuleState,
@@ -368,7 +382,8 @@ pub struct Module {
 }
 
 /// The synchronisation state of the clock.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Clock {
     /// Whether the kernel treats the clock as synchronised (`STA_UNSYNC` of adjtimex(2) is clear).
     pub synchronised: bool,
@@ -379,7 +394,8 @@ pub struct Clock {
 }
 
 /// Free space on a file system.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Disk {
     /// The directory.
     pub path: String,
@@ -405,7 +421,8 @@ pub struct Disk {
 }
 
 /// The file in which the log driver `json-file` keeps the output of a container.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ContainerLog {
     /// The id of the container.
     pub container: String,
@@ -426,7 +443,8 @@ impl Disk {
 }
 
 /// Counters of the kernel.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct KernelStats {
     /// The IPv4 neighbour table; none outside the initial network namespace.
     pub neighbours: Option<NeighbourTable>,
@@ -437,7 +455,8 @@ pub struct KernelStats {
 }
 
 /// The IPv4 neighbour table, which all network namespaces share.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NeighbourTable {
     /// The number of entries.
     pub entries: u64,
@@ -446,7 +465,8 @@ pub struct NeighbourTable {
 }
 
 /// Counters of connection tracking since boot.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ConntrackStats {
     /// Entries that could not be inserted.
     pub insert_failed: u64,
@@ -455,7 +475,8 @@ pub struct ConntrackStats {
 }
 
 /// Memory.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Memory {
     /// `MemTotal` in bytes.
     pub total_bytes: u64,

@@ -30,6 +30,8 @@ pub mod parse;
 mod peers;
 pub mod program;
 pub mod redact;
+#[cfg(feature = "schema")]
+mod schema;
 pub mod service;
 mod snapshot;
 pub mod stack;
@@ -47,7 +49,9 @@ pub use json_repair::{JsonRepair, JsonRepairKind, repair_json};
 pub use netfilter as firewall;
 pub use order::Order;
 pub use peers::{are_paired, is_probed_whole, peers_of, sample_of};
+#[cfg(feature = "schema")]
+pub use schema::schema;
 pub use snapshot::declared as artifact;
-pub use snapshot::{FactVisitor, Host, Snapshot, schema};
+pub use snapshot::{FactVisitor, Host, Snapshot};
 pub use states::{Availability, TaskState};
 pub use text::Text;

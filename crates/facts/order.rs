@@ -24,6 +24,10 @@ pub trait Order<T> {
 
 impl<T> Order<T> for [T] {
     fn order_by(&mut self, mut compare: impl FnMut(&T, &T) -> Ordering) {
+        // Most lists are tiny or in order already, and then nothing is allocated.
+        if self.is_sorted_by(|left, right| compare(left, right).is_le()) {
+            return;
+        }
         let sources = sorted_positions(self.len(), &mut |left, right| compare(&self[left], &self[right]));
         permute(sources, &mut |left, right| self.swap(left, right));
     }

@@ -4,12 +4,12 @@ use crate::firewall::Ruleset;
 use crate::link::{Burst, Outcome};
 use crate::network::Network;
 use crate::{NetworkId, Why};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr};
 
 /// An overlay on which this node has an endpoint.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Overlay {
     /// The network's id.
     pub id: NetworkId,
@@ -24,7 +24,8 @@ pub struct Overlay {
 }
 
 /// The kernel's state of an overlay.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DataPlane {
     /// The VXLAN network identifier.
     pub vni: u32,
@@ -42,7 +43,8 @@ pub struct DataPlane {
 }
 
 /// The network namespaces of the engine and the VXLAN devices in them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct EngineNamespaces {
     /// The names of the namespaces, such as `ingress_sbox` and `1-9mg6tgpzvs`.
     pub names: Vec<String>,
@@ -60,7 +62,8 @@ pub struct EngineNamespaces {
 }
 
 /// An interface in the namespace of an overlay that passes only small packets.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NarrowInterface {
     /// The namespace it is in.
     pub namespace: String,
@@ -73,17 +76,19 @@ pub struct NarrowInterface {
 }
 
 /// The firewall in the namespace of an overlay.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FilteredOverlay {
     /// The namespace.
     pub namespace: String,
     /// The tables that may drop packets.
-    #[schemars(with = "serde_json::Value")]
+    #[cfg_attr(feature = "schema", schemars(with = "serde_json::Value"))]
     pub firewall: Ruleset,
 }
 
 /// An interface in the namespace of an overlay that passes no packets: it is down, or it is no port of the bridge.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct IdleInterface {
     /// The namespace it is in.
     pub namespace: String,
@@ -94,7 +99,8 @@ pub struct IdleInterface {
 }
 
 /// A VXLAN device.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct VxlanDevice {
     /// The namespace it is in; `None` for that of the host.
     pub namespace: Option<String>,
@@ -116,7 +122,8 @@ impl VxlanDevice {
 }
 
 /// Another node on an overlay.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Peer {
     /// The address of the node, to which packets for the endpoint are sent.
     pub node: IpAddr,
@@ -150,7 +157,8 @@ pub struct Peer {
 
 /// The packets of an overlay, or ESP packets of an encrypted one, that were captured between two nodes. Received packets
 /// are counted before the firewall of this node, sent packets after it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Capture {
     /// Packets sent.
     pub sent: u32,
@@ -186,7 +194,8 @@ impl Capture {
 }
 
 /// An echo of one size.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SizedEcho {
     /// The size of the packet on the overlay in bytes, IP header included.
     pub size: u32,
@@ -195,7 +204,8 @@ pub struct SizedEcho {
 }
 
 /// The result of an echo.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum Echo {
     /// The reply arrived.

@@ -4,14 +4,14 @@ use crate::hidden::Hidden;
 use crate::host::Protocol;
 use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId};
 use jiff::Timestamp;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 
 /// When swarm replaces a task that ended.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum RestartCondition {
     /// Never.
@@ -35,7 +35,8 @@ impl fmt::Display for RestartCondition {
 }
 
 /// A service.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Service {
     /// Its id.
     pub id: ServiceId,
@@ -199,7 +200,8 @@ impl Service {
 }
 
 /// A setting of containers that an update added, removed or changed.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Changed {
     /// The image, or its digest.
@@ -231,7 +233,8 @@ impl fmt::Display for Changed {
 }
 
 /// A part of the specification of a service that its program does not see.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum SpecPart {
     /// The number of replicas, or of the completions of a job.
@@ -283,7 +286,8 @@ impl fmt::Display for SpecPart {
 }
 
 /// A mount of a task.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Mount {
     /// `bind`, `volume`, `tmpfs`, `npipe` or `cluster`.
     pub kind: String,
@@ -302,7 +306,8 @@ pub struct Mount {
 }
 
 /// A config as a file in the containers of a service.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ConfigFile {
     /// The name of the config.
     pub name: String,
@@ -317,7 +322,8 @@ pub struct ConfigFile {
 }
 
 /// Where tasks may run.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Placement {
     /// Conditions on a node, such as `node.role==manager`; all must hold.
     pub constraints: Vec<String>,
@@ -330,7 +336,8 @@ pub struct Placement {
 }
 
 /// An operating system and an architecture.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Platform {
     /// The operating system, such as `linux`.
     pub os: String,
@@ -339,7 +346,8 @@ pub struct Platform {
 }
 
 /// CPU and memory.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Resources {
     /// Billionths of a CPU.
     pub nano_cpus: i64,
@@ -348,7 +356,8 @@ pub struct Resources {
 }
 
 /// How the tasks of a service are replaced by an update.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct UpdateConfig {
     /// How many tasks are replaced at once; 0 is all.
     pub parallelism: u64,
@@ -359,7 +368,8 @@ pub struct UpdateConfig {
 }
 
 /// How an update of a service went.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct UpdateStatus {
     /// `updating`, `paused`, `completed`, `rollback_started`, `rollback_paused` or `rollback_completed`.
     pub state: String,
@@ -370,7 +380,8 @@ pub struct UpdateStatus {
 }
 
 /// A port that is published.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PublishedPort {
     /// The protocol, where it is TCP or UDP.
     pub protocol: Option<Protocol>,
@@ -383,7 +394,8 @@ pub struct PublishedPort {
 }
 
 /// A task.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Task {
     /// Its id.
     pub id: TaskId,
@@ -394,10 +406,10 @@ pub struct Task {
     /// The slot, for a replicated service.
     pub slot: u64,
     /// `Status.State`, such as `running`.
-    #[schemars(with = "String")]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub state: crate::TaskState,
     /// `DesiredState`.
-    #[schemars(with = "String")]
+    #[cfg_attr(feature = "schema", schemars(with = "String"))]
     pub desired: crate::TaskState,
     /// `Status.Message`: the node's last action.
     pub message: String,
@@ -430,7 +442,8 @@ impl Task {
 }
 
 /// A network of a task, as the managers assigned it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TaskAttachment {
     /// The network.
     pub network: NetworkId,

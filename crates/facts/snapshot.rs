@@ -26,7 +26,6 @@ use crate::swarm::{Certificate, Cluster, LocalState, Node, RaftLog, RemoteManage
 use crate::{Fact, Gap, Need, NodeId, NodeName};
 use jiff::Timestamp;
 use netfilter::Ruleset;
-use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -55,11 +54,12 @@ macro_rules! declare {
     )*) => {
         $(
             $(#[$about])*
-            #[derive(Clone, Debug, PartialEq, JsonSchema)]
+            #[derive(Clone, Debug, PartialEq)]
+            #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
             pub struct $owner {
                 $($(#[$own_doc])* pub $own: $own_type,)*
                 $($(#[$doc])* pub $field: Fact<$value>,)*
-                $($(#[$hidden_doc])* #[schemars(skip)] pub $hidden: Fact<$hidden_value>,)*
+                $($(#[$hidden_doc])* #[cfg_attr(feature = "schema", schemars(skip))] pub $hidden: Fact<$hidden_value>,)*
             }
 
             impl $owner {
@@ -170,7 +170,7 @@ declare! {
         /// When its facts were collected.
         taken: Timestamp,
         /// The parts of its values that a live run sees and must not print.
-        #[schemars(skip)]
+        #[cfg_attr(feature = "schema", schemars(skip))]
         withheld: std::sync::Arc<crate::hidden::Withheld>,
     }
     facts {
@@ -365,9 +365,4 @@ impl Host {
             .filter(|port| *port != 0)
             .unwrap_or(crate::swarm::DATA_PATH_PORT)
     }
-}
-
-/// The JSON Schema of the facts that rules read: a [`Snapshot`] without what only a preflight collects.
-pub fn schema() -> serde_json::Value {
-    schemars::schema_for!(Snapshot).to_value()
 }

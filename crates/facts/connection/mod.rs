@@ -21,7 +21,6 @@ pub use traefik::{traefik_files, traefik_options, traefik_routes};
 use crate::container::{Attachment, Connect};
 use crate::host::{Listener, Protocol};
 use crate::{ContainerId, TaskId, Timestamp, Why};
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -39,7 +38,8 @@ pub fn sockets(listeners: &[Listener]) -> impl Iterator<Item = &Listener> + Clon
 }
 
 /// A container: that of a task, or a plain one.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Client {
     /// Its id.
     pub container: ContainerId,
@@ -98,7 +98,8 @@ pub struct Client {
 }
 
 /// A volume without a name, which swarm removes with its task.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AnonymousVolume {
     /// Its path in the container.
     pub path: String,
@@ -116,7 +117,8 @@ impl Client {
 }
 
 /// A host, and usually a TCP port, that a container connects to.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Dependency {
     /// A name or an address.
     pub host: String,
@@ -165,7 +167,8 @@ impl fmt::Display for Dependency {
 }
 
 /// Where a dependency is named.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum Origin {
     /// In the environment.
@@ -201,7 +204,8 @@ pub enum Origin {
 }
 
 /// An attempt that failed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Failure {
     /// How.
     pub error: Error,
@@ -223,7 +227,8 @@ impl Failure {
 }
 
 /// The few ways in which a connection fails, whatever the program.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Error {
     /// The name does not resolve.
@@ -237,7 +242,8 @@ pub enum Error {
 }
 
 /// A lookup and half-open connections from the network namespace of a container.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Probe {
     /// The addresses of the host, or the reason why it has none.
     pub resolved: Result<Vec<IpAddr>, String>,

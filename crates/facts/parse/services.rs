@@ -593,7 +593,7 @@ pub(super) fn digest(template: &Value) -> Option<u64> {
     // The engine names the runtime in services alone.
     for (key, value) in entries.iter().filter(|(key, _)| *key != "Runtime") {
         key.hash(&mut hasher);
-        value.to_string().hash(&mut hasher);
+        value.hash(&mut hasher);
     }
     Some(hasher.finish())
 }
