@@ -7,6 +7,7 @@ mod effect;
 pub mod engine_version;
 mod found;
 mod kind;
+mod literal;
 mod near;
 mod pattern;
 mod place;

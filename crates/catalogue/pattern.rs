@@ -1,5 +1,6 @@
 //! The matcher: a regular expression that ignores letter case and line breaks. It is compiled only when a text has its words.
 
+use super::literal::Literal;
 use regex::{Regex, RegexBuilder};
 use regex_syntax::hir::{Hir, HirKind};
 use serde::Deserialize;
@@ -31,8 +32,8 @@ pub struct Pattern {
     pub phrases: Vec<String>,
     /// The length of its shortest match.
     pub(super) length: usize,
-    /// Whether it is nothing but its phrase.
-    is_plain: bool,
+    /// What it is, if it needs no regular expression.
+    literal: Option<Literal>,
     regex: OnceLock<Result<Regex, regex::Error>>,
 }
 
@@ -41,19 +42,17 @@ impl TryFrom<String> for Pattern {
 
     fn try_from(written: String) -> Result<Self, String> {
         // Most patterns are words, and parsing them all would take a twentieth of a run.
-        let is_word = |byte: u8| byte.is_ascii() && !br"\.+*?()|[]{}^$".contains(&byte);
-        if !written.is_empty() && written.bytes().all(is_word) {
-            let (phrases, length) = (vec![written.to_ascii_lowercase()], written.len());
-            return Ok(Self { written, phrases, length, is_plain: true, regex: OnceLock::new() });
+        if let Some(literal) = Literal::parse(&written) {
+            let (phrases, length) = (vec![literal.words.to_ascii_lowercase()], literal.words.len());
+            return Ok(Self { written, phrases, length, literal: Some(literal), regex: OnceLock::new() });
         }
         let hir = regex_syntax::parse(&written).map_err(|error| match error {
             regex_syntax::Error::Parse(error) => format!("not a regular expression: {}", error.kind()),
             other => format!("not a regular expression: {other}"),
         })?;
         let phrases = phrases(&hir).unwrap_or_default();
-        let is_plain = hir.properties().is_literal() && !phrases.is_empty() && !written.contains("(?");
         let length = hir.properties().minimum_len().unwrap_or(0);
-        Ok(Self { written, phrases, length, is_plain, regex: OnceLock::new() })
+        Ok(Self { written, phrases, length, literal: None, regex: OnceLock::new() })
     }
 }
 
@@ -62,12 +61,15 @@ impl Pattern {
     pub(super) fn regex(&self) -> Option<&Result<Regex, regex::Error>> {
         let compile =
             || RegexBuilder::new(&self.written).case_insensitive(true).dot_matches_new_line(true).build();
-        (!self.is_plain).then(|| self.regex.get_or_init(compile))
+        self.literal.is_none().then(|| self.regex.get_or_init(compile))
     }
 
     /// The form of the text that matches.
     fn form<'t>(&self, text: &'t Text) -> Option<&'t str> {
         let matches = |lower: &str, form: &str| {
+            if let Some(literal) = &self.literal {
+                return literal.is_in(form, lower);
+            }
             (self.phrases.is_empty() || self.phrases.iter().any(|it| facts::log::has_part(lower, it)))
                 && self.regex().is_none_or(|regex| regex.as_ref().is_ok_and(|regex| regex.is_match(form)))
         };
