@@ -168,7 +168,7 @@ fn type_remedy(
 }
 
 /// The nodes that a step names.
-fn named<'a>(lab: &'a Lab, from: &'a Node, place: &str) -> Result<Vec<&'a Node>> {
+pub(crate) fn named<'a>(lab: &'a Lab, from: &'a Node, place: &str) -> Result<Vec<&'a Node>> {
     let on = || lab.nodes().iter().filter(|node| node.pid1().is_some());
     let others = || on().filter(|node| node.name() != from.name());
     let nodes: Vec<&Node> = match place {

@@ -21,6 +21,7 @@
 mod builder;
 mod cache;
 mod cgroup;
+mod conda;
 mod debian;
 mod dockerd;
 mod engine;
@@ -45,6 +46,7 @@ mod switch;
 mod time_limit;
 mod unprivileged;
 
+pub use conda::from_conda;
 pub use builder::Builder;
 pub use engine::{Engine, SUITES};
 pub use exec::{Exec, Output};

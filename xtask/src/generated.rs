@@ -23,6 +23,12 @@ pub(crate) struct Generated {
     /// Drain a node of generated swarms instead, and compare with `preflight --drain`
     #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "baseline"])]
     drains: bool,
+    /// Change a site with a proxy, an API and databases instead, and compare `why URL` with curl
+    #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "drains"])]
+    site: bool,
+    /// Run the doctor for this time on that site, with deployments and without faults
+    #[arg(long, value_name = "MINUTES", conflicts_with = "generate")]
+    healthy_site: Option<u64>,
     /// Break two parts at a time
     #[arg(long, requires = "generate")]
     pairs: bool,
@@ -37,6 +43,12 @@ pub(crate) struct Generated {
 impl Generated {
     /// Runs the trials, if any are asked for.
     pub(crate) fn run(self, bench: &Bench, json: Option<&Path>) -> Result<Option<ExitCode>> {
+        if let Some(minutes) = self.healthy_site {
+            let (runs, alarms) = bench::generated::site::soak(bench, Duration::from_secs(minutes * 60))?;
+            alarms.iter().for_each(|alarm| println!("{alarm}"));
+            println!("{} alarms in {runs} runs", alarms.len());
+            return Ok(Some(if alarms.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
+        }
         let Some(count) = self.generate else { return Ok(None) };
         if self.drains {
             let wrong = bench::generated::drains(bench, count, self.seed, |line| eprintln!("{line}"))?;
@@ -46,6 +58,9 @@ impl Generated {
         }
         let (faults, hold) = (1 + usize::from(self.pairs), Duration::from_secs(self.hold));
         let generate = Generate { count, seed: self.seed, faults, hold, baseline: self.baseline, layers_of };
+        if self.site {
+            return crate::sites::run(&generate, bench, json).map(Some);
+        }
         let trials: Vec<Trial> = generate.run(bench, show).into_iter().flatten().collect();
         let mut counts: BTreeMap<Grade, (usize, usize)> = BTreeMap::new();
         for trial in &trials {

@@ -17,6 +17,7 @@ mod live;
 mod new_check;
 mod package;
 mod record_release;
+mod sites;
 mod skips;
 mod steady;
 mod test;

@@ -5,6 +5,7 @@ mod grade;
 mod oracle;
 mod parts;
 pub mod restores;
+pub mod site;
 mod workloads;
 
 pub use drains::drains;
