@@ -18,7 +18,12 @@ pub(crate) async fn why(why: &Why) -> Result<Explanation, ExpectedError> {
             source.connections.push(Connection { client, host, port })
         }
         Question::Url(url) => source.request = (!why.no_request).then_some(url),
-        Question::Name(_) | Question::Port(_) => {}
+        Question::Name(name) => source.focus = Some(name),
+        Question::Port(_) => {}
+    }
+    if why.fleet.all_nodes && source.request.is_some() {
+        let session = collect::Session::new(examine::request::options(&source, Asked::default())?);
+        source.request_at = collect::entrance(&session).await;
     }
     // A finding that a gate ignores is still the answer.
     let policy = Policy::default();

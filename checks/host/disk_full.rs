@@ -56,7 +56,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let logs: Vec<&ContainerLog> = logs.collect();
     let of_log =
         logs.first().map(|log| format!("; the log of {} takes {}", owner(log, host).0, mebibytes(log.bytes)));
-    let summary = format!("the data root {} {state}{}", disk.path, of_log.unwrap_or_default());
+    let bulk = disk.largest.first().filter(|_| logs.is_empty());
+    let of_bulk = bulk.map(|bulk| format!("; {} takes {}", bulk.path, mebibytes(bulk.bytes)));
+    let summary = format!("the data root {} {state}{}", disk.path, of_log.or(of_bulk).unwrap_or_default());
     let finding = out.report(host, summary, Evidence::value(disk, shown));
     finding.severity(severity);
     if !disk.read_only && disk.task_database_bytes.is_some_and(|bytes| bytes > disk.size_bytes / 4) {
@@ -67,7 +69,14 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     {
         finding.with(Evidence::log(log, line));
     }
-    finding.remedy(if logs.is_empty() {
+    // Pruning frees nothing outside the data root or in a volume.
+    finding.remedy(if let Some(bulk) = bulk.filter(|bulk| !bulk.is_inside || bulk.path.contains("/volumes/")) {
+        // The journal of a database is a .log too, so the folder has to say the same.
+        match bulk.is_file && !bulk.is_inside && bulk.path.ends_with(".log") && bulk.path.contains("/log/") {
+            true => remedy!("host/empty-other-log", host, path = bulk.path),
+            false => remedy!("host/shrink-bulk", host, path = bulk.path),
+        }
+    } else if logs.is_empty() {
         with_room(remedy(host, &disk.path, disk.read_only), host, disk)
     } else {
         limit_logs(host, disk, &logs)
@@ -237,6 +246,7 @@ mod tests {
         Disk {
             task_database_bytes: None,
             largest_logs: Vec::new(),
+            largest: Vec::new(),
             path: "/var/lib/docker".into(),
             size_bytes: size_mib << 20,
             available_bytes: free_mib << 20,

@@ -73,3 +73,6 @@ pub const CHECKS: &[&BuiltIn] = &[
     &ingress::mesh_connection_refused::CHECK,
     &ingress::ipvs_idle_timeout::CHECK,
 ];
+
+/// The check whose finding `why` shows for a connection to the outside.
+pub static GATEWAY_MTU: &model::Meta = &containers::gwbridge_mtu::CHECK.meta;

@@ -83,7 +83,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         let at = *reported.entry((client, to)).or_insert(out.found.len());
         if at == out.found.len() {
-            report(trace, fault, view, out).severity(severity);
+            super::lost_packet::locate(report(trace, fault, view, out).severity(severity), trace, view);
         } else if let Some(first) = out.found.get_mut(at).filter(|_| client.is_empty()) {
             first.also_affects(Subject::Service(trace.caller.name.to_owned()));
         }

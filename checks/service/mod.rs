@@ -1,5 +1,9 @@
 //! Why services do not run as configured: no node, no image, no container, a crashing program, a closed port.
 
+mod limit_reached;
+pub mod lost_packet;
+mod requests_failing;
+pub mod serving;
 mod change_refused;
 mod container_not_started;
 mod container_paused;
@@ -71,7 +75,9 @@ pub const CHECKS: &[&BuiltIn] = &[
     &traefik_route::CHECK,
     &tasks_unseen::CHECK,
     &dependency_unreachable::CHECK,
+    &limit_reached::CHECK,
     &error_repeated::CHECK,
+    &requests_failing::CHECK,
     &task_outdated::CHECK,
     &heap_exceeds_limit::CHECK,
     &unbalanced::CHECK,
@@ -79,3 +85,6 @@ pub const CHECKS: &[&BuiltIn] = &[
 ];
 
 pub use crashing_container::drop_removed_services;
+
+/// The check under whose id `why` reports files that a new task lacks.
+pub static DATA_NOT_KEPT: &model::Meta = &data_not_kept::CHECK.meta;

@@ -1,3 +1,4 @@
+use facts::host::{Listener, Owner};
 use super::traefik_proxy::Traefik;
 use super::traefik_references::Defined;
 use super::traefik_remedy::remedy;
@@ -31,7 +32,7 @@ check! {
     /// `pkg/provider/docker/shared_labels.go`, `extractSwarmLabels`; moby#25526.
     "service/traefik-route": Error, "a service asks for a route that Traefik cannot serve";
     healthy "every route that services ask for can be served by Traefik";
-    needs Services, Networks, Tasks, Nodes, Containers, TaskNetns, Connections;
+    needs Services, Networks, Tasks, Nodes, Containers, TaskNetns, Connections, Sockets;
     shows Proxy;
     for each Cluster: run
 }
@@ -56,12 +57,16 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                         out.inconclusive(Subject::Service(service.name.clone()), gap);
                     });
                 }
+                by_containers |= provider.both;
                 let ports = service.ports.iter().map(|port| port.ingress);
                 proxies.push(Proxy::new(provider, networks_of(service), ports));
             }
             Some(_) => by_containers = true,
             None => {}
         }
+    }
+    if all.is_empty() {
+        on_host(services, view, out);
     }
     if proxies.is_empty() && !by_containers {
         return Ok(());
@@ -74,7 +79,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let found = if proxies.is_empty() {
             flaw_without_swarm(labels, on_containers)
         } else {
-            flaw(labels.clone(), on_containers).or_else(|| proxy_flaw(labels.clone(), &proxies)).or_else(
+            flaw(labels.clone(), on_containers.filter(|_| !by_containers)).or_else(|| proxy_flaw(labels.clone(), &proxies)).or_else(
                 || named.as_ref().ok().and_then(|()| network_flaw(labels, &networks_of(service), &proxies)),
             )
         };
@@ -100,6 +105,22 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         finding.remedy(remedy(service, &found, &all, view));
     }
     named
+}
+
+/// Reports a Traefik that runs on a node itself, from where no route leads into an overlay.
+fn on_host(services: &Seen<Vec<Service>>, view: &View<'_>, out: &mut Findings<'_>) {
+    let is_traefik = |socket: &Listener| matches!(&socket.owner, Owner::Process { name, .. } if name == "traefik");
+    let Some(host) = view.snapshot.hosts.iter().find(|host| host.listeners.items().iter().any(is_traefik)) else { return };
+    // A file of Traefik may lead to a published port.
+    for service in services.iter().filter(|service| service.traefik_port().is_some() && service.ports.is_empty() && service.replicas != Some(0)) {
+        let Some(network) = service.networks.first().map(|id| network_name(id, view)).filter(|name| name != "host") else { continue };
+        let (name, node) = (&service.name, &host.name);
+        let summary = format!("Traefik cannot reach {name} because it runs on {node} itself, outside the network {network}");
+        out.report(service, summary, Evidence::value(services, format!("{name}: labels {}", shown_labels(service))))
+            .also_affects(host)
+            .confidence(Confidence::Medium)
+            .remedy(remedy!("service/run-traefik-as-service", host, network));
+    }
 }
 
 /// Reports an option with which a Traefik exits or finds no service.

@@ -12,6 +12,8 @@ pub enum Kind {
     WithoutHost,
     /// Another program holds the lock on its data.
     DataInUse,
+    /// Its data is damaged; the order of its updates may show why.
+    DamagedData,
     /// The container itself lacks something, so no client is to blame.
     OwnResource,
     /// The same for a write to `name`; the remedy makes its mount, or the root file system, writable.

@@ -4,6 +4,10 @@
 //! [`Session::fact`], so there is no order to keep and nothing waits for what it does not need.
 //! A failure is an artifact too: a gap with its reason.
 
+mod details;
+mod trace;
+mod usage;
+mod bulk;
 mod apps;
 mod bpf;
 mod clock;
@@ -55,6 +59,7 @@ use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 use tokio::sync::OnceCell;
 
+pub use connections::request::entrance;
 pub use endpoint::{Endpoint, EndpointError};
 pub use engine_api::{Engine, filters};
 pub use engine_process::has_socket_unit;
@@ -111,6 +116,10 @@ pub struct Options {
     pub connections: Vec<facts::connection::Connection>,
     /// The URL to send a request for.
     pub request: Option<Url>,
+    /// A node that serves its port, for a worker that knows of none.
+    pub request_at: Option<IpAddr>,
+    /// The service or stack whose details are collected.
+    pub focus: Option<String>,
     /// The stack to deploy, for `preflight --stack`.
     pub stack: Option<StackFile>,
     /// The programs that are checks.
@@ -132,6 +141,7 @@ pub struct Session {
     engine: OnceCell<Result<engine_api::Engine, Why>>,
     foreign: OnceLock<Foreign>,
     request: OnceCell<Result<Request, Why>>,
+    directory: OnceCell<std::sync::Arc<connections::Directory>>,
     secrets: secrets::KnownSecrets,
     /// The nodes to probe, and those that are not probed because the swarm is large.
     peers: OnceCell<(Vec<Peer>, Vec<Peer>)>,
@@ -222,6 +232,7 @@ impl Session {
             engine: OnceCell::new(),
             foreign: OnceLock::new(),
             request: OnceCell::new(),
+            directory: OnceCell::new(),
             secrets: secrets::KnownSecrets::default(),
             peers: OnceCell::new(),
         }
@@ -326,6 +337,17 @@ impl Session {
             bundle.manifest.host = NodeName(name);
         }
         bundle
+    }
+
+    /// How long to wait for something that a run can do without. The answer to a question may depend on it.
+    fn patience(&self, of_run: Duration) -> Duration {
+        let is_question = self.options.request.is_some() || self.options.focus.is_some();
+        if is_question { of_run.max(self.options.request_deadline) } else { of_run }
+    }
+
+    /// Whether the user asks about this service.
+    fn is_in_focus(&self, service: &str) -> bool {
+        self.options.focus.as_ref().is_some_and(|typed| facts::service::is_meant(typed, service))
     }
 
     /// The engine, once it answered.
@@ -489,6 +511,10 @@ async fn collect(id: Id, session: &Session) -> Vec<Artifact> {
         Id::TaskNetns => netns::task_namespaces(session).await,
         Id::Clients => connections::clients(session).await,
         Id::Request => connections::request::request(session).await,
+        Id::Usage => usage::usage(session).await,
+        // They follow from the probes of the clients, and come with those.
+        Id::Losses => Vec::new(),
+        Id::Details => details::details(session).await,
         Id::Join => join::join(session).await,
         Id::Apps => apps::apps(session).await,
         Id::Overlays => overlay::overlays(session).await,

@@ -8,11 +8,11 @@ use facts::Order as _;
 use facts::host::{Address, Interface, PolicyRule, Route, RouteKind, RouteTable};
 use facts::{Why, artifact};
 use netlink_packet_core::{
-    DecodeError, NLM_F_DUMP, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage,
+    DecodeError, NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage,
     NetlinkPayload, NetlinkSerializable, NlasIterator,
 };
 use netlink_packet_route::address::{AddressAttribute, AddressMessage};
-use netlink_packet_route::link::{LinkAttribute, LinkExtentMask, LinkFlags, LinkInfo, LinkMessage};
+use netlink_packet_route::link::{BridgePortState, InfoBridgePort, InfoPortData, LinkAttribute, LinkExtentMask, LinkFlags, LinkInfo, LinkMessage};
 use netlink_packet_route::route::{
     RouteAddress, RouteAttribute, RouteHeader, RouteMessage, RouteType, RouteVia,
 };
@@ -139,6 +139,7 @@ fn interface(link: LinkMessage) -> Interface {
             LinkAttribute::Qdisc(name) => interface.qdisc = name,
             LinkAttribute::Address(bytes) => interface.mac = spelled(&bytes),
             LinkAttribute::LinkInfo(infos) => {
+                interface.blocked = interface.running && infos.iter().any(is_blocked_port);
                 interface.kind = infos
                     .iter()
                     .find_map(|info| match info {
@@ -151,6 +152,11 @@ fn interface(link: LinkMessage) -> Interface {
         }
     }
     interface
+}
+
+fn is_blocked_port(info: &LinkInfo) -> bool {
+    let LinkInfo::PortData(InfoPortData::BridgePort(port)) = info else { return false };
+    port.iter().any(|attribute| matches!(attribute, InfoBridgePort::State(state) if *state != BridgePortState::Forwarding))
 }
 
 /// The interfaces with the file by which systemd-networkd manages each, from its run-time state.
@@ -218,7 +224,7 @@ fn table_of(message: &RouteMessage) -> u32 {
 }
 
 /// The policy rules that reject packets, or look up another table for them, by their addresses and ports alone, in their order.
-fn plain_rules() -> io::Result<Vec<PolicyRule>> {
+pub(super) fn plain_rules() -> io::Result<Vec<PolicyRule>> {
     let mut rules = Vec::new();
     for message in dump(NETLINK_ROUTE, RouteNetlinkMessage::GetRule(RuleMessage::default()))? {
         if let RouteNetlinkMessage::NewRule(message) = message {
@@ -352,8 +358,17 @@ pub(super) fn dump_as<T: NetlinkDeserializable>(
     protocol: isize,
     question: impl NetlinkSerializable,
 ) -> io::Result<Vec<T>> {
+    exchange(protocol, question, NLM_F_DUMP)
+}
+
+/// The answer to a question about one route or interface.
+pub(super) fn ask(question: RouteNetlinkMessage) -> io::Result<Vec<RouteNetlinkMessage>> {
+    exchange(NETLINK_ROUTE, question, NLM_F_ACK)
+}
+
+fn exchange<T: NetlinkDeserializable>(protocol: isize, question: impl NetlinkSerializable, flags: u16) -> io::Result<Vec<T>> {
     let mut message = NetlinkMessage::new(NetlinkHeader::default(), NetlinkPayload::InnerMessage(question));
-    message.header.flags = NLM_F_REQUEST | NLM_F_DUMP;
+    message.header.flags = NLM_F_REQUEST | flags;
     message.finalize();
     let mut question = vec![0; message.buffer_len()];
     message.serialize(&mut question);
@@ -391,6 +406,7 @@ fn answer<T: NetlinkDeserializable>(socket: &Socket, room: &mut usize) -> io::Re
             match message.payload {
                 NetlinkPayload::InnerMessage(inner) => answer.push(inner),
                 NetlinkPayload::Done(_) => return Ok(whole.then_some(answer)),
+                NetlinkPayload::Error(acknowledged) if acknowledged.code.is_none() => return Ok(Some(answer)),
                 NetlinkPayload::Error(error) => return Err(error.to_io()),
                 NetlinkPayload::Overrun(_) => whole = false,
                 _ => {}

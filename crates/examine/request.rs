@@ -97,6 +97,8 @@ pub fn options(source: &Source, asked: Asked) -> Result<Options, ExpectedError> 
         apps: source.apps.iter().map(|app| (app.service.clone(), app.program.clone())).collect(),
         connections: source.connections.clone(),
         request: source.request.clone(),
+        request_at: source.request_at,
+        focus: source.focus.clone(),
         stack: asked.stack,
         programs: Vec::new(),
     })

@@ -50,6 +50,9 @@ pub struct Interface {
     /// Whether it neither sends nor answers ARP (`IFF_NOARP`).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub no_arp: bool,
+    /// Whether it is a port of a bridge that has a carrier and is not in the state forwarding.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub blocked: bool,
     /// The MTU in bytes.
     pub mtu: u32,
     /// The link kind, such as `veth`, `bridge`, `vxlan`; empty for a physical one.
@@ -418,6 +421,24 @@ pub struct Disk {
     /// The largest logs of containers, the largest first. They are looked for only where less than a fifth is free.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub largest_logs: Vec<ContainerLog>,
+    /// The files and folders that take a tenth of the file system or more, the largest first. They are looked for only where it is
+    /// almost full, and for half a second.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub largest: Vec<Bulk>,
+}
+
+/// A large file, or a folder with many smaller ones.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct Bulk {
+    /// Its path on the node.
+    pub path: String,
+    /// The bytes that it takes at least.
+    pub bytes: u64,
+    /// Whether it is one file.
+    pub is_file: bool,
+    /// Whether it lies in the directory that was examined.
+    pub is_inside: bool,
 }
 
 /// The file in which the log driver `json-file` keeps the output of a container.

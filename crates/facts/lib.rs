@@ -3,6 +3,9 @@
 //! This crate performs no I/O. [`Snapshot::of`] turns a [`bundle::Bundle`] of collected artifacts
 //! into a [`Snapshot`]; checks read the snapshot.
 
+pub mod detail;
+pub mod loss;
+pub mod usage;
 pub mod app;
 pub mod balancer;
 pub mod bundle;

@@ -96,6 +96,9 @@ pub struct IdleInterface {
     pub name: String,
     /// Whether it is up, and on no bridge.
     pub up: bool,
+    /// Whether it is on the bridge, and not in the state forwarding.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub blocked: bool,
 }
 
 /// A VXLAN device.

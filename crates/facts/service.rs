@@ -90,6 +90,12 @@ pub struct Service {
     pub changed: Vec<Changed>,
     /// What else its last update changed.
     pub changed_parts: Vec<SpecPart>,
+    /// The values of variables, labels, limits and the image before and after that update.
+    #[serde(skip)]
+    pub edits: Vec<Edit>,
+    /// The configs that it no longer has since that update.
+    #[serde(skip)]
+    pub replaced_configs: Vec<ConfigFile>,
     /// `template` before its last update.
     pub previous_template: Option<u64>,
     /// The user of its containers; empty for that of the image.
@@ -133,6 +139,12 @@ pub struct Service {
 }
 
 impl Service {
+    /// Whether it was changed within the last hour, other than by a rollback.
+    pub fn was_just_updated(&self, now: Timestamp) -> bool {
+        let is_rollback = self.update.as_ref().is_some_and(|update| update.state.starts_with("rollback"));
+        self.previous_image.is_some() && !is_rollback && self.updated.is_some_and(|at| now.duration_since(at).as_hours() < 1)
+    }
+
     /// Whether its restart policy may leave a slot empty.
     pub fn has_restart_limit(&self) -> bool {
         self.restart != RestartCondition::Any || self.restart_attempts > 0
@@ -197,6 +209,22 @@ impl Service {
     pub fn stack(&self) -> Option<&str> {
         self.labels.get("com.docker.stack.namespace").map(String::as_str)
     }
+}
+
+/// Whether a name that the user typed may stand for a service: it is its name, with or without its stack, or that of the stack.
+pub fn is_meant(typed: &str, service: &str) -> bool {
+    typed == service || service.strip_suffix(typed).is_some_and(|stack| stack.ends_with('_')) || service.strip_prefix(typed).is_some_and(|rest| rest.starts_with('_'))
+}
+
+/// A value that an update added, removed or changed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Edit {
+    /// The name of a variable or a label, or a key of a stack file such as `limits.memory`.
+    pub name: String,
+    /// The value before.
+    pub old: Option<String>,
+    /// The value now.
+    pub new: Option<String>,
 }
 
 /// A setting of containers that an update added, removed or changed.

@@ -1,5 +1,8 @@
 //! All the facts of one examination.
 
+use crate::detail::Detail;
+use crate::loss::Loss;
+use crate::usage::Usage;
 use crate::app::Apps;
 use crate::balancer::Sandbox;
 use crate::bundle::{Artifact, Bundle};
@@ -271,6 +274,12 @@ declare! {
         join: Join = Join(Join, "join.json", Stored::json);
         /// The request of `why URL`.
         request: Request = Request(Connections, "request.json", Stored::json);
+        /// What its tasks use, beside their limits.
+        usage: Vec<Usage> = Usage(Connections, "usage.json", Stored::json);
+        /// Where its unanswered probes end.
+        losses: Vec<Loss> = Losses(Connections, "losses.json", Stored::json);
+        /// The logs, configs and data of single services.
+        details: Vec<Detail> = Details(Connections, "details.json", Stored::json);
         /// Captured packets, with `--listen`.
         gossip_capture: GossipCapture = GossipCapture(GossipCapture, "gossip-capture.json", Stored::json);
         /// The answers of programs that are checks.

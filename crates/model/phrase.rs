@@ -28,3 +28,12 @@ pub fn innermost(error: &str) -> &str {
     let inner = error.rsplit("desc = ").next().unwrap_or(error);
     inner.trim_matches(['"', '\\', ' '])
 }
+
+/// A size with its unit.
+pub fn bytes(bytes: u64) -> String {
+    match bytes {
+        ..0x10_0000 => format!("{} KiB", bytes >> 10),
+        0x10_0000..0x2_8000_0000 => format!("{} MiB", bytes >> 20),
+        _ => format!("{} GiB", bytes >> 30),
+    }
+}

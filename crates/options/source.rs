@@ -76,6 +76,14 @@ pub struct Source {
     /// The URL for which `why` has each node send a request
     #[arg(long, value_name = "URL", hide = true)]
     pub request: Option<facts::connection::request::Url>,
+    /// A node that serves the port of that URL
+    #[arg(long, value_name = "ADDRESS", hide = true)]
+    pub request_at: Option<std::net::IpAddr>,
+    /// Also collect the details of this service or stack
+    ///
+    /// Its log, configs, processes and data, for a bundle that `show` is to read.
+    #[arg(long, value_name = "NAME", hide_short_help = true)]
+    pub focus: Option<String>,
 }
 
 /// A service and the program that it runs.

@@ -6,7 +6,8 @@ use model::remedies::unmanage::unmanage;
 use model::{Evidence, Findings, Judged, Subject, View, shell_quote};
 
 check! {
-    /// The veth interface of a task, or of the ingress load balancer, is down on the node or no port of docker_gwbridge.
+    /// The veth interface of a task, or of the ingress load balancer, is down on the node, no forwarding port of docker_gwbridge, or has a
+    /// smaller MTU than its other end.
     ///
     /// ## Why it matters
     /// Each task on an overlay has a veth pair to docker_gwbridge for all traffic that leaves the swarm. Published ports reach the
@@ -27,6 +28,30 @@ check! {
     for each Host: run
 }
 
+/// The node's end of a veth pair, and the MTU of the other end.
+struct Pair<'a> {
+    outer: &'a Interface,
+    mtu: u32,
+}
+
+impl Pair<'_> {
+    /// What is wrong with it, and the command that repairs it.
+    fn damage(&self, bridge: &Interface) -> (String, String) {
+        let Self { outer: Interface { name, up, master, blocked, mtu: own, .. }, mtu } = self;
+        let device = shell_quote(name);
+        let connect = format!("ip link set {device} master {GATEWAY} up");
+        if !up {
+            (format!("{name} of {GATEWAY} is down"), connect)
+        } else if *master != Some(bridge.index) {
+            (format!("{name} is not connected to {GATEWAY}"), connect)
+        } else if *blocked {
+            (format!("{name} of {GATEWAY} is not in the state forwarding"), format!("bridge link set dev {device} state 3"))
+        } else {
+            (format!("{name} of {GATEWAY} has the MTU {own} instead of {mtu}"), format!("ip link set {device} mtu {mtu}"))
+        }
+    }
+}
+
 fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let Some((bridge, gateway)) = working(host)? else { return Ok(()) };
     let interfaces = host.interfaces.get()?;
@@ -39,8 +64,8 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             interfaces.iter().find(|one| Some(one.index) == inner.peer && one.peer == Some(inner.index))?;
         // The ends are read at different moments, so each state needs both: a pair that is being set up shows neither.
         let is_broken =
-            if outer.up { outer.running && outer.master != Some(bridge.index) } else { !inner.running };
-        is_broken.then_some(outer)
+            if outer.up { outer.running && (outer.master != Some(bridge.index) || outer.blocked || outer.mtu < inner.mtu) } else { !inner.running };
+        is_broken.then_some(Pair { outer, mtu: inner.mtu })
     };
     // Each interface with its effect, and the service that has it.
     let mut broken = Vec::new();
@@ -54,12 +79,9 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             outer.map(|it| (it, format!("a task of {service} has no outside access"), Some(service))),
         );
     }
-    broken.order_by_key(|(outer, ..)| outer.index);
+    broken.order_by_key(|(pair, ..)| pair.outer.index);
     let Some((first, effect, _)) = broken.first() else { return Ok(()) };
-    let state = |outer: &Interface| match outer.up {
-        true => format!("{} is not connected to {GATEWAY}", outer.name),
-        false => format!("{} of {GATEWAY} is down", outer.name),
-    };
+    let state = |pair: &Pair<'_>| pair.damage(bridge).0;
     let more = match broken.len() - 1 {
         0 => String::new(),
         more => format!(" (and {more} more)"),
@@ -74,11 +96,11 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let connect = broken
         .iter()
-        .map(|(outer, ..)| format!("ip link set {} master {GATEWAY} up", shell_quote(&outer.name)));
+        .map(|(pair, ..)| pair.damage(bridge).1);
     finding.remedy(
         remedy!("network/connect-interfaces", host, gateway = GATEWAY)
             .running(connect)
-            .then([unmanage(&host.name, first)]),
+            .then([unmanage(&host.name, first.outer)]),
     );
     Ok(())
 }

@@ -1,5 +1,6 @@
 //! What the specifications add to the error that a program wrote: why it happens in this swarm, and the change that ends it.
 
+mod shared_folder;
 mod denied_path;
 mod given_file;
 mod last_update;
@@ -37,6 +38,7 @@ pub(super) fn reason<'a>(cause: &Explained<'_>, service: &'a Service, view: &Vie
         Kind::OwnMount => denied_path::closed_config(cause.line, service)
             .or_else(|| last_update::other_user(service, view))
             .or_else(|| denied_path::reason(cause.claim(), service)),
+        Kind::DamagedData => shared_folder::reason(cause, service, view),
         Kind::LowPort => Some(low_port::reason(service, view)),
         Kind::MissingVariable => {
             removed().or_else(|| missing_variable::reason(cause.claim(), cause.writer, service, view))

@@ -65,6 +65,9 @@ impl Pseudonyms {
 
     /// A bundle with pseudonyms.
     pub fn bundle(&self, mut bundle: Bundle) -> Bundle {
+        // Configs and folders have names that nothing else in the bundle gives away as names.
+        bundle.manifest.entries.retain(|entry| entry.artifact != artifact::Details::PATH);
+        bundle.artifacts.remove(artifact::Details::PATH);
         output::keep_matched_words(&mut bundle);
         // Checks of a stack file judge how names are written, which a pseudonym does not keep.
         let before =

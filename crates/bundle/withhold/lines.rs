@@ -14,6 +14,11 @@ pub(crate) fn drop_unused(bundle: &mut Bundle) {
             keep(exited, "lines", |lines| usable_last_lines(lines, service));
         }
     });
+    edit::<artifact::Details>(bundle, |details| {
+        for output in details.as_array_mut().into_iter().flatten().filter_map(|detail| detail.get_mut("output")?.as_array_mut()) {
+            output.retain(|folded| folded["line"].as_str().is_some_and(model::tasks::last_words::is_error));
+        }
+    });
     edit::<artifact::Clients>(bundle, |clients| {
         for client in clients.as_array_mut().into_iter().flatten() {
             let has_halted = !client["silent_since"].is_null();

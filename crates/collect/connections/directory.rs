@@ -1,5 +1,6 @@
 //! The names of the swarm as this node knows them, so that no other name is sent to a DNS server.
 
+use std::sync::Arc;
 use crate::Session;
 use facts::artifact;
 use facts::connection::{Client, Dependency, Origin};
@@ -13,21 +14,25 @@ use std::time::Duration;
 const SERVICES_WITHIN: Duration = Duration::from_millis(700);
 
 /// The networks of this node with their endpoints, and on a manager the services.
-pub(super) struct Directory {
+pub(crate) struct Directory {
     networks: Vec<Network>,
     services: Vec<Service>,
 }
 
 impl Directory {
-    pub(super) async fn of(session: &Session) -> Self {
-        let services = tokio::time::timeout(SERVICES_WITHIN, session.fact::<artifact::Services>());
+    pub(crate) async fn of(session: &Session) -> &Arc<Self> {
+        session.directory.get_or_init(async || Arc::new(Self::read(session).await)).await
+    }
+
+    async fn read(session: &Session) -> Self {
+        let services = tokio::time::timeout(session.patience(SERVICES_WITHIN), session.fact::<artifact::Services>());
         let (networks, services) = tokio::join!(session.fact::<artifact::Networks>(), services);
         let services = services.ok().and_then(|services| services.into_value());
         Self { networks: networks.into_value().unwrap_or_default(), services: services.unwrap_or_default() }
     }
 
     /// The services; none on a worker.
-    pub(super) fn services(&self) -> &[Service] {
+    pub(crate) fn services(&self) -> &[Service] {
         &self.services
     }
 

@@ -4,7 +4,7 @@ use super::directory::Directory;
 use super::files::{self, MAX_BYTES};
 use super::inspected::Mount;
 use super::loopback_ports;
-use super::output::{LAST_LINES, failures, is_readable};
+use super::output::{LAST_LINES, failures, is_readable, note_requests};
 use crate::engine_api::is_container_gone;
 use crate::swarm_config::config;
 use crate::{Session, apart};
@@ -57,7 +57,7 @@ pub(super) async fn clients(
     chosen.retain(|task| others.contains_key(&task.service) && rank(task, session.taken).is_some());
     chosen.order_by_key(|task| (&task.service, Reverse((rank(task, session.taken), task.since))));
     chosen.dedup_by_key(|task| task.service.clone());
-    chosen.order_by_key(|task| Reverse(task.since));
+    chosen.order_by_key(|task| Reverse((others.get(&task.service).is_some_and(|service| session.is_in_focus(&service.name)), task.since)));
     let read = chosen.into_iter().take(MOST).filter_map(|task| {
         let is_here = task.node.as_ref() == Some(&info.swarm.node_id);
         Some(client(session, directory, tasks, others.get(&task.service)?, task, is_here))
@@ -87,7 +87,7 @@ async fn client(
         return None;
     }
     let output =
-        session.engine().await.ok()?.timed_task_log(task.id.as_str(), LAST_LINES, LIMIT).await.ok()?;
+        session.engine().await.ok()?.timed_task_log(task.id.as_str(), LAST_LINES, session.patience(LIMIT)).await.ok()?;
     let output = session.mask_output_of(task, &output).await?;
     let env = service.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let mut client = Client {
@@ -101,9 +101,10 @@ async fn client(
     };
     if task.state == TaskState::Running {
         (client.repeated, client.errors) = errors(Line::all(&output), session.taken);
+        note_requests(&mut client, &output, session);
     }
     let local = loopback_ports(&client.announced);
-    let fails = failures(&output, session.taken).next().is_some();
+    let fails = failures(&output, session.taken).next().is_some() || client.present_errors().next().is_some();
     let is_wanted =
         |path: &str| fails || !local.is_empty() || Proxy::of_path(path).is_some() || path.contains("traefik");
     let configs = service.configs.iter().filter(|it| is_wanted(&it.path)).take(MAX_CONFIGS);
@@ -121,6 +122,7 @@ async fn client(
     if !paths.is_empty() {
         texts.extend(apart(move || Ok(paths.into_iter().filter_map(bound).collect::<Vec<_>>())).await.ok()?);
     }
+    client.quoted_setting = connection::quoted_setting(client.present_errors(), &texts);
     let read = |path: &str| texts.iter().find(|(own, _)| own == path).map(|(_, text)| text.clone());
     client.traefik =
         files::traefik(&service.image, &service.args, |name| service.env.get(name).cloned(), read);

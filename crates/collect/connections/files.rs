@@ -44,6 +44,11 @@ pub(super) fn anonymous_volume(process: &Process, inspected: &Inspected) -> Opti
 
 /// The upstream servers of the proxy in the container.
 pub(super) fn upstreams(process: &Process) -> Vec<Dependency> {
+    of_proxies(process).iter().flat_map(|(proxy, files)| facts::connection::upstreams(*proxy, files)).collect()
+}
+
+/// The paths and texts of the configuration of each proxy in the container.
+pub(super) fn of_proxies(process: &Process) -> Vec<(Proxy, Vec<(String, String)>)> {
     let mut found = Vec::new();
     for (proxy, main) in PROXY_FILES {
         let folder = Path::new(main).parent().unwrap_or(Path::new("/"));
@@ -58,7 +63,7 @@ pub(super) fn upstreams(process: &Process) -> Vec<Dependency> {
             );
             files.push((path, text));
         }
-        found.extend(facts::connection::upstreams(proxy, &files));
+        found.push((proxy, files));
     }
     found
 }

@@ -13,11 +13,12 @@ mod output;
 pub(super) mod request;
 
 use super::{Artifact, Place, Session, apart};
-use directory::Directory;
+pub(crate) use directory::Directory;
+pub(crate) use output::is_readable;
 use facts::Order as _;
 use facts::connection::{
     Client, Dependency, Line, Origin, add_failures, errors, has_any_error, loopback_line, of_files,
-    of_settings, sockets,
+    of_settings, quoted_setting, sockets,
 };
 use facts::container::Attachment;
 use facts::host::{Listener, Protocol};
@@ -30,12 +31,15 @@ use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// The most containers that are examined: one for each service, and each plain one.
 const MAX_CLIENTS: usize = 64;
 /// How many are examined at once, each on a separate thread.
 const PARALLEL: usize = 16;
+/// How long lost probes are followed at most.
+const FOLLOWED_WITHIN: Duration = Duration::from_secs(1);
+
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Listed {
@@ -61,10 +65,14 @@ struct ListedPort {
 
 pub(super) async fn clients(session: &Session) -> Vec<Artifact> {
     let place = Place::of::<artifact::Clients>("what the containers connect to");
-    vec![match examine_all(session).await {
-        Ok(clients) => place.kept_as_json(&clients),
-        Err(why) => place.missed(why),
-    }]
+    match examine_all(session).await {
+        Ok(clients) => {
+            let kept = place.kept_as_json(&clients);
+            let losses = tokio::time::timeout(session.patience(FOLLOWED_WITHIN), crate::trace::losses(session, &clients));
+            [kept].into_iter().chain(losses.await.ok().flatten()).collect()
+        }
+        Err(why) => vec![place.missed(why)],
+    }
 }
 
 async fn examine_all(session: &Session) -> Result<Vec<Client>, Why> {
@@ -80,11 +88,11 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, Why> {
     }
     let listed: Vec<Listed> = session.engine().await?.read("/containers/json").await?;
     let mut clients: Vec<Client> = listed.into_iter().map(Client::from).collect();
-    let is_asked = |client: &Client| asked(session, client).next().is_some();
+    let is_asked = |client: &Client| asked(session, client).next().is_some() || session.is_in_focus(&client.service);
     clients.order_by_key(|client| (!is_asked(client), client.service.is_empty(), client.name.clone()));
     let mut labels = BTreeSet::new();
     clients.retain(|client| labels.insert(client.label().to_owned()));
-    let directory = Arc::new(Directory::of(session).await);
+    let directory = Directory::of(session).await;
     let one = async |(at, client): (usize, Client)| {
         let unseen = match () {
             () if at >= MAX_CLIENTS => {
@@ -93,7 +101,7 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, Why> {
             () if Instant::now() > until => {
                 Why::TimedOut { after_ms: super::millis(session.options.deadline / 2) }
             }
-            () => match examine(session, client.clone(), Arc::clone(&directory)).await {
+            () => match examine(session, client.clone(), Arc::clone(directory)).await {
                 Ok(client) => return client,
                 Err(why) => why,
             },
@@ -101,7 +109,7 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, Why> {
         Client { unseen: Some(unseen), ..client }
     };
     let here = stream::iter(clients.into_iter().enumerate()).map(one).buffered(PARALLEL).collect::<Vec<_>>();
-    let (mut clients, others) = tokio::join!(here, elsewhere::clients(session, &directory, &labels));
+    let (mut clients, others) = tokio::join!(here, elsewhere::clients(session, directory, &labels));
     clients.extend(others);
     Ok(clients)
 }
@@ -148,6 +156,7 @@ async fn examine(session: &Session, mut client: Client, directory: Arc<Directory
     client.dependencies.extend(directory.routes_of(&inspected.config.image, &client));
     let (start, output) = output(session, &client, &inspected).await.unwrap_or_default();
     let [start, output] = [start, output].map(|text| session.secrets.mask(client.container.as_str(), &text));
+    output::note_requests(&mut client, &output, session);
     let taken = session.taken;
     apart(move || {
         if !client.service.is_empty() {
@@ -173,7 +182,8 @@ async fn examine(session: &Session, mut client: Client, directory: Arc<Directory
         let deleted = process.local_mounts().into_iter().filter(|(_, is_deleted)| *is_deleted);
         client.replaced_mounts = deleted.map(|(point, _)| point).collect();
         client.anonymous_volume = files::anonymous_volume(&process, &inspected);
-        if !client.repeated.is_empty() {
+        if client.present_errors().next().is_some() {
+            client.quoted_setting = quoted_setting(client.present_errors(), &settings());
             client.with_line_break = files::with_line_break(&process);
         }
         let args = inspected.args.as_deref().unwrap_or_default();

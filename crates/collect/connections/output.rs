@@ -3,11 +3,11 @@
 use super::inspected::Inspected;
 use crate::Session;
 use facts::Timestamp;
-use facts::connection::{Client, FAILED_WITHIN, Line, errors};
+use facts::connection::{Client, FAILED_WITHIN, Line, access, errors, errors_since};
 use std::time::Duration;
 
 /// How many of the last lines of a container are read.
-pub(super) const LAST_LINES: u32 = 60;
+pub(super) const LAST_LINES: u32 = 100;
 
 /// For how many seconds a container counts as starting.
 pub(super) const START_SECONDS: i64 = 20;
@@ -25,7 +25,7 @@ pub(super) async fn output(
     const LIMIT: Duration = Duration::from_secs(1);
     let engine =
         session.engine().await.ok().filter(|_| is_readable(&inspected.host_config.log_config.r#type))?;
-    let last = engine.timed_log(client.container.as_str(), LAST_LINES, LIMIT).await.ok()?;
+    let last = engine.timed_log(client.container.as_str(), LAST_LINES, session.patience(LIMIT)).await.ok()?;
     let (repeated, _) = errors(Line::all(&last), session.taken);
     let end =
         inspected.state.started_at.filter(|_| !repeated.is_empty()).map(|at| at.as_second() + START_SECONDS);
@@ -38,7 +38,7 @@ pub(super) async fn output(
 }
 
 /// Whether the engine reads the output back from this log driver. A request to another one would leave an error in its log.
-pub(super) fn is_readable(driver: &str) -> bool {
+pub(crate) fn is_readable(driver: &str) -> bool {
     ["json-file", "local", "journald"].contains(&driver)
 }
 
@@ -50,4 +50,12 @@ pub(super) fn ended(output: &str, now: Timestamp) -> Option<Timestamp> {
 /// The recent lines about failed connections, the newest first.
 pub(super) fn failures(output: &str, now: Timestamp) -> impl Iterator<Item = Line<'_>> {
     Line::all(output).rev().filter(move |line| line.is_within(FAILED_WITHIN, now) && line.is_failure())
+}
+
+/// Notes the requests in the last lines of a running task, and the errors that may be about the doctor's own.
+pub(super) fn note_requests(client: &mut Client, output: &str, session: &Session) {
+    client.requests = access::requests(Line::all(output), session.taken);
+    if session.options.request.is_some() {
+        client.meanwhile = errors_since(Line::all(output), session.taken);
+    }
 }

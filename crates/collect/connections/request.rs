@@ -2,14 +2,16 @@
 //!
 //! Each address is that of a node or a task of this swarm. The host in the URL is never resolved.
 
+use facts::connection::router::Router;
+use std::sync::Arc;
 use super::directory::Directory;
 use super::files;
 use super::get::get;
 use super::inspected::inspected;
 use crate::netns::Process;
 use crate::{Artifact, Place, Session, apart, why};
-use facts::connection::request::{Backend, Request, Url};
-use facts::connection::{Client, Dependency, Origin, Proxy};
+use facts::connection::request::{Backend, Request, Routing, Url};
+use facts::connection::{Client, Dependency, Origin, Proxy, nginx_route};
 use facts::container::Container;
 use facts::host::Protocol;
 use facts::service::PublishedPort;
@@ -44,12 +46,23 @@ pub(crate) async fn request(session: &Session) -> Vec<Artifact> {
 }
 
 /// The request, which is sent at the first call; `None` where the user asks for none.
-pub(super) async fn sent(session: &Session) -> Option<&Result<Request, Why>> {
+pub(crate) async fn sent(session: &Session) -> Option<&Result<Request, Why>> {
     let url = session.options.request.as_ref()?;
     Some(session.request.get_or_init(|| send(session, url)).await)
 }
 
-async fn send(session: &Session, url: &Url) -> Result<Request, Why> {
+/// Whether a request was asked for, and this node has not seen it succeed quickly.
+pub(crate) async fn may_have_failed(session: &Session) -> bool {
+    sent(session).await.is_some_and(|sent| !sent.as_ref().is_ok_and(|request| request.front.succeeded() && !request.front.is_slow()))
+}
+
+/// The address of a node that serves the port of the request. Nothing is sent.
+pub async fn entrance(session: &Session) -> Option<IpAddr> {
+    let (url, snapshot) = (session.options.request.as_ref()?, surroundings(session).await.ok()?);
+    Some(Entrance::find(url, &snapshot, session.peers().await, None).ok()?.addr)
+}
+
+async fn surroundings(session: &Session) -> Result<Snapshot, Why> {
     if let Some(why) = session.elsewhere() {
         return Err(why);
     }
@@ -63,16 +76,20 @@ async fn send(session: &Session, url: &Url) -> Result<Request, Why> {
         Need::Interfaces,
         Need::Sockets,
     ];
-    let snapshot = Snapshot::of(&session.partial(&needs).await);
-    let entrance = Entrance::find(url, &snapshot, session.peers().await)?;
+    Ok(Snapshot::of(&session.partial(&needs).await))
+}
+
+async fn send(session: &Session, url: &Url) -> Result<Request, Why> {
+    let snapshot = surroundings(session).await?;
+    let entrance = Entrance::find(url, &snapshot, session.peers().await, session.options.request_at)?;
     let front = get(url, SocketAddr::new(entrance.addr, url.port), url.tls, FRONT_LIMIT).await?;
-    let mut backends = Vec::new();
+    let (mut backends, mut routing) = (Vec::new(), None);
     if let Some(proxy) = entrance.container.filter(|_| !front.succeeded() || front.is_slow()) {
         // Without root the proxy cannot be entered, and the answer of the published port still counts.
-        backends = ask_backends(session, url, proxy).await.unwrap_or_default();
+        (backends, routing) = ask_backends(session, url, proxy).await.unwrap_or_default();
     }
     let Entrance { other_node, service, .. } = entrance;
-    Ok(Request { digest: os::sha256::of(url.to_string()), other_node, service, front, backends })
+    Ok(Request { digest: os::sha256::of(url.to_string()), other_node, service, front, backends, routing })
 }
 
 /// Where the request enters the swarm.
@@ -85,7 +102,7 @@ struct Entrance<'a> {
 }
 
 impl<'a> Entrance<'a> {
-    fn find(url: &Url, snapshot: &'a Snapshot, peers: &[facts::link::Peer]) -> Result<Self, Why> {
+    fn find(url: &Url, snapshot: &'a Snapshot, peers: &[facts::link::Peer], serving: Option<IpAddr>) -> Result<Self, Why> {
         let not_here = |reason: &str| Why::NotApplicable { reason: reason.to_owned() };
         let host = snapshot.hosts.first().ok_or_else(|| not_here("no node was examined"))?;
         let own = &host.info.get().map_err(|gap| gap.why)?.swarm;
@@ -146,6 +163,9 @@ impl<'a> Entrance<'a> {
                 }
             }
         }
+        if let Some(peer) = peers.iter().find(|peer| Some(peer.addr) == serving && service.is_none()) {
+            return at(peer.addr, Some(NodeName(peer.label())));
+        }
         let is_held = host
             .listeners
             .items()
@@ -158,15 +178,24 @@ impl<'a> Entrance<'a> {
     }
 }
 
-async fn ask_backends(session: &Session, url: &Url, proxy: &Container) -> Result<Vec<Backend>, Why> {
+async fn ask_backends(session: &Session, url: &Url, proxy: &Container) -> Result<(Vec<Backend>, Option<Routing>), Why> {
     let client =
         Client { container: proxy.id.clone(), service: proxy.service_name.clone(), ..Client::default() };
     let inspected = inspected(session, &client).await?;
-    let (directory, url, proxy) = (Directory::of(session).await, url.clone(), proxy.clone());
+    let (directory, url, proxy) = (Arc::clone(Directory::of(session).await), url.clone(), proxy.clone());
     apart(move || {
         let process = Process::open(&proxy)?;
         let mut upstreams = directory.routes_of(&inspected.config.image, &client);
-        upstreams.extend(files::upstreams(&process));
+        if let Some(router) = Router::taking(&url, directory.services()) {
+            upstreams.retain(|upstream| upstream.host == router.service.name);
+        }
+        let mut routing = None;
+        for (proxy, files) in files::of_proxies(&process) {
+            upstreams.extend(facts::connection::upstreams(proxy, &files));
+            if proxy == Proxy::Nginx {
+                routing = routing.or_else(|| nginx_route(&files, &url, &mut upstreams));
+            }
+        }
         let (args, variable) =
             (inspected.args.as_deref().unwrap_or_default(), |name: &str| inspected.config.variable(name));
         let traefik =
@@ -188,19 +217,14 @@ async fn ask_backends(session: &Session, url: &Url, proxy: &Container) -> Result
         };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| why(&error, "ask the backends"))?;
-        Ok(runtime.block_on(join_all(
-            candidates(&upstreams, &url, &directory).into_iter().take(MAX_BACKENDS).map(ask),
-        )))
+        let asked = candidates(&upstreams, &url, &directory).into_iter().take(MAX_BACKENDS).map(ask);
+        Ok((runtime.block_on(join_all(asked)), routing))
     })
     .await
 }
 
 /// The upstream servers that may serve the host: those whose settings name it, or else those that name no host.
 fn candidates<'a>(upstreams: &'a [Dependency], url: &Url, directory: &Directory) -> BTreeSet<(&'a str, u16)> {
-    let is_host = |site: &str| {
-        site.eq_ignore_ascii_case(&url.host)
-            || site.strip_prefix('*').is_some_and(|domain| url.host.ends_with(domain))
-    };
     let (mut of_host, mut of_any) = (BTreeSet::new(), BTreeSet::new());
     for upstream in upstreams {
         let Some(port) = upstream.port.filter(|port| !NOT_HTTP_PORTS.contains(port)) else { continue };
@@ -215,7 +239,7 @@ fn candidates<'a>(upstreams: &'a [Dependency], url: &Url, directory: &Directory)
                 rules.flat_map(|rule| rule.split(['`', '\'', '"', '(', ')'])).collect()
             }
         };
-        if sites.iter().any(|site| is_host(site)) {
+        if sites.iter().any(|site| url.is_for(site)) {
             of_host.insert((upstream.host.as_str(), port));
         } else if sites.is_empty() {
             of_any.insert((upstream.host.as_str(), port));

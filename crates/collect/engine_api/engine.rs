@@ -29,6 +29,8 @@ const MAX_LOAD_FACTOR: f64 = 3.0;
 const CLIENT_TIMEOUT: u64 = 24 * 60 * 60;
 /// Maximum size of an answer in bytes. A task takes 1 to 2 KiB, so tens of thousands fit.
 const MAX_ANSWER: usize = 128 << 20;
+/// Maximum size of the last lines of a program, in bytes. Of its start an eighth is read, since it may write without a pause.
+const MAX_OUTPUT: usize = 2 << 20;
 /// Maximum size of a file read from a container, in bytes.
 const MAX_FILE: usize = 1 << 20;
 /// Size of a tar archive without its file, in bytes: headers, long names and the zeros at the end.
@@ -123,12 +125,12 @@ impl Engine {
 
     /// The last lines that a container wrote, or all.
     pub async fn container_log(&self, container: &str, last: Option<u32>) -> Result<String, Why> {
-        self.call(self.deadline, |client| text(client.logs(container, Some(log_options(last))))).await
+        self.call(self.deadline, |client| text(client.logs(container, Some(log_options(last))), MAX_ANSWER)).await
     }
 
     /// The last lines that a container wrote, each after its time.
     pub(crate) async fn timed_log(&self, container: &str, last: u32, limit: Duration) -> Result<String, Why> {
-        self.call(limit, |client| text(client.logs(container, Some(timed(last))))).await
+        self.call(limit, |client| text(client.logs(container, Some(timed(last))), MAX_OUTPUT)).await
     }
 
     /// The same up to a time, in seconds since 1970.
@@ -140,17 +142,17 @@ impl Engine {
     ) -> Result<String, Why> {
         let until = i32::try_from(until).unwrap_or(i32::MAX);
         let options = || LogsOptions { until, timestamps: true, ..log_options(None) };
-        self.call(limit, |client| text(client.logs(container, Some(options())))).await
+        self.call(limit, |client| text(client.logs(container, Some(options())), MAX_OUTPUT / 8)).await
     }
 
     /// The last lines of a task on any node, each after its time.
     pub(crate) async fn timed_task_log(&self, task: &str, last: u32, limit: Duration) -> Result<String, Why> {
-        self.call(limit, |client| text(client.task_logs(task, Some(timed(last))))).await
+        self.call(limit, |client| text(client.task_logs(task, Some(timed(last))), MAX_OUTPUT)).await
     }
 
     /// The last lines that the container of a task wrote on any node, or all.
     pub async fn task_log(&self, task: &str, last: Option<u32>, limit: Duration) -> Result<String, Why> {
-        self.call(limit, |client| text(client.task_logs(task, Some(log_options(last))))).await
+        self.call(limit, |client| text(client.task_logs(task, Some(log_options(last))), MAX_ANSWER)).await
     }
 
     /// A request of a fix, with the body as it stands in the journal.
@@ -269,9 +271,9 @@ fn timed(last: u32) -> LogsOptions {
 }
 
 /// What a program wrote, up to an error of the engine.
-async fn text(log: impl Stream<Item = Result<LogOutput, Error>>) -> Result<String, Error> {
+async fn text(log: impl Stream<Item = Result<LogOutput, Error>>, most: usize) -> Result<String, Error> {
     let output = log.try_take_while(|piece| ready(Ok(!is_engine_error(piece))));
-    let log = whole(output.map_ok(LogOutput::into_bytes), MAX_ANSWER).await?;
+    let log = whole(output.map_ok(LogOutput::into_bytes), most).await?;
     Ok(facts::parse::log::without_colours(&String::from_utf8_lossy(&log)).into_owned())
 }
 
@@ -359,7 +361,7 @@ mod tests {
             LogOutput::Console { message: "on a terminal\n".into() },
             LogOutput::Console { message: "\x03\0\0\0\0\0\0\x24Error grabbing logs: not available\n".into() },
         ];
-        let text = text(futures_util::stream::iter(log.map(Ok))).await.unwrap();
+        let text = text(futures_util::stream::iter(log.map(Ok)), MAX_ANSWER).await.unwrap();
         assert_eq!(text, "starting\non a terminal\n");
     }
 }

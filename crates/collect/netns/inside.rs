@@ -225,16 +225,25 @@ impl Process {
         if named.any(|counter| counter == ("TCPSynRetrans", "0")) {
             return String::new();
         }
-        String::from_utf8_lossy(&self.read("net/tcp", OFlag::O_RDONLY).unwrap_or_default()).into_owned()
+        self.table("net/tcp")
+    }
+
+    /// One of its files in `/proc`; empty where it cannot be read.
+    pub(crate) fn table(&self, name: &str) -> String {
+        String::from_utf8_lossy(&self.read(name, OFlag::O_RDONLY).unwrap_or_default()).into_owned()
+    }
+
+    /// A folder of the container.
+    pub(crate) fn folder(&self, folder: &std::path::Path) -> Option<OwnedFd> {
+        let how = OpenHow::new()
+            .flags(OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC)
+            .resolve(ResolveFlag::RESOLVE_IN_ROOT | ResolveFlag::RESOLVE_NO_MAGICLINKS);
+        openat2(self.open_at("root", OFlag::O_PATH | OFlag::O_DIRECTORY).ok()?, folder, how).ok()
     }
 
     /// The first names in a folder of the container, sorted.
     pub(crate) fn list(&self, folder: &std::path::Path, most: usize) -> Vec<String> {
-        let how = OpenHow::new()
-            .flags(OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC)
-            .resolve(ResolveFlag::RESOLVE_IN_ROOT | ResolveFlag::RESOLVE_NO_MAGICLINKS);
-        let root = self.open_at("root", OFlag::O_PATH | OFlag::O_DIRECTORY).ok();
-        let Some(folder) = root.and_then(|root| openat2(root, folder, how).ok()) else { return Vec::new() };
+        let Some(folder) = self.folder(folder) else { return Vec::new() };
         let entries = std::fs::read_dir(format!("/proc/self/fd/{}", folder.as_raw_fd()))
             .into_iter()
             .flatten()
@@ -253,8 +262,7 @@ impl Process {
 
     /// Files mounted into the container that have the extension of a configuration file.
     pub(crate) fn mounted_settings(&self) -> Vec<String> {
-        let table = self.read("mountinfo", OFlag::O_RDONLY).unwrap_or_default();
-        let table = String::from_utf8_lossy(&table).into_owned();
+        let table = self.table("mountinfo");
         let points = table.lines().filter_map(|line| line.split(' ').nth(4));
         points.filter(|path| facts::app::is_settings(path)).map(str::to_owned).collect()
     }
@@ -262,9 +270,9 @@ impl Process {
     /// The paths of its secrets and configs. The engine mounts each from a tmpfs, where its name is its id.
     pub(crate) fn swarm_files(&self) -> Vec<String> {
         const ID_LENGTH: usize = 25;
-        let table = self.read("mountinfo", OFlag::O_RDONLY).unwrap_or_default();
+        let table = self.table("mountinfo");
         let mut paths = Vec::new();
-        for line in String::from_utf8_lossy(&table).lines() {
+        for line in table.lines() {
             let mut fields = line.split(' ');
             let Some((source, point)) = fields.nth(3).zip(fields.next()) else { continue };
             let is_of_swarm = line.contains(" - tmpfs ") && source.trim_start_matches('/').len() == ID_LENGTH;
@@ -283,7 +291,7 @@ impl Process {
             &["/proc", "/sys", "/dev", "/run", "/var/run", "/etc/hosts", "/etc/hostname", "/etc/resolv.conf"];
         // A server that is gone would block the read.
         const REMOTE: &[&str] = &["nfs", "cifs", "smb", "fuse", "ceph", "9p"];
-        let table = self.read("mountinfo", OFlag::O_RDONLY).unwrap_or_default();
+        let table = self.table("mountinfo");
         let local = |line: &str| {
             let (root, point, kind) =
                 (line.split(' ').nth(3)?, line.split(' ').nth(4)?, line.split_once(" - ")?.1);
@@ -292,7 +300,7 @@ impl Process {
                 || REMOTE.iter().any(|remote| kind.starts_with(remote));
             (!is_other).then(|| (point.to_owned(), root.ends_with("//deleted")))
         };
-        String::from_utf8_lossy(&table).lines().filter_map(local).collect()
+        table.lines().filter_map(local).collect()
     }
 
     /// A file of the container. Symbolic links are resolved inside the container, never to files of the node.

@@ -110,7 +110,7 @@ fn here(networks: &[Network]) -> Vec<Network> {
 }
 
 /// The network namespaces of the engine by name.
-async fn namespaces(session: &Session) -> Result<BTreeMap<String, PathBuf>, Why> {
+pub(super) async fn namespaces(session: &Session) -> Result<BTreeMap<String, PathBuf>, Why> {
     let directory = files::exec_root(session).await.join("netns");
     apart(move || names(&directory)).await
 }

@@ -15,7 +15,12 @@ use tokio::time::timeout;
 /// the peer takes part: its SYN-ACK is the answer. Our ACK is delayed and replaced by a reset, so that the program never sees
 /// the connection.
 pub(crate) async fn connect(addr: SocketAddr, deadline: Duration) -> Outcome {
-    match timeout(deadline, half_open(addr)).await {
+    connect_with(if addr.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }, addr, deadline).await
+}
+
+/// The same from a given socket.
+pub(crate) async fn connect_with(socket: io::Result<TcpSocket>, addr: SocketAddr, deadline: Duration) -> Outcome {
+    match timeout(deadline, async { half_open(socket?, addr).await }).await {
         Ok(Ok(_)) => Outcome::Open,
         Ok(Err(error)) => outcome(error.raw_os_error().unwrap_or(libc::EIO)),
         Err(_) => Outcome::Filtered,
@@ -42,8 +47,7 @@ pub(crate) async fn connect_despite_loss(addr: SocketAddr, deadline: Duration) -
     }
 }
 
-async fn half_open(addr: SocketAddr) -> io::Result<TcpStream> {
-    let socket = if addr.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+async fn half_open(socket: TcpSocket, addr: SocketAddr) -> io::Result<TcpStream> {
     SockRef::from(&socket).set_tcp_quickack(false)?;
     socket.set_zero_linger()?;
     socket.connect(addr).await

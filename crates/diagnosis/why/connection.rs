@@ -53,7 +53,21 @@ impl<'a, 'v> Asking<'a, 'v> {
         let dependency = best.cloned().unwrap_or_else(|| Dependency::new(host, port, Origin::Asked));
         let trace = Trace::of(caller, &dependency, self.view);
         self.hops_of(&trace);
-        self.explain(&trace);
+        if !(dependency.origin == Origin::Label && matches!(trace.fault, Some(Fault::Vip))) {
+            self.explain(&trace);
+        }
+        if let Some((_, node)) = caller.container.filter(|_| trace.server.is_none() && trace.has_connected()) {
+            self.large_packets_outside(node);
+        }
+    }
+
+    /// A probe is small, so it passes where the answers of a server do not.
+    fn large_packets_outside(&mut self, node: &facts::NodeName) {
+        let here = model::Subject::Node(node.clone());
+        if let Some(finding) = self.model.found.iter().find(|finding| finding.check == checks::network::GATEWAY_MTU.id && finding.subject == here) {
+            self.hop(State::Unknown, "large packets pass", finding.summary.clone());
+            self.answer.related.push(finding.clone());
+        }
     }
 
     fn hops_of(&mut self, trace: &Trace<'a, '_>) {
@@ -132,6 +146,10 @@ impl<'a, 'v> Asking<'a, 'v> {
             _ if trace.has_connected() => self.hop(State::Holds, listens, "a probe connects"),
             _ => self.not_examined(listens, &server.instances),
         }
+        // Traefik connects to the tasks, and not to their VIP.
+        if dependency.origin == Origin::Label {
+            return;
+        }
         if let Some((network, (_, node))) = server.network.zip(caller.container) {
             self.balanced(server.name, Some((network, node)));
         }
@@ -175,7 +193,8 @@ impl<'a, 'v> Asking<'a, 'v> {
     pub(super) fn explain(&mut self, trace: &Trace<'a, '_>) -> String {
         let check = checks::built_in().find(|check| check.meta.role.shows.contains(&Condition::Reach));
         let Some((fault, check)) = trace.fault.as_ref().zip(check) else { return String::new() };
-        let finding = report(trace, fault, self.view, &mut Findings::of(&check.meta)).clone();
+        let mut finding = report(trace, fault, self.view, &mut Findings::of(&check.meta)).clone();
+        checks::service::lost_packet::locate(&mut finding, trace, self.view);
         let summary = finding.summary.clone();
         self.answer.found.push(finding);
         summary

@@ -1,5 +1,7 @@
 //! Answers a question about one service, stack, node, connection, port or URL: each hop that has to hold, and whether it does.
 
+mod data;
+mod entrance;
 mod app;
 mod balancer;
 mod blame;
@@ -81,7 +83,7 @@ pub fn answer<'a>(
         Question::Name(name) => asking.name(name)?,
         Question::Connection { client, host, port } => asking.connection(client, host, *port)?,
         Question::Port(port) => asking.behind_port(*port),
-        Question::Url(url) if sent.is_empty() => asking.url(&url.host, url.port, &url.path),
+        Question::Url(url) if sent.is_empty() => asking.url(url),
         Question::Url(url) => asking.requested(url, sent),
     }
     Ok(asking.answer)
@@ -135,11 +137,14 @@ impl Asking<'_, '_> {
             }
             self.app(caller.name);
             self.dependencies(caller);
+            self.data(caller.name);
             self.other_errors(caller.name);
         } else if services.iter().any(|it| it.stack() == Some(name)) {
             services.iter().filter(|it| it.stack() == Some(name)).for_each(|service| self.service(service));
         } else if let Some(node) = nodes.find(|node| node.as_str() == name) {
             self.node(node);
+        } else if let Some(service) = view.service_meant(name) {
+            self.service(service);
         } else {
             return self.unknown(name);
         }

@@ -1,11 +1,14 @@
 //! The hops of a request that was sent. Its answer decides whether the site works; the first place where the answers of the proxy
 //! and of its backends differ is where it breaks.
 
+use facts::connection::router::Router;
+use checks::service::serving::{self, Symptom, unrouted};
+use facts::connection::Origin;
 use super::{Asking, State};
 use facts::connection::request::{Backend, Exchange, Reply, Request, Served, Url};
 use facts::{Host, NodeName, Seen, Timestamp};
 use model::paths::Caller;
-use model::{Condition, Severity, Subject, View};
+use model::{Condition, Subject, View};
 
 /// A request, with the node that sent it.
 #[derive(Clone, Copy)]
@@ -23,6 +26,15 @@ impl Sent<'_> {
             Some(_) => view.name_of(self.request.front.addr.ip()),
             None => self.from.name.clone(),
         }
+    }
+
+    pub(super) fn symptom(&self) -> Symptom {
+        let front = &self.request.front;
+        if front.is_slow() || front.reply == Reply::Status(504) { Symptom::Delay } else { Symptom::Error }
+    }
+
+    pub(super) fn has_unreached_backend(&self) -> bool {
+        self.request.backends.iter().flat_map(|backend| &backend.tasks).any(|task| task.reply == Reply::Unreachable)
     }
 
     /// Whether it got as far as a server that speaks HTTP, or that hangs.
@@ -43,7 +55,7 @@ impl<'a> Asking<'a, '_> {
             (
                 request.service.is_some() || request.other_node.is_some(),
                 state(&request.front),
-                !request.backends.is_empty(),
+                !request.backends.is_empty() || request.routing.is_some(),
                 request.other_node.is_some(),
             )
         };
@@ -80,17 +92,29 @@ impl<'a> Asking<'a, '_> {
             None => format!("from {node} itself"),
         };
         self.hop(state(front), what, format!("it {}, {way}", describe(front)));
-        if request.other_node.is_none() || front.reply == Reply::Unreachable {
-            self.way_from_outside(node, known_service);
+        let is_way_proven = request.other_node.is_some() && matches!(front.reply, Reply::Status(_));
+        if !is_way_proven && self.way_from_outside(sent, &server) {
+            return;
         }
-        match state(front) {
-            State::Broken => self.locate(sent, &server),
-            _ => request
-                .backends
-                .iter()
-                .filter(|backend| backend.tasks.iter().any(Exchange::is_slow))
-                .for_each(|backend| self.backend_hop(backend, State::Unknown)),
+        if state(front) == State::Broken {
+            self.locate(url, sent, &server);
+        } else if front.succeeded() && front.is_slow() {
+            self.locate_delay(sent, &server);
         }
+    }
+
+    /// Finds the service that makes a request slow.
+    fn locate_delay(&mut self, sent: Sent<'a>, server: &str) {
+        let slow = sent.request.backends.iter().find_map(|backend| Some((backend, backend.tasks.iter().find(|task| task.is_slow())?)));
+        let mut name = server;
+        if let Some(((backend, _), proxy)) = slow.zip(self.caller(server)) {
+            self.backend_hop(backend, State::Unknown);
+            name = model::paths::Server::behind(&backend.host, proxy, self.view).map_or(server, |behind| behind.name);
+        }
+        let Some(first) = self.caller(name) else { return };
+        let last = serving::chain(first, Symptom::Delay, self.callers, &|_| false, self.view).pop().unwrap_or(first);
+        let symptom = format!("{name} is slow: the request {}", describe(&sent.request.front));
+        self.report(sent, last.name, symptom, serving::lead(last, Symptom::Delay, self.view));
     }
 
     /// The request got through, so the hops before it need no further look. One that seems broken did not stop it, and may still
@@ -102,33 +126,28 @@ impl<'a> Asking<'a, '_> {
         self.answer.related.clear();
     }
 
-    /// Adds a broken hop where the firewall or the address translation of the node stops clients.
-    fn way_from_outside(&mut self, node: &NodeName, service: Option<&str>) {
-        use Condition::{Bridge, Chains, ForwardRules, Forwarding};
-        let found = self.relate(|finding| {
-            let is_of_other_service = finding.places().any(|place| matches!(place, Subject::Service(_)))
-                && !service.is_some_and(|service| super::is_about(finding, service));
-            finding.severity == Severity::Error
-                && finding
-                    .role
-                    .broken()
-                    .any(|condition| matches!(condition, Bridge | Chains | ForwardRules | Forwarding))
-                && finding.affected_by(&Subject::Node(node.clone()))
-                && !is_of_other_service
-        });
-        if let Some((_, summary)) = found {
-            self.hop(State::Broken, format!("clients get through {node}"), summary);
-        }
-    }
 
     /// Finds the service at which a failed request breaks.
-    fn locate(&mut self, sent: Sent<'a>, server: &str) {
+    fn locate(&mut self, url: &Url, sent: Sent<'a>, server: &str) {
         let Request { front, backends, .. } = &sent.request.value;
         let symptom = format!("the request to {server} {}", describe(front));
         if !sent.has_arrived() {
             return self.blame(sent, server, symptom);
         }
         let proxy = self.caller(server);
+        // A router that Traefik has dropped leaves a 404, and a server without the host in nginx any answer.
+        if let Some(proxy) = proxy.filter(|_| front.reply == Reply::Status(404) || sent.request.routing.is_some())
+            && let Some((name, lead)) = unrouted(proxy, url, sent.request.routing.as_ref(), self.view)
+        {
+            let known = self.relate(|finding| super::is_about(finding, name) && finding.broken().any(|condition| condition == Condition::Proxy));
+            if known.is_none() {
+                self.report(sent, name, symptom, lead);
+            }
+            return;
+        }
+        if proxy.is_none() {
+            self.relate(|finding| finding.broken().any(|condition| condition == Condition::Proxy) && finding.affected_by(&Subject::Node(sent.from.name.clone())));
+        }
         let suspect = proxy.and_then(|proxy| Some((proxy, suspect(front, backends, proxy)?)));
         if let Some((proxy, (backend, failure))) = suspect {
             self.backend_hop(backend, State::Broken);
@@ -142,7 +161,11 @@ impl<'a> Asking<'a, '_> {
                 let tasks = model::paths::Server::of(service, &[], self.view).instances;
                 self.not_examined(format!("{server} works inside"), &tasks);
             }
-            return self.blame(sent, server, symptom);
+            // Without a backend to ask, the labels of those with this host may say why there is none.
+            let routed = Router::taking(url, self.view.snapshot.services.items()).map(|router| &router.service.name);
+            self.relate(|finding| routed.is_some_and(|name| super::is_about(finding, name)) && !finding.role.shows.contains(&Condition::Serving));
+            let forwards = |proxy: &Caller<'_>| proxy.dependencies.iter().any(|known| matches!(known.origin, Origin::Label | Origin::File { proxy: Some(_), .. }));
+            return if proxy.is_some_and(forwards) { self.blame(sent, server, symptom) } else { self.blame_last(sent, server, symptom) };
         };
         self.backend_hop(working, State::Holds);
         // The labels of a backend are settings of the proxy.
@@ -189,11 +212,11 @@ fn suspect<'r>(
     }
     let mut unreached = Vec::new();
     for backend in backends {
-        // A backend that speaks FastCGI or gRPC closes the connection, too.
+        // A backend that speaks FastCGI or gRPC closes the connection, too, so that singles out none among several.
         let failure = backend
             .tasks
             .iter()
-            .find(|task| matches!(task.reply, Reply::Refused | Reply::Unreachable | Reply::Silent));
+            .find(|task| matches!(task.reply, Reply::Refused | Reply::Unreachable | Reply::Silent | Reply::Cut(_)) || task.reply == Reply::NotHttp && backends.len() == 1);
         let is_logged =
             proxy.dependencies.iter().any(|known| known.host == backend.host && known.failure.is_some());
         // A host outside the swarm has no tasks either.

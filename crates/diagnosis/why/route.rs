@@ -7,7 +7,8 @@ use facts::host::Protocol;
 use facts::service::{Service, base_name};
 use model::Condition;
 use model::Subject;
-use model::apps::traefik_rule::values;
+use facts::connection::request::Url;
+use facts::connection::router::Router;
 use model::conditions::observe::Observer;
 use model::paths::{Server, listening};
 
@@ -72,23 +73,25 @@ impl<'a> Asking<'a, '_> {
     }
 
     /// The route of a URL by the settings alone.
-    pub(super) fn url(&mut self, host: &str, port: u16, path: &str) {
-        let Some(proxy) = self.port(port) else { return };
+    pub(super) fn url(&mut self, url: &Url) {
+        let host = &url.host;
+        let Some(proxy) = self.port(url.port) else { return };
         let Some(caller) = self.caller(&proxy.name) else { return };
         let what = format!("{} has a route for {host}", proxy.name);
         if base_name(&proxy.image) == "traefik" {
-            let services = self.view.snapshot.services.get().into_iter().flat_map(|all| &all.value);
-            let routed = services.filter_map(|service| Some((matched(service, host, path)?, service)));
-            let Some((_, service)) = routed.max_by_key(|(length, _)| *length) else {
+            let Some(Router { service, .. }) = Router::taking(url, self.view.snapshot.services.items()) else {
                 return self.hop(
                     State::Unknown,
                     what,
-                    "no label has such a rule; a file of Traefik may have one",
+                    "no rule in a label is known to match; a file of Traefik may have one",
                 );
             };
             let ends = [Subject::from(service), Subject::from(proxy)];
             let mut route = self.model.evaluate(&[Condition::Proxy], &|place| ends.contains(place));
-            let label = Ok((State::Holds, format!("a label of {} has a rule for it", service.name)));
+            let label = Ok(match checks::service::serving::unrouted(caller, url, None, self.view) {
+                Some((_, lead)) => (State::Unknown, format!("probably not{}", lead.clause)),
+                None => (State::Holds, format!("a label of {} has a rule for it", service.name)),
+            });
             route.add(Observer::of_swarm(self.view.snapshot).reads(Condition::Proxy, service.into(), label));
             self.present(&what, route);
             return self.follow(caller, &service.name, service.traefik_port().map(|(_, port)| port));
@@ -99,12 +102,15 @@ impl<'a> Asking<'a, '_> {
         });
         let named: Vec<_> = upstreams
             .clone()
-            .filter(|(_, sites)| sites.iter().any(|it| it.eq_ignore_ascii_case(host)))
+            .filter(|(_, sites)| sites.iter().any(|it| url.is_for(it)))
             .collect();
         let chosen =
             if named.is_empty() { upstreams.filter(|(_, sites)| sites.is_empty()).collect() } else { named };
         if chosen.is_empty() && caller.container.is_none() {
             return self.not_examined(what, &Server::of(proxy, &[], self.view).instances);
+        }
+        if chosen.is_empty() && caller.dependencies.iter().any(|known| matches!(known.origin, Origin::File { proxy: Some(_), .. })) {
+            return self.hop(State::Unknown, what, "none of the routes that were understood has this host");
         }
         for (upstream, _) in chosen {
             self.hop(State::Holds, what.clone(), format!("to {upstream}"));
@@ -113,17 +119,3 @@ impl<'a> Asking<'a, '_> {
     }
 }
 
-/// The length of the rule of the service that matches the request; Traefik prefers the longest.
-fn matched(service: &Service, host: &str, path: &str) -> Option<usize> {
-    let labels = service.labels.iter().chain(&service.container_labels);
-    let rules = labels
-        .filter(|(name, _)| name.starts_with("traefik.") && name.ends_with(".rule"))
-        .map(|(_, rule)| rule);
-    let fits = |rule: &&String| {
-        let (hosts, prefixes) = (values(rule, "Host"), values(rule, "PathPrefix"));
-        let has_host = hosts.iter().any(|it| it.eq_ignore_ascii_case(host))
-            || (hosts.is_empty() && !prefixes.is_empty());
-        has_host && (prefixes.is_empty() || prefixes.iter().any(|it| path.starts_with(it)))
-    };
-    rules.filter(fits).map(String::len).max()
-}

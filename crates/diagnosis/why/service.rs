@@ -27,6 +27,7 @@ impl<'a> Asking<'a, '_> {
         }
         self.app(&service.name);
         self.caller(&service.name).into_iter().for_each(|caller| self.dependencies(caller));
+        self.data(&service.name);
         self.other_errors(&service.name);
     }
 

@@ -32,6 +32,10 @@ pub(super) fn arguments(source: &Source, asked: &Asked, log_lines: Option<usize>
     if let Some(url) = &source.request {
         option("--request", url.to_string());
     }
+    if let Some(addr) = source.request_at {
+        option("--request-at", addr.to_string());
+    }
+    words.extend(source.focus.iter().map(|name| format!("--focus={name}")));
     if asked.clocks {
         words.push("--clocks".to_owned());
     }

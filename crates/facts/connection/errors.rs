@@ -17,7 +17,7 @@ pub fn errors<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> (Vec
     let mut shapes: Vec<(String, usize, Line<'_>)> = Vec::new();
     for line in lines.filter(|line| !line.is_network_error()) {
         let mut shape = line.text.to_ascii_lowercase();
-        if !WORDS.error.are_in(&shape) {
+        if !WORDS.error.are_in(&shape) || line.is_quotation() {
             continue;
         }
         shape.retain(|char| !char.is_ascii_digit());
@@ -31,6 +31,12 @@ pub fn errors<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> (Vec
     let (repeated, others) =
         shapes.into_iter().partition(|(_, count, last)| *count >= REPEATED.0 && last.is_within(RECENT, now));
     (newest(repeated), newest(others))
+}
+
+/// The errors from a time on, each once.
+pub fn errors_since<'a>(lines: impl Iterator<Item = Line<'a>>, since: Timestamp) -> Vec<String> {
+    // From the end of time, none counts as repeated.
+    errors(lines.filter(|line| line.at >= Some(since)), Timestamp::MAX).1
 }
 
 /// Whether one of the repeated errors is among these early lines too, apart from its numbers.

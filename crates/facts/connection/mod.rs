@@ -1,5 +1,9 @@
 //! What the containers of a node connect to, by their settings and their output, and what a probe from inside gets there.
 
+pub mod access;
+mod nginx;
+mod quoted;
+pub mod router;
 mod address;
 mod announced;
 mod errors;
@@ -11,7 +15,9 @@ mod settings;
 mod traefik;
 
 pub use announced::announced;
-pub use errors::{errors, has_any_error};
+pub use errors::{errors, errors_since, has_any_error};
+pub use nginx::nginx_route;
+pub use quoted::{quoted, quoted_setting};
 pub use files::{FileLine, is_settings_file, loopback_line, of_files};
 pub use output::{Line, add_failures, has_failure};
 pub use proxy::{PROXY_FILES, Proxy, includes, upstreams};
@@ -65,6 +71,15 @@ pub struct Client {
     /// Whether it wrote one of those errors in its first seconds already.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fails_since_start: bool,
+    /// The errors that it wrote while the request of `why URL` was under way.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub meanwhile: Vec<String>,
+    /// The setting in its files whose value those errors or the repeated ones quote; `written` is its name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quoted_setting: Option<FileLine>,
+    /// The requests of the last two minutes in the last lines of its output, by route.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub requests: Vec<access::Requests>,
     /// Its last other errors.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub errors: Vec<String>,
@@ -110,6 +125,11 @@ pub struct AnonymousVolume {
 }
 
 impl Client {
+    /// The errors that show its present state, the most telling first.
+    pub fn present_errors(&self) -> impl Iterator<Item = &String> {
+        self.meanwhile.iter().rev().chain(self.repeated.iter().rev())
+    }
+
     /// The name of its service, else its own.
     pub fn label(&self) -> &str {
         if self.service.is_empty() { &self.name } else { &self.service }

@@ -58,7 +58,14 @@ impl<'a> Line<'a> {
 
     /// How the connection failed that it reports.
     pub fn failure(self) -> Option<Error> {
-        error_in(&self.text.to_ascii_lowercase())
+        error_in(&self.text.to_ascii_lowercase()).filter(|_| !self.is_quotation())
+    }
+
+    /// Whether its words are not the program's own: it logs a request, or a line of source code in a Python traceback.
+    pub(super) fn is_quotation(self) -> bool {
+        const CODE: [&str; 8] = ["File \"", "for ", "raise ", "return ", "self.", "with ", "await ", "if "];
+        let is_code = CODE.iter().any(|start| self.text.trim_start().starts_with(start)) && self.text.starts_with("  ");
+        is_code || super::access::status(self.text).is_some_and(|_| !self.text.starts_with('{'))
     }
 
     /// Whether it also says how. Otherwise the server may have answered, and refused a login.
@@ -67,7 +74,7 @@ impl<'a> Line<'a> {
     }
 
     /// The part of it that is kept.
-    pub(super) fn kept(self) -> String {
+    pub(crate) fn kept(self) -> String {
         self.text.trim().chars().take(MAX_CHARS).collect()
     }
 }
@@ -92,7 +99,7 @@ pub fn add_failures<'a>(
     let mut without_host = None;
     for line in newest_first {
         let lower = line.text.to_ascii_lowercase();
-        let Some(error) = error_in(&lower) else { continue };
+        let Some(error) = error_in(&lower).filter(|_| !line.is_quotation()) else { continue };
         let failure = Failure { at: line.at, ..Failure::new(error, line.kept()) };
         let named = named_in(&lower, error);
         let is_mentioned =
@@ -256,6 +263,7 @@ mod tests {
                 "Connection to node -1 (kafka/10.0.1.4:9092) could not be established.",
                 "10.0.1.4:9092 Unspecified",
             ),
+            ("    for res in _socket.getaddrinfo(host, port, family, type, proto, flags):", ""),
             ("12:00:01 GET /db:5432 200", ""),
         ] {
             assert_eq!(failed(&[], line), wanted, "{line}");

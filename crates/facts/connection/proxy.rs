@@ -41,7 +41,7 @@ impl Proxy {
 }
 
 /// The statements of a file as words, each with the number of its line. A statement that opens a block ends with `{`.
-fn statements(proxy: Proxy, text: &str) -> impl Iterator<Item = (u32, Vec<&str>)> {
+pub(super) fn statements(proxy: Proxy, text: &str) -> impl Iterator<Item = (u32, Vec<&str>)> {
     let (ends, between): (&[char], &[char]) = match proxy {
         Proxy::Nginx => (&[';', '{', '}'], &[]),
         Proxy::Prometheus => (&[], &['[', ']', ',']),
@@ -109,7 +109,7 @@ pub fn upstreams(proxy: Proxy, files: &[(String, String)]) -> Vec<Dependency> {
                     &[]
                 }
                 (Proxy::Caddy, ["reverse_proxy" | "php_fastcgi" | "to", servers @ ..]) => servers,
-                (Proxy::Caddy, [names @ .., "{"]) if names.iter().any(|name| name.contains('.')) => {
+                (Proxy::Caddy, [names @ .., "{"]) if names.first().is_some_and(|name| name.contains(['.', ':'])) => {
                     let hosts = names.iter().filter_map(|name| Address::of(name.trim_end_matches(',')));
                     sites = hosts.map(|address| address.host.to_owned()).collect();
                     &[]

@@ -24,6 +24,17 @@ pub struct Url {
 }
 
 impl Url {
+    /// Its path without the query.
+    pub fn path_alone(&self) -> &str {
+        self.path.split('?').next().unwrap_or_default()
+    }
+
+    /// Whether its host is that of a site, which may begin with a wildcard.
+    pub fn is_for(&self, site: &str) -> bool {
+        let domain = site.trim_start_matches('*');
+        site.trim_start_matches('.').eq_ignore_ascii_case(&self.host) || domain.starts_with('.') && self.host.ends_with(domain)
+    }
+
     /// The value of the header `Host`.
     pub fn authority(&self) -> String {
         let host = if self.host.contains(':') { format!("[{}]", self.host) } else { self.host.clone() };
@@ -65,6 +76,34 @@ pub struct Request {
     pub front: Exchange,
     /// What each backend answered from inside the proxy. They are asked only if the request failed or was slow.
     pub backends: Vec<Backend>,
+    /// What the files of an nginx say about the request, on the same terms.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub routing: Option<Routing>,
+}
+
+/// The line of a proxy's files that decides about a request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Routing {
+    /// What it decides.
+    pub routed: Routed,
+    /// The path in the container.
+    pub file: String,
+    /// The line, from 1. Where nothing matches, it is the one that comes closest.
+    pub line: u32,
+}
+
+/// What a proxy does with a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Routed {
+    /// No server has the host.
+    NoServer,
+    /// No location of the server has the path.
+    NoLocation,
+    /// It answers by itself.
+    Local,
+    /// It forwards the request.
+    Forwarded,
 }
 
 /// A server that a proxy forwards to.

@@ -6,7 +6,7 @@ use crate::Order as _;
 use crate::hidden::{Hidden, ValueFlaw, password_in};
 use crate::host::Protocol;
 use crate::service::{
-    Changed, ConfigFile, Mount, Placement, Platform, PublishedPort, Resources, RestartCondition, Service,
+    Changed, ConfigFile, Edit, Mount, Placement, Platform, PublishedPort, Resources, RestartCondition, Service,
     UpdateConfig, UpdateStatus,
 };
 use crate::{NetworkId, ServiceId};
@@ -42,11 +42,15 @@ pub(crate) struct ServiceAnswer {
 #[serde(rename_all = "PascalCase", default)]
 struct PreviousSpec {
     task_template: PreviousTemplate,
+    #[serde(deserialize_with = "or_default")]
+    labels: BTreeMap<String, String>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 struct PreviousTemplate {
+    #[serde(deserialize_with = "or_default")]
+    resources: Needed,
     container_spec: ContainerSpec,
 }
 
@@ -160,6 +164,8 @@ impl From<PlatformSpec> for Platform {
 
 #[derive(Default, Deserialize)]
 pub(super) struct Amount {
+    #[serde(rename = "Pids", default, deserialize_with = "or_default")]
+    pids: i64,
     #[serde(rename = "NanoCPUs", default, deserialize_with = "or_default")]
     nano_cpus: i64,
     #[serde(rename = "MemoryBytes", default, deserialize_with = "or_default")]
@@ -268,7 +274,28 @@ struct ContainerSpec {
     rest: BTreeMap<String, Value>,
 }
 
+fn edits(mut before: BTreeMap<String, String>, now: BTreeMap<String, String>) -> Vec<Edit> {
+    let set = now.into_iter().map(|(name, new)| Edit { old: before.remove(&name), new: Some(new), name });
+    let set: Vec<Edit> = set.filter(|edit| edit.old != edit.new).collect();
+    before.into_iter().map(|(name, old)| Edit { name, old: Some(old), new: None }).chain(set).collect()
+}
+
 impl ContainerSpec {
+    /// The settings whose values are worth showing.
+    fn values(&self, labels: &BTreeMap<String, String>, limits: &Amount) -> BTreeMap<String, String> {
+        let mut values = labels.clone();
+        values.retain(|name, _| !name.starts_with("com.docker."));
+        values.extend(self.env.iter().map(|variable| named(variable)));
+        values.insert("image".to_owned(), self.image.split('@').next().unwrap_or_default().to_owned());
+        for (name, amount, unit) in [("cpus", limits.nano_cpus as f64 / 1e9, ""), ("memory", (limits.memory_bytes >> 20) as f64, "M"), ("pids", limits.pids as f64, "")] {
+            values.extend((amount > 0.0).then(|| (format!("limits.{name}"), format!("{amount}{unit}"))));
+        }
+        for ulimit in self.rest.get("Ulimits").and_then(Value::as_array).into_iter().flatten() {
+            values.insert(format!("ulimits.{}", ulimit["Name"].as_str().unwrap_or_default()), ulimit["Soft"].to_string());
+        }
+        values
+    }
+
     fn changed_since(&self, previous: &Self) -> Vec<Changed> {
         let (now, before) = (self.settings(), previous.settings());
         let changed: BTreeSet<_> = now.symmetric_difference(&before).map(|(what, _)| what.clone()).collect();
@@ -510,7 +537,13 @@ fn service(answer: ServiceAnswer) -> Service {
     let spec = answer.spec.fields;
     let template: TaskTemplate = serde_json::from_value(spec.task_template).unwrap_or_default();
     let container = template.container_spec;
+    let edits = previous.as_ref().map(|previous| {
+        let PreviousSpec { task_template: old, labels } = &previous.fields;
+        edits(old.container_spec.values(labels, &old.resources.limits), container.values(&spec.labels, &template.resources.limits))
+    });
     let previous = previous.map(|spec| spec.fields.task_template.container_spec);
+    let is_gone = |old: &&Reference| container.configs.iter().all(|config| config.name != old.name);
+    let replaced_configs = previous.iter().flat_map(|old| &old.configs).filter(is_gone).filter_map(config_file).collect();
     let changed = previous.as_ref().map(|previous| container.changed_since(previous)).unwrap_or_default();
     let attachments: Vec<_> = template.networks.into_iter().chain(spec.networks).collect();
     let virtual_ips = answer.endpoint.virtual_ips.into_iter();
@@ -523,6 +556,8 @@ fn service(answer: ServiceAnswer) -> Service {
     Service {
         hidden: Hidden { flaws: flaws.into_iter().collect(), ..answer.hidden },
         id: answer.id,
+        edits: edits.unwrap_or_default(),
+        replaced_configs,
         name: spec.name,
         image: container.image,
         replicas: replicated.or_else(completions),

@@ -40,6 +40,8 @@ impl Proxy {
 pub struct Provider {
     /// Whether it reads services and not only the containers of its node.
     pub swarm: bool,
+    /// Whether it reads the containers of its node as well.
+    pub both: bool,
     /// Whether its endpoint is on another host.
     pub remote: bool,
     /// The network that it uses where a service names none.
@@ -66,12 +68,13 @@ pub fn provider<'a>(
     let swarm =
         has("providers.swarm") || is_true("providers.docker.swarmmode") || is_true("docker.swarmmode");
     let remote =
-        settings.iter().any(|(name, value)| name.ends_with("endpoint") && !value.starts_with("unix:"));
+        settings.iter().any(|(name, value)| ["swarm.endpoint", "docker.endpoint"].iter().any(|end| name.ends_with(end)) && !value.starts_with("unix:"));
     let network = settings.iter().find(|(name, _)| {
         matches!(name.as_str(), "providers.swarm.network" | "providers.docker.network" | "docker.network")
     });
     (swarm || has("providers.docker") || has("docker")).then(|| Provider {
         swarm,
+        both: has("providers.swarm") && has("providers.docker"),
         remote,
         network: network.map(|(_, value)| value.clone()),
         version: version(image).map(|(major, _)| major).filter(|_| !has("core.defaultrulesyntax")),
@@ -96,8 +99,9 @@ pub fn settings<'a>(
     if base_name(image) != "traefik" || only_stores_settings(words.iter().copied()) {
         return None;
     }
-    let variables =
-        env.map(|(key, value)| format!("{}={value}", key.trim_start_matches("TRAEFIK_").replace('_', ".")));
+    // Traefik reads its variables only where it has no flag.
+    let has_flags = words.iter().any(|word| word.starts_with("--"));
+    let variables = env.filter(|_| !has_flags).filter_map(|(key, value)| Some(format!("{}={value}", key.strip_prefix("TRAEFIK_")?.replace('_', "."))));
     let all = words.iter().map(|word| word.trim_start_matches('-').to_owned()).chain(variables);
     let pairs = all.map(|setting| match setting.split_once('=') {
         Some((name, value)) => (name.to_ascii_lowercase(), value.to_owned()),
@@ -187,6 +191,8 @@ pub enum Flaw {
     WrongNetwork(String, String, String),
     /// Its rule has the syntax of version 2: the label and the rule for version 3.
     OldRule(String, String),
+    /// Its rule has single quotes: the label and the rule with backticks.
+    SingleQuotes(String, String),
     /// It has labels of version 1, which later versions do not read: the first of them.
     FirstVersion(String),
     /// It has labels for both providers, with which version 3 leaves it out.
@@ -215,11 +221,16 @@ pub fn flaw<'a>(
         let first = on_containers.clone().find(|(name, _)| asks_for_route(name))?;
         return is_routed(on_containers).then(|| Flaw::OnContainers(first.0.to_owned()));
     }
+    let is_misquoted = |(name, rule): &(&str, &str)| name.contains(".routers.") && name.ends_with(".rule") && rule.contains("('") && !rule.contains('`');
+    if let Some((name, rule)) = labels.clone().find(is_misquoted) {
+        return Some(Flaw::SingleQuotes(name.to_owned(), rule.replace('\'', "`")));
+    }
+    let has_routers = labels.clone().any(|(name, _)| name.contains(".routers."));
     let names_port = |name: &str| {
         let name = name.to_ascii_lowercase();
         name.ends_with(".loadbalancer.server.port")
             || name.ends_with(".loadbalancer.server.url")
-            || (name.starts_with("traefik.") && name.ends_with(".port"))
+            || (!has_routers && name.starts_with("traefik.") && name.ends_with(".port"))
     };
     if labels.clone().any(|(name, _)| names_port(name)) {
         return None;
@@ -375,6 +386,7 @@ impl Flaw {
             Self::OldRule(label, _) => format!(
                 "has several values in one matcher of {label}, and Traefik 3 takes one in each: it ignores the route"
             ),
+            Self::SingleQuotes(label, _) => format!("has no route because {label} has single quotes, and Traefik needs backticks"),
             Self::FirstVersion(label) => {
                 format!("asks for a route with {label}, a label of Traefik 1, which later versions do not read")
             }
@@ -411,7 +423,7 @@ impl Flaw {
             | Self::FirstVersion(_)
             | Self::BothProviders
             | Self::AllowList(_) => None,
-            Self::OldRule(label, rule) => Some((label.clone(), rule.clone())),
+            Self::OldRule(label, rule) | Self::SingleQuotes(label, rule) => Some((label.clone(), rule.clone())),
             Self::NoPort(label) => Some((label.clone(), "PORT".to_owned())),
             Self::NoNetwork(label, network) => Some(((*label).to_owned(), network.clone())),
             Self::WrongNetwork(label, _, network) => Some((label.clone(), network.clone())),

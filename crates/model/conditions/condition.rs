@@ -172,6 +172,7 @@ conditions! {
         Reach "it reaches what it connects to" [] survives;
         Published "the published port leads to a listener" [Listening];
         Proxy "the proxy serves the route" [];
+        Serving "it answers its requests" [Working, Reach, Name, Proxy, Published, Replicas, Running, Healthy, Devices, Payload];
         Access "the API port and SSH are open" [Firewall];
         AppPeers "the members connect over a shared network" [Advertise];
         AppCluster "the members form their cluster" [AppPeers, Name, Reach, Resolver, Overlay, Running, Replicas];

@@ -177,7 +177,8 @@ impl Finding {
     /// Whether it is an error of this service, or the reason for one.
     fn stops(&self, service: &Subject) -> bool {
         let is_reason = !self.role.explains.is_empty() && self.places().any(|it| it == service);
-        self.severity == Severity::Error && (self.subject == *service || is_reason)
+        let is_symptom = self.role.shows.contains(&Condition::Serving);
+        self.severity == Severity::Error && !is_symptom && (self.subject == *service || is_reason)
     }
 
     /// The node at which the paths begin that it shows broken, and those at which they end; none for all.

@@ -1,8 +1,9 @@
 //! Whether the last update of a service is why its tasks fail.
 
+use facts::detail::File;
 use super::task_slots::{listed, seconds_since};
 use crate::View;
-use facts::service::{Service, Task};
+use facts::service::{Changed, Edit, Service, SpecPart, Task};
 use facts::{TaskState, Timestamp};
 
 /// The most changes that are named.
@@ -20,15 +21,6 @@ pub struct SuspectUpdate {
 }
 
 impl SuspectUpdate {
-    /// For a service whose tasks run and answer wrongly. Nothing shows how they answered before, so only the time speaks for it.
-    pub fn is_recent(service: &Service, view: &View<'_>) -> bool {
-        let update = service
-            .update
-            .as_ref()
-            .filter(|update| matches!(update.state.as_str(), "updating" | "completed" | "paused"));
-        !service.changed.is_empty()
-            && update.is_some_and(|update| seconds_since(update.started, view) < RECENT)
-    }
 
     /// For a service whose tasks fail now.
     pub fn of(service: &Service, view: &View<'_>) -> Option<Self> {
@@ -47,6 +39,39 @@ impl SuspectUpdate {
 pub fn changes(service: &Service) -> String {
     let more = (service.changed.len() > NAMED).then(|| "more".to_owned());
     listed(&service.changed.iter().take(NAMED).map(ToString::to_string).chain(more).collect::<Vec<_>>())
+}
+
+/// The configs of a service whose lines its last update changed.
+pub fn changed_files<'a>(service: &Service, view: &View<'a>) -> impl Iterator<Item = &'a File> {
+    let details = view.snapshot.hosts.iter().flat_map(|host| host.details.items()).filter(|detail| detail.service == service.name);
+    details.take(1).flat_map(|detail| &detail.files).filter(|file| !file.added.is_empty() || !file.removed.is_empty())
+}
+
+/// Each change with its values, as it follows "the update".
+pub fn edits(service: &Service, view: &View<'_>) -> Vec<String> {
+    let in_words = |old: Option<String>, new: Option<String>| match (old, new) {
+        (Some(old), Some(new)) if old == new => format!("changed {old}"),
+        (Some(old), Some(new)) => format!("changed {old} to {new}"),
+        (Some(old), None) => format!("removed {old}"),
+        (None, new) => format!("added {}", new.unwrap_or_default()),
+    };
+    let (mut edits, mut told) = (Vec::new(), Vec::new());
+    for file in changed_files(service, view) {
+        let lines = |lines: &[String]| (!lines.is_empty()).then(|| format!("`{}`", lines[..lines.len().min(2)].join(" ")));
+        edits.push(format!("{} in {}", in_words(lines(&file.removed), lines(&file.added)), file.path));
+        told.push(Changed::File(file.path.clone()));
+    }
+    for Edit { name, old, new } in &service.edits {
+        // Each value stands beside its name, by which a withheld one is recognised.
+        let entry = |value: &Option<String>| value.as_ref().map(|value| service.hidden.withheld.mask(&format!("{name}={value}")));
+        edits.push(in_words(entry(old), entry(new)));
+        told.push(if name == "image" { Changed::Image } else { Changed::Variable(name.clone()) });
+    }
+    let parts = service.changed_parts.iter().filter(|part| service.edits.is_empty() || !matches!(part, SpecPart::Labels | SpecPart::Resources));
+    edits.extend(service.changed.iter().filter(|changed| !told.contains(changed)).map(|changed| format!("changed {changed}")));
+    edits.extend(service.hidden.login_changed.then(|| "changed a password".to_owned()));
+    edits.extend(parts.map(|part| format!("changed {part}")));
+    edits
 }
 
 /// Whether the failures began with the update, by the history of the tasks. A crash loop fills that within a minute.

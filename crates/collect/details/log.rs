@@ -1,0 +1,43 @@
+//! The end of the log of a service.
+
+use crate::Session;
+use crate::connections::is_readable;
+use crate::engine_api::is_container_gone;
+use facts::connection::Line;
+use facts::container::Container;
+use facts::detail::{Folded, folded};
+use facts::service::{Service, Task};
+use facts::{Order as _, TaskState, artifact};
+use futures_util::future::join_all;
+use std::time::Duration;
+
+const LAST_LINES: u32 = 300;
+const MAX_TASKS: usize = 3;
+const LIMIT: Duration = Duration::from_millis(1500);
+
+/// What its containers on this node wrote and, on a manager, its newest other tasks that run or have failed.
+pub(super) async fn output(session: &Session, service: Option<&Service>, here: &[&Container]) -> Option<Vec<Folded>> {
+    let driver = service.and_then(|service| service.log_driver.as_deref());
+    let engine = session.engine().await.ok().filter(|_| driver.is_none_or(is_readable))?;
+    let tasks = session.fact::<artifact::Tasks>().await;
+    let mut others: Vec<&Task> = tasks.items().iter().filter(|task| service.is_some_and(|service| service.id == task.service)).collect();
+    others.retain(|task| matches!(task.state, TaskState::Running | TaskState::Failed | TaskState::Complete) && task.container.is_some());
+    others.retain(|task| here.iter().all(|container| container.task != task.id));
+    others.order_by_key(|task| std::cmp::Reverse(task.since));
+    let local = here.iter().take(MAX_TASKS).map(async |container| engine.timed_log(container.id.as_str(), LAST_LINES, LIMIT).await.ok());
+    let remote = others.into_iter().take(MAX_TASKS).map(async |task| {
+        if is_container_gone(session, task).await {
+            return None;
+        }
+        session.mask_output_of(task, &engine.timed_task_log(task.id.as_str(), LAST_LINES, LIMIT).await.ok()?).await
+    });
+    let (local, remote) = tokio::join!(join_all(local), join_all(remote));
+    let mut text = local.into_iter().chain(remote).flatten().reduce(|all, next| all + "\n" + &next)?;
+    // All tasks have the secret files of those that run here.
+    for container in here.iter().take(MAX_TASKS) {
+        text = session.secrets.mask(container.id.as_str(), &text);
+    }
+    let mut lines: Vec<Line<'_>> = Line::all(&text).collect();
+    lines.order_by_key(|line| line.at);
+    Some(folded(lines.into_iter()))
+}

@@ -1,0 +1,123 @@
+//! The limits and counters of a control group, in version 1 and 2.
+
+use crate::netns::Process;
+use facts::ContainerId;
+use facts::usage::{Gauge, Resource};
+use std::path::{Path, PathBuf};
+
+/// The most processes of a task that are looked at.
+const MAX_PROCESSES: usize = 128;
+/// Version 1 writes a number near 2^63 for no limit.
+const UNLIMITED: u64 = 1 << 60;
+
+/// The folder of each controller. In version 2 they are the same.
+pub(super) struct Cgroup {
+    cpu: PathBuf,
+    memory: PathBuf,
+    pids: PathBuf,
+}
+
+/// The counters of a CPU limit.
+#[derive(Clone, Copy)]
+pub(super) struct Throttling {
+    millicpus: u64,
+    periods: u64,
+    throttled: u64,
+}
+
+impl Throttling {
+    /// Nearly every task with a limit is throttled a few times while it starts.
+    pub(super) fn is_frequent(self) -> bool {
+        self.throttled >= 20
+    }
+
+    /// The share is that since the first reading, or since the start of the task where that covers too few periods.
+    pub(super) fn since(self, before: Self) -> Gauge {
+        let (periods, hits) = (self.periods.saturating_sub(before.periods), self.throttled.saturating_sub(before.throttled));
+        let used = if periods >= 3 { hits * 100 / periods } else { self.throttled * 100 / self.periods.max(1) };
+        Gauge { resource: Resource::Cpu, used, limit: self.millicpus, hits }
+    }
+}
+
+impl Cgroup {
+    pub(super) fn of(process: &Process, container: &ContainerId) -> Option<Self> {
+        Self::listed(&process.table("cgroup"), container.as_str(), Path::new("/sys/fs/cgroup"))
+    }
+
+    fn listed(table: &str, container: &str, root: &Path) -> Option<Self> {
+        let lines = || table.lines().filter_map(|line| line.split_once(':')?.1.split_once(":/")).filter(|(_, path)| path.contains(container));
+        let folder = |controller: &str| {
+            let own = lines().find(|(controllers, _)| controllers.split(',').any(|name| name == controller));
+            let (controllers, path) = own.or_else(|| lines().find(|(controllers, _)| controllers.is_empty()))?;
+            Some(root.join(controllers).join(path))
+        };
+        Some(Self { cpu: folder("cpu")?, memory: folder("memory")?, pids: folder("pids")? })
+    }
+
+    pub(super) fn pids(&self) -> Vec<u32> {
+        text(&self.pids, &["cgroup.procs"]).lines().filter_map(|pid| pid.parse().ok()).take(MAX_PROCESSES).collect()
+    }
+
+    pub(super) fn throttling(&self) -> Option<Throttling> {
+        let limit = text(&self.cpu, &["cpu.max", "cpu.cfs_quota_us"]);
+        let quota = number(&limit)?;
+        let period = limit.split_once(' ').map_or_else(|| number(&text(&self.cpu, &["cpu.cfs_period_us"])), |(_, period)| number(period))?;
+        let counters = text(&self.cpu, &["cpu.stat"]);
+        Some(Throttling { millicpus: quota * 1000 / period.max(1), periods: field(&counters, "nr_periods")?, throttled: field(&counters, "nr_throttled")? })
+    }
+
+    pub(super) fn memory(&self) -> Option<Gauge> {
+        let limit = number(&text(&self.memory, &["memory.max", "memory.limit_in_bytes"]))?;
+        let counters = text(&self.memory, &["memory.stat"]);
+        let used = field(&counters, "anon").or(field(&counters, "total_rss"))?;
+        let hits = field(&text(&self.memory, &["memory.events", "memory.oom_control"]), "oom_kill").unwrap_or(0);
+        Some(Gauge { resource: Resource::Memory, used, limit, hits })
+    }
+
+    pub(super) fn processes(&self) -> Option<Gauge> {
+        let limit = number(&text(&self.pids, &["pids.max"]))?;
+        let hits = field(&text(&self.pids, &["pids.events"]), "max").unwrap_or(0);
+        Some(Gauge { resource: Resource::Processes, used: number(&text(&self.pids, &["pids.current"]))?, limit, hits })
+    }
+}
+
+/// The first of these files that exists.
+fn text(folder: &Path, names: &[&str]) -> String {
+    names.iter().find_map(|name| std::fs::read_to_string(folder.join(name)).ok()).unwrap_or_default()
+}
+
+fn number(text: &str) -> Option<u64> {
+    text.split_whitespace().next()?.parse().ok().filter(|number| *number < UNLIMITED)
+}
+
+/// The number after a name at the start of a line.
+pub(super) fn field(text: &str, name: &str) -> Option<u64> {
+    text.lines().find_map(|line| number(line.strip_prefix(name)?.strip_prefix([' ', '\t'])?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn version_2_has_all_controllers_in_one_folder() {
+        let root = tempfile::tempdir().unwrap();
+        let folder = root.path().join("docker-abc.scope");
+        std::fs::create_dir(&folder).unwrap();
+        for (name, text) in [
+            ("cpu.max", "50000 100000\n"),
+            ("cpu.stat", "usage_usec 9\nnr_periods 40\nnr_throttled 30\n"),
+            ("memory.max", "4096\n"),
+            ("memory.stat", "anon_thp 0\nanon 1024\n"),
+            ("memory.events", "oom 3\noom_kill 2\n"),
+            ("pids.max", "max\n"),
+        ] {
+            std::fs::write(folder.join(name), text).unwrap();
+        }
+        let cgroup = Cgroup::listed("0::/docker-abc.scope\n", "abc", root.path()).unwrap();
+        let cpu = cgroup.throttling().unwrap();
+        assert_eq!(cpu.since(cpu), Gauge { resource: Resource::Cpu, used: 75, limit: 500, hits: 0 });
+        assert_eq!(cgroup.memory(), Some(Gauge { resource: Resource::Memory, used: 1024, limit: 4096, hits: 2 }));
+        assert_eq!(cgroup.processes(), None);
+    }
+}

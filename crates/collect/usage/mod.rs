@@ -1,0 +1,83 @@
+//! What the tasks of this node use, beside their limits.
+
+mod cgroup;
+mod processes;
+
+use crate::connections::request;
+use crate::netns::Process;
+use crate::{Artifact, Place, Session, apart};
+use cgroup::{Cgroup, Throttling};
+use facts::container::Container;
+use facts::usage::Usage;
+use facts::{Why, artifact};
+use std::time::{Duration, Instant};
+
+/// The most tasks that are read.
+const MAX_TASKS: usize = 256;
+/// The most tasks whose processes and connections are listed.
+const MAX_LISTED: usize = 32;
+/// How long a task that may be throttled is watched: four periods of the scheduler.
+const WATCHED: Duration = Duration::from_millis(420);
+
+pub(super) async fn usage(session: &Session) -> Vec<Artifact> {
+    let place = Place::of::<artifact::Usage>("the control groups and processes of the tasks");
+    vec![match measure(session).await {
+        Ok(all) => place.kept_as_json(&all),
+        Err(why) => place.missed(why),
+    }]
+}
+
+/// A task with the first reading of its CPU counters.
+struct Watched {
+    container: Container,
+    cgroup: Cgroup,
+    before: Option<Throttling>,
+}
+
+impl Watched {
+    fn start(container: Container) -> Option<Self> {
+        let cgroup = Cgroup::of(&Process::open(&container).ok()?, &container.id)?;
+        Some(Self { before: cgroup.throttling(), cgroup, container })
+    }
+
+    fn finish(self, is_listed: bool) -> Option<Usage> {
+        let (process, pids) = (Process::open(&self.container).ok()?, self.cgroup.pids());
+        let cpu = self.before.and_then(|before| Some(self.cgroup.throttling()?.since(before)));
+        let limited = [cpu, self.cgroup.memory(), self.cgroup.processes(), processes::open_files(&pids)];
+        Some(Usage {
+            gauges: limited.into_iter().flatten().chain(processes::spaces(&process)).collect(),
+            stopped: processes::stopped(&pids),
+            processes: if is_listed { processes::by_name(&pids) } else { Vec::new() },
+            connections: if is_listed { processes::connections(&process) } else { Vec::new() },
+            container: self.container.id,
+            service: self.container.service_name,
+        })
+    }
+}
+
+async fn measure(session: &Session) -> Result<Vec<Usage>, Why> {
+    if let Some(why) = session.elsewhere() {
+        return Err(why);
+    }
+    let containers = session.fact::<artifact::Containers>().await.get().map_err(|gap| gap.why)?.value.clone();
+    let running = containers.into_iter().filter(|container| container.pid != 0).take(MAX_TASKS);
+    let watched: Vec<Watched> = apart(move || Ok(running.filter_map(Watched::start).collect())).await?;
+    let began = Instant::now();
+    let (may_fail, focus) = (request::may_have_failed(session).await, session.options.focus.clone());
+    apart(move || {
+        // A throttled thread counts as runnable, so an idle task costs no wait.
+        let may_be_throttled = |task: &Watched| task.before.is_some_and(Throttling::is_frequent) && processes::any_runs(&task.cgroup.pids());
+        if watched.iter().any(may_be_throttled) {
+            std::thread::sleep(WATCHED.saturating_sub(began.elapsed()));
+        }
+        let (mut all, mut listed) = (Vec::new(), 0);
+        for task in watched {
+            let is_asked = focus.as_ref().is_some_and(|name| facts::service::is_meant(name, &task.container.service_name));
+            let is_listed = (may_fail || is_asked) && listed < MAX_LISTED;
+            listed += usize::from(is_listed);
+            all.extend(task.finish(is_listed));
+        }
+        Ok(all)
+    })
+    .await
+}

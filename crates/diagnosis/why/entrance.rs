@@ -1,0 +1,51 @@
+//! The way between clients and the task behind a published port: firewall, address translation and the route of the reply.
+
+use super::request::Sent;
+use super::{Asking, State};
+use checks::service::lost_packet::{self, diverted};
+use checks::service::serving::Lead;
+use facts::loss::{Loss, Namespace, Obstacle};
+use model::{Condition, Severity, Subject};
+
+impl<'a> Asking<'a, '_> {
+    /// Adds a hop where the node stops clients, or may do so. Returns whether that accounts for a failure.
+    pub(super) fn way_from_outside(&mut self, sent: Sent<'a>, server: &str) -> bool {
+        use Condition::{Bridge, Chains, Egress, ForwardRules, Forwarding};
+        let node = sent.node(self.view);
+        let what = format!("clients get through {node}");
+        let found = self.relate(|finding| {
+            let is_about_server = super::is_about(finding, server);
+            let is_of_other_service = finding.places().any(|place| matches!(place, Subject::Service(_))) && !is_about_server;
+            let is_on_way = |condition| matches!(condition, Bridge | Chains | ForwardRules | Forwarding) || condition == Egress && is_about_server;
+            finding.severity == Severity::Error && finding.role.broken().any(is_on_way) && finding.affected_by(&Subject::Node(node.clone())) && !is_of_other_service
+        });
+        if let Some((_, summary)) = found {
+            self.hop(State::Broken, what, summary);
+            return true;
+        }
+        let Some((lead, is_certain)) = self.obstacle(sent) else { return false };
+        let detail = lead.clause.trim_start_matches("; ").to_owned();
+        if is_certain {
+            self.hop(State::Broken, what, detail);
+            self.report(sent, server, format!("clients do not reach {server}"), lead);
+            return true;
+        }
+        // Only a request from another node shows what the rule or the route does to clients.
+        self.hop(State::Unknown, what, detail);
+        let mut others = self.view.snapshot.nodes.items().iter().map(|other| &other.name);
+        self.answer.elsewhere.extend(others.find(|other| self.view.snapshot.hosts.iter().all(|host| host.name != **other)).cloned());
+        false
+    }
+
+    /// What is in the way, and whether it is certain to stop clients.
+    fn obstacle(&self, sent: Sent<'a>) -> Option<(Lead, bool)> {
+        let (node, addr, has_failed) = (sent.node(self.view), sent.request.front.addr, !sent.has_arrived());
+        let host = self.view.snapshot.hosts.iter().find(|host| host.name == node)?;
+        if let Some(loss) = host.losses.items().iter().find(|loss| loss.is_route_to_clients()) {
+            return Some((lost_packet::lead(host, loss, self.view), has_failed || !matches!(loss.obstacle, Some(Obstacle::Detour(_)))));
+        }
+        let is_ours = |loss: &&Loss| has_failed && loss.origin == Namespace::Node && loss.target == addr;
+        let followed = || Some(lost_packet::lead(host, host.losses.items().iter().find(is_ours)?, self.view));
+        Some((diverted(host, addr).or_else(followed)?, has_failed))
+    }
+}

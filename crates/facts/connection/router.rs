@@ -1,0 +1,148 @@
+//! The routers that services ask Traefik for, and which of them takes a request.
+
+use super::request::Url;
+use crate::service::Service;
+
+/// Rules are read by recursion, so their length is limited.
+const LONGEST_RULE: usize = 2_000;
+
+/// A router in the labels of a service.
+#[derive(Clone, Copy)]
+pub struct Router<'a> {
+    /// The service.
+    pub service: &'a Service,
+    /// The label with its rule.
+    pub label: &'a str,
+    /// The rule.
+    pub rule: &'a str,
+}
+
+impl<'a> Router<'a> {
+    /// The routers of these services.
+    pub fn all(services: &'a [Service]) -> impl Iterator<Item = Self> {
+        services.iter().flat_map(|service| {
+            let labels = service.labels.iter().chain(&service.container_labels);
+            let rules = labels.filter(|(label, _)| label.starts_with("traefik.http.routers.") && label.ends_with(".rule"));
+            rules.map(move |(label, rule)| Self { service, label, rule })
+        })
+    }
+
+    /// The router with the highest priority among those whose rule matches. `None` also where a rule before it cannot be decided.
+    pub fn taking(url: &Url, services: &'a [Service]) -> Option<Self> {
+        let possible = Self::all(services).filter(|router| router.matches(url) != Some(false));
+        let priority = |router: &Self| router.option("priority").and_then(|set| set.parse().ok()).unwrap_or(router.rule.len());
+        let first = possible.max_by_key(|router| (router.has_tls() == url.tls, priority(router)))?;
+        first.matches(url).map(|_| first)
+    }
+
+    /// The label for one of its options.
+    pub fn label_of(&self, option: &str) -> String {
+        format!("{}{option}", self.label.trim_end_matches("rule"))
+    }
+
+    fn option(&self, option: &str) -> Option<&'a str> {
+        self.service.labels.get(&self.label_of(option)).map(String::as_str)
+    }
+
+    /// Whether its own labels turn TLS on.
+    pub fn has_tls(&self) -> bool {
+        let below = self.label_of("tls.");
+        self.option("tls").is_some_and(|set| set.eq_ignore_ascii_case("true")) || self.service.labels.keys().any(|label| label.starts_with(&below))
+    }
+
+    /// Whether its rule matches a GET; `None` where it is invalid or asks for more than the URL.
+    pub fn matches(&self, url: &Url) -> Option<bool> {
+        let mut reader = Reader { rest: Some(self.rule).filter(|rule| rule.len() <= LONGEST_RULE)?, url };
+        let truth = reader.any().filter(|_| reader.rest.trim().is_empty())?;
+        (truth != Truth::Unknown).then_some(truth == Truth::Yes)
+    }
+}
+
+/// In this order `&&` is the minimum and `||` the maximum.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Truth {
+    No,
+    Unknown,
+    Yes,
+}
+
+/// Each method returns `None` for wrong syntax.
+struct Reader<'a> {
+    rest: &'a str,
+    url: &'a Url,
+}
+
+impl<'a> Reader<'a> {
+    fn take(&mut self, token: &str) -> bool {
+        self.rest.trim_start().strip_prefix(token).inspect(|rest| self.rest = rest).is_some()
+    }
+
+    fn until(&mut self, end: &str) -> Option<&'a str> {
+        let (before, rest) = self.rest.split_once(end)?;
+        self.rest = rest;
+        Some(before)
+    }
+
+    fn any(&mut self) -> Option<Truth> {
+        let mut truth = self.one()?;
+        while self.take("&&") {
+            truth = truth.min(self.one()?);
+        }
+        Some(if self.take("||") { truth.max(self.any()?) } else { truth })
+    }
+
+    fn one(&mut self) -> Option<Truth> {
+        if self.take("!") {
+            return Some(match self.one()? {
+                Truth::No => Truth::Yes,
+                Truth::Unknown => Truth::Unknown,
+                Truth::Yes => Truth::No,
+            });
+        }
+        if self.take("(") {
+            return self.any().filter(|_| self.take(")"));
+        }
+        let (matcher, mut truth) = (self.until("(")?.trim(), Truth::No);
+        while !self.take(")") {
+            let quote = ["`", "\""].into_iter().find(|quote| self.take(quote))?;
+            let value = self.until(quote)?;
+            truth = truth.max(self.matcher(matcher, value));
+            self.take(",");
+        }
+        Some(truth)
+    }
+
+    fn matcher(&self, name: &str, value: &str) -> Truth {
+        let path = self.url.path_alone();
+        let is_match = match name {
+            // A placeholder of version 2, or a word that a bundle withholds.
+            _ if value.contains('{') || value.contains("***") => return Truth::Unknown,
+            "Host" => self.url.is_for(value),
+            "Path" => path == value,
+            "PathPrefix" => path.starts_with(value),
+            "Method" => value.eq_ignore_ascii_case("GET"),
+            _ => return Truth::Unknown,
+        };
+        if is_match { Truth::Yes } else { Truth::No }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rule_is_decided_only_where_the_url_decides_it() {
+        let (service, url) = (Service::default(), "http://a.example/api/x?y".parse().unwrap());
+        for (rule, wanted) in [
+            ("Host(`a.example`) && !PathPrefix(`/api`)", Some(false)),
+            ("Host(`b`) && Path(`/`) || (Host(`b`, `*.example`) && Path(\"/api/x\"))", Some(true)),
+            ("HostRegexp(`.+`) && PathPrefix(`/api`)", None),
+            ("Header(`a`, `b`) && Host(`b`)", Some(false)),
+            ("Host('a.example')", None),
+            ("Host(`a.example`", None),
+        ] {
+            assert_eq!(Router { service: &service, label: "", rule }.matches(&url), wanted, "{rule}");
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! What is collected about a service only when the user asks about it, or when an update has just replaced its configs.
+
+use crate::Timestamp;
+use crate::connection::Line;
+use serde::{Deserialize, Serialize};
+
+/// The details of one service.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Detail {
+    /// Its name.
+    pub service: String,
+    /// The end of its log, the oldest line first; `None` where it was not read.
+    pub output: Option<Vec<Folded>>,
+    /// Its configs and its mounted files of settings.
+    pub files: Vec<File>,
+    /// The folders outside any mount in which its tasks on this node have created files.
+    pub unmounted: Vec<Unmounted>,
+    /// The files of its image that are newer than the different ones in the volume above them.
+    pub covered: Vec<String>,
+}
+
+/// Lines of a log that differ only in their numbers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Folded {
+    /// When the last one was written.
+    pub at: Option<Timestamp>,
+    /// How many there are.
+    pub count: usize,
+    /// The last one.
+    pub line: String,
+}
+
+/// Folds lines that are in the order of their time. Requests with different statuses stay apart.
+pub fn folded<'a>(lines: impl Iterator<Item = Line<'a>>) -> Vec<Folded> {
+    let mut shapes = Vec::<(_, Folded)>::new();
+    for line in lines.filter(|line| line.text.contains(char::is_alphanumeric)) {
+        let kept = line.kept();
+        let shape = (kept.replace(|char: char| char.is_ascii_digit(), ""), crate::connection::access::status(line.text));
+        let before = shapes.iter().position(|(other, _)| *other == shape).map_or(0, |at| shapes.remove(at).1.count);
+        shapes.push((shape, Folded { at: line.at, count: before + 1, line: kept }));
+    }
+    shapes.into_iter().map(|(_, folded)| folded).collect()
+}
+
+/// A file of settings, without the words that may be secrets.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct File {
+    /// Its path in the container.
+    pub path: String,
+    /// Its text; empty unless the user asks about the service.
+    pub text: String,
+    /// The lines that the last update took out.
+    pub removed: Vec<String>,
+    /// The lines that it put in.
+    pub added: Vec<String>,
+}
+
+/// Files in the writable layer of a container.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Unmounted {
+    /// Their folder.
+    pub folder: String,
+    /// How many there are.
+    pub files: usize,
+    /// The container that has them.
+    pub container: String,
+    /// Whether that container has ended, and its successor lacks them.
+    pub is_lost: bool,
+}
