@@ -5,6 +5,7 @@
 
 pub mod cli;
 pub mod commands;
+mod mcp;
 pub mod pager;
 pub mod preflight;
 pub mod report;

@@ -2,10 +2,11 @@
 
 use crate::cli::{self, Preflight};
 use checks::what_if::Change;
+use diagnosis::Examination;
 use diagnosis::judge::{Diagnosis, Member, judge};
 use diagnosis::policy::Policy;
 use examine::request::Asked;
-use examine::{live, members, together};
+use examine::{live, members};
 use facts::{NodeId, Snapshot};
 use model::{Check, Finding, Severity, View};
 use terminal::error::ExpectedError;
@@ -31,24 +32,29 @@ pub fn predict(
     members: Vec<Member>,
     policy: &Policy,
 ) -> Result<Diagnosis, ExpectedError> {
-    let manifest = members.first().map(|member| member.manifest.clone());
     // A finding that a gate ignores still keeps an engine from starting.
-    let (manifest, (snapshot, now)) = manifest
-        .zip(together(members, &Policy::default()))
-        .ok_or_else(|| ExpectedError::usage("the bundle contains no node"))?;
+    predict_from(asked, &Examination::of(members)?, policy)
+}
+
+pub(crate) fn predict_from(
+    asked: &cli::Change,
+    seen: &Examination,
+    policy: &Policy,
+) -> Result<Diagnosis, ExpectedError> {
+    let Examination { snapshot, diagnosis: now, manifest, .. } = seen;
     let change = match (&asked.drain, &asked.reboot, asked.upgrade.as_deref().unwrap_or_default()) {
-        (Some(node), ..) => Change::Drain(node_id(node, &snapshot)?),
-        (_, Some(node), _) => Change::Reboot(node_id(node, &snapshot)?),
+        (Some(node), ..) => Change::Drain(node_id(node, snapshot)?),
+        (_, Some(node), _) => Change::Reboot(node_id(node, snapshot)?),
         (.., version) => Change::upgrade(version).ok_or_else(|| {
             ExpectedError::usage(format!("{version:?} is not an engine version, such as 29.1.3"))
         })?,
     };
     let found: Vec<Finding> = now.all_findings().cloned().collect();
     let predictions = change.predictions(&found);
-    let mut diagnosis = judge(predictions.iter().map(|it| it as &dyn Check), &snapshot, &manifest, policy);
-    diagnosis.header = now.header;
+    let mut diagnosis = judge(predictions.iter().map(|it| it as &dyn Check), snapshot, manifest, policy);
+    diagnosis.header = now.header.clone();
     if diagnosis.all_findings().all(|finding| finding.severity < Severity::Error) {
-        diagnosis.next = change.steps(&View::of(&snapshot));
+        diagnosis.next = change.steps(&View::of(snapshot));
     }
     Ok(diagnosis)
 }

@@ -1,47 +1,31 @@
 //! `why`: collects the facts that a question needs.
 
-use diagnosis::policy::Policy;
 use diagnosis::why::Question;
-use examine::{Asked, fleet};
 use facts::connection::Connection;
-use options::Why;
+use options::{Scope, Why};
 use terminal::error::ExpectedError;
 
 pub use diagnosis::why::{Explanation, explain};
 
 /// Examines what the options name, and answers.
-pub(crate) async fn why(why: &Why) -> Result<Explanation, ExpectedError> {
-    let question = Question::of(&why.subject, why.target.as_deref()).map_err(ExpectedError::usage)?;
-    let mut source = why.source.clone();
+pub(crate) async fn why(why: &Why, subject: &str) -> Result<Explanation, ExpectedError> {
+    let question = Question::of(subject, why.target.as_deref()).map_err(ExpectedError::usage)?;
+    let mut scope = asking(&why.scope, question);
+    scope.source.request.take_if(|_| why.no_request);
+    let seen = examine::examination(&scope, why.save.as_deref()).await?;
+    explain(subject, why.target.as_deref(), &seen.snapshot, &seen.diagnosis)
+}
+
+/// The scope with the probe, the request or the details that a question needs.
+pub(crate) fn asking(scope: &Scope, question: Question) -> Scope {
+    let mut scope = scope.clone();
     match question {
         Question::Connection { client, host, port } => {
-            source.connections.push(Connection { client, host, port })
+            scope.source.connections.push(Connection { client, host, port })
         }
-        Question::Url(url) => source.request = (!why.no_request).then_some(url),
-        Question::Name(name) => source.focus = Some(name),
+        Question::Url(url) => scope.source.request = Some(url),
+        Question::Name(name) => scope.source.focus = Some(name.trim_start_matches("service/").to_owned()),
         Question::Port(_) => {}
     }
-    if why.fleet.all_nodes && source.request.is_some() {
-        let session = collect::Session::new(examine::request::options(&source, Asked::default())?);
-        source.request_at = collect::entrance(&session).await;
-    }
-    // A finding that a gate ignores is still the answer.
-    let policy = Policy::default();
-    let (snapshot, diagnosis) = if !why.bundle.is_empty() {
-        examine::offline(&why.bundle, &policy)?
-    } else if why.fleet.all_nodes {
-        let gathered = fleet::gather(
-            &source,
-            &why.fleet,
-            Asked::default(),
-            fleet::Wanted { save: why.save.as_deref(), ..fleet::Wanted::default() },
-        )
-        .await?;
-        examine::all_nodes(gathered, &policy)?
-    } else {
-        let member = examine::live(&source, why.save.as_deref(), &policy, Asked::default()).await?;
-        let diagnosis = diagnosis::judged(&member.snapshot, &member.manifest, &policy);
-        (member.snapshot, diagnosis)
-    };
-    explain(&why.subject, why.target.as_deref(), &snapshot, &diagnosis)
+    scope
 }

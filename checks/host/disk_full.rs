@@ -70,17 +70,23 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         finding.with(Evidence::log(log, line));
     }
     // Pruning frees nothing outside the data root or in a volume.
-    finding.remedy(if let Some(bulk) = bulk.filter(|bulk| !bulk.is_inside || bulk.path.contains("/volumes/")) {
-        // The journal of a database is a .log too, so the folder has to say the same.
-        match bulk.is_file && !bulk.is_inside && bulk.path.ends_with(".log") && bulk.path.contains("/log/") {
-            true => remedy!("host/empty-other-log", host, path = bulk.path),
-            false => remedy!("host/shrink-bulk", host, path = bulk.path),
-        }
-    } else if logs.is_empty() {
-        with_room(remedy(host, &disk.path, disk.read_only), host, disk)
-    } else {
-        limit_logs(host, disk, &logs)
-    });
+    finding.remedy(
+        if let Some(bulk) = bulk.filter(|bulk| !bulk.is_inside || bulk.path.contains("/volumes/")) {
+            // The journal of a database is a .log too, so the folder has to say the same.
+            match bulk.is_file
+                && !bulk.is_inside
+                && bulk.path.ends_with(".log")
+                && bulk.path.contains("/log/")
+            {
+                true => remedy!("host/empty-other-log", host, path = bulk.path),
+                false => remedy!("host/shrink-bulk", host, path = bulk.path),
+            }
+        } else if logs.is_empty() {
+            with_room(remedy(host, &disk.path, disk.read_only), host, disk)
+        } else {
+            limit_logs(host, disk, &logs)
+        },
+    );
     Ok(())
 }
 

@@ -88,3 +88,5 @@ pub const CHECKS: &[&BuiltIn] = &[
     &unsupported_environment::CHECK,
     &vxlan_missing::CHECK,
 ];
+
+pub use firewall::telling::telling_rules;

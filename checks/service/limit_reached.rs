@@ -30,12 +30,20 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let mut reported = BTreeSet::new();
     for usage in all.iter() {
         let name = &usage.service;
-        for gauge in usage.gauges.iter().filter(|gauge| gauge.is_reached() || gauge.resource == Resource::Memory && gauge.was_reached()) {
+        for gauge in usage
+            .gauges
+            .iter()
+            .filter(|gauge| gauge.is_reached() || gauge.resource == Resource::Memory && gauge.was_reached())
+        {
             let summary = format!("{name} {}", state(gauge));
             if !reported.insert(summary.clone()) {
                 continue;
             }
-            let finding = out.report(Subject::Service(name.clone()), summary, Evidence::value(all, describe_gauge(gauge)));
+            let finding = out.report(
+                Subject::Service(name.clone()),
+                summary,
+                Evidence::value(all, describe_gauge(gauge)),
+            );
             finding.on_nodes([host.name.clone()]).remedy(raise(name, gauge));
             if matches!(gauge.resource, Resource::Cpu | Resource::Memory) {
                 finding.severity(Severity::Info).role = Role::NONE;

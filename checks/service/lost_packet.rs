@@ -21,9 +21,16 @@ pub fn locate(finding: &mut Finding, trace: &Trace<'_, '_>, view: &View<'_>) {
     if !matches!(trace.fault, Some(Fault::Unanswered(_) | Fault::Vip | Fault::Outside(Some(_)))) {
         return;
     }
-    let is_of_other = |loss: &Loss| matches!(&loss.origin, Namespace::Task { service, .. } if service != trace.caller.name);
-    let own = losses(view).filter(|(_, loss)| !is_of_other(loss) && trace.connects().any(|connect| connect.addr == loss.target.ip()));
-    let Some((lead, host, loss)) = own.map(|(host, loss)| (lead(host, loss, view), host, loss)).max_by_key(|(lead, ..)| lead.is_reason) else { return };
+    let is_of_other =
+        |loss: &Loss| matches!(&loss.origin, Namespace::Task { service, .. } if service != trace.caller.name);
+    let own = losses(view).filter(|(_, loss)| {
+        !is_of_other(loss) && trace.connects().any(|connect| connect.addr == loss.target.ip())
+    });
+    let Some((lead, host, loss)) =
+        own.map(|(host, loss)| (lead(host, loss, view), host, loss)).max_by_key(|(lead, ..)| lead.is_reason)
+    else {
+        return;
+    };
     finding.with_all(evidence(host, loss)).summary += &lead.clause;
     if lead.is_reason {
         finding.remedy(lead.remedy);
@@ -32,12 +39,17 @@ pub fn locate(finding: &mut Finding, trace: &Trace<'_, '_>, view: &View<'_>) {
 
 /// The interfaces that it passed.
 pub fn evidence(host: &Host, loss: &Loss) -> Option<Evidence> {
+    Some(Evidence::value(host.losses.get().ok()?, way(host, loss)?))
+}
+
+/// The same as text.
+pub fn way(host: &Host, loss: &Loss) -> Option<String> {
     let stations = loss.sightings.chunk_by(|one, next| one.namespace == next.namespace).map(|same| {
         let interfaces: Vec<&str> = same.iter().map(|seen| seen.interface.as_str()).collect();
         format!("{} ({})", name(&same[0].namespace, host), interfaces.join(", "))
     });
     let way = stations.reduce(|way, next| format!("{way} > {next}"))?;
-    Some(Evidence::value(host.losses.get().ok()?, format!("a SYN to {} passed {way}", loss.target)))
+    Some(format!("a SYN to {} passed {way}", loss.target))
 }
 
 fn name(namespace: &Namespace, host: &Host) -> String {
@@ -63,14 +75,28 @@ pub fn lead(host: &Host, loss: &Loss, view: &View<'_>) -> Lead {
     }
     let clause = match (&loss.obstacle, loss.sightings.last()) {
         (Some(Obstacle::NoRoute(to)), _) => format!("{place} has no route to {to}"),
-        (Some(Obstacle::Detour(interface)), _) => format!("{place} routes the replies through {interface}, where the requests do not arrive"),
+        (Some(Obstacle::Detour(interface)), _) => {
+            format!("{place} routes the replies through {interface}, where the requests do not arrive")
+        }
         (_, None) => format!("no packet leaves {place}"),
         (_, Some(last)) if last.leaves => {
-            format!("packets leave {place} through {} for {}, and none comes back", last.interface, view.name_of(last.tunnel.unwrap_or(last.to)))
+            format!(
+                "packets leave {place} through {} for {}, and none comes back",
+                last.interface,
+                view.name_of(last.tunnel.unwrap_or(last.to))
+            )
         }
-        (_, Some(last)) => format!("{} arrive in {place} at {}, and end there", if last.is_reply { "replies" } else { "packets" }, last.interface),
+        (_, Some(last)) => format!(
+            "{} arrive in {place} at {}, and end there",
+            if last.is_reply { "replies" } else { "packets" },
+            last.interface
+        ),
     };
-    Lead { clause: format!("; {clause}"), remedy: remedy!("paths/examine-namespace", host, place, shell_enter = enter), is_reason: false }
+    Lead {
+        clause: format!("; {clause}"),
+        remedy: remedy!("paths/examine-namespace", host, place, shell_enter = enter),
+        is_reason: false,
+    }
 }
 
 /// An obstacle that one command removes.
@@ -78,7 +104,10 @@ fn removable(loss: &Loss) -> Option<(String, String)> {
     match &loss.obstacle {
         Some(Obstacle::Rule(rule)) => {
             let (priority, kind) = (rule.priority, rule.kind.as_str());
-            Some((format!("the policy rule {priority} ({kind})"), format!("ip rule del pref {priority} {kind}")))
+            Some((
+                format!("the policy rule {priority} ({kind})"),
+                format!("ip rule del pref {priority} {kind}"),
+            ))
         }
         Some(Obstacle::Route(route)) => {
             let route = format!("{} {}/{}", route.kind.as_str(), route.network, route.prefix);
@@ -92,12 +121,22 @@ fn removable(loss: &Loss) -> Option<(String, String)> {
 fn in_task(rules: &Ruleset, loss: &Loss) -> Option<(String, String)> {
     let last = loss.sightings.last().filter(|last| !last.leaves && !last.is_reply)?;
     let (link, port) = (Some(Link { name: last.interface.clone(), index: 0 }), Some(loss.target.port()));
-    let arriving = Packet { link: link.clone(), ..Packet::first(Direction::In, Protocol::Tcp, last.from, last.to, port) };
-    let reply = Packet { link, flow: Flow::Answer, source_port: port, ..Packet::first(Direction::Out, Protocol::Tcp, last.to, last.from, None) };
+    let arriving = Packet {
+        link: link.clone(),
+        ..Packet::first(Direction::In, Protocol::Tcp, last.from, last.to, port)
+    };
+    let reply = Packet {
+        link,
+        flow: Flow::Answer,
+        source_port: port,
+        ..Packet::first(Direction::Out, Protocol::Tcp, last.to, last.from, None)
+    };
     [arriving, reply].iter().find_map(|packet| match evaluate(rules, packet) {
         // The engine redirects the ports of the routing mesh to those of the task.
         Outcome::Redirected { how: "redirect", .. } => None,
-        Outcome::Blocked { location, .. } | Outcome::Redirected { location, .. } => Some((render(&location), removal(&location, rules))),
+        Outcome::Blocked { location, .. } | Outcome::Redirected { location, .. } => {
+            Some((render(&location), removal(&location, rules)))
+        }
         _ => None,
     })
 }
@@ -107,15 +146,27 @@ pub fn diverted(host: &Host, published: SocketAddr) -> Option<Lead> {
     let rules = &host.firewall.get().ok()?.value;
     let uplink = host.interfaces.items().iter().find(|interface| interface.holds(published.ip()))?;
     let link = Some(Link { name: uplink.name.clone(), index: uplink.index });
-    let packet = Packet { link, ..Packet::first(Direction::In, Protocol::Tcp, OUTSIDE, published.ip(), Some(published.port())) };
-    let Outcome::Redirected { location: first, .. } = evaluate_before_routing(rules, &packet) else { return None };
+    let packet = Packet {
+        link,
+        ..Packet::first(Direction::In, Protocol::Tcp, OUTSIDE, published.ip(), Some(published.port()))
+    };
+    let Outcome::Redirected { location: first, .. } = evaluate_before_routing(rules, &packet) else {
+        return None;
+    };
     let mut without = rules.clone();
     let table = without.tables.iter_mut().find(|table| *table == first.table)?;
     table.chains.iter_mut().find(|chain| chain.name == first.chain.name)?.rules.remove(first.rule?.0 - 1);
-    let Outcome::Redirected { location: second, .. } = evaluate_before_routing(&without, &packet) else { return None };
+    let Outcome::Redirected { location: second, .. } = evaluate_before_routing(&without, &packet) else {
+        return None;
+    };
     let is_of_engine = second.chain.name.starts_with("DOCKER") || second.table.name.starts_with("docker");
     is_of_engine.then(|| Lead {
-        clause: format!("; on {} a NAT rule takes port {} before Docker's own: {}", host.name, published.port(), render(&first)),
+        clause: format!(
+            "; on {} a NAT rule takes port {} before Docker's own: {}",
+            host.name,
+            published.port(),
+            render(&first)
+        ),
         remedy: remedy!("paths/remove-obstacle", host, place = host.name).running([removal(&first, rules)]),
         is_reason: true,
     })

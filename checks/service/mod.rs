@@ -1,9 +1,5 @@
 //! Why services do not run as configured: no node, no image, no container, a crashing program, a closed port.
 
-mod limit_reached;
-pub mod lost_packet;
-mod requests_failing;
-pub mod serving;
 mod change_refused;
 mod container_not_started;
 mod container_paused;
@@ -17,13 +13,18 @@ mod exit;
 mod health_check_failing;
 mod heap_exceeds_limit;
 mod image_unavailable;
+mod limit_reached;
 mod log_driver_failing;
+pub mod lost_packet;
+mod nifi_interfaces;
 mod not_listening;
 mod not_restarted;
 mod port_holder;
 mod port_shadows_program;
 mod reasons;
 mod replicas_missing;
+mod requests_failing;
+pub mod serving;
 mod setting_wrong;
 mod start_error;
 mod target_port_closed;

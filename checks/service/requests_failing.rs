@@ -38,25 +38,44 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let callers = callers(view, |node, gap| out.inconclusive(Subject::Node(node.clone()), gap));
     let mut reported = BTreeSet::new();
     for logger in callers.iter().filter(|caller| !caller.is_plain()) {
-        for requests in logger.read.iter().flat_map(|(client, _)| &client.requests).filter(|requests| are_bad(requests, view)) {
+        for requests in logger
+            .read
+            .iter()
+            .flat_map(|(client, _)| &client.requests)
+            .filter(|requests| are_bad(requests, view))
+        {
             let has_failed = requests.status >= 500;
             let symptom = if has_failed && requests.status != 504 { Symptom::Error } else { Symptom::Delay };
             let first = backend(logger, requests, &callers, view);
-            let chain = first.map_or_else(|| vec![logger], |first| chain(first, symptom, &callers, &|_| false, view));
+            let chain =
+                first.map_or_else(|| vec![logger], |first| chain(first, symptom, &callers, &|_| false, view));
             let Some(last) = chain.last() else { continue };
             let mut involved = servers(last, view);
             involved.extend(last.service.map(|service| Server::of(service, &[], view)));
-            if involved.iter().any(|server| is_starting(server, requests, view)) || !reported.insert(last.name) {
+            if involved.iter().any(|server| is_starting(server, requests, view))
+                || !reported.insert(last.name)
+            {
                 continue;
             }
             let Requests { route, total, failed, slow, status, .. } = requests;
             let outcome = if has_failed { format!("fail with {status}") } else { "are slow".to_owned() };
             let summary = format!("requests for {route} {outcome} at {}", last.name);
-            let shown = format!("the access log of {}: of the last {total} requests for {route}, {failed} failed and {slow} were slow", logger.name);
+            let shown = format!(
+                "the access log of {}: of the last {total} requests for {route}, {failed} failed and {slow} were slow",
+                logger.name
+            );
             let finding = out.report(Subject::Service(last.name.to_owned()), summary, logger.evidence(shown));
-            let names = chain.iter().map(|caller| caller.name).chain([logger.name]).chain(involved.iter().map(|server| server.name));
-            finding.also_affects_all(names.map(|name| Subject::Service(name.to_owned()))).needs_service(last.name);
-            finding.on_nodes(involved.iter().flat_map(|server| &server.instances).filter_map(|task| task.node.clone()));
+            let names = chain
+                .iter()
+                .map(|caller| caller.name)
+                .chain([logger.name])
+                .chain(involved.iter().map(|server| server.name));
+            finding
+                .also_affects_all(names.map(|name| Subject::Service(name.to_owned())))
+                .needs_service(last.name);
+            finding.on_nodes(
+                involved.iter().flat_map(|server| &server.instances).filter_map(|task| task.node.clone()),
+            );
             let lead = lead(last, symptom, view);
             if !has_failed {
                 // Long polling and downloads look the same.
@@ -76,24 +95,45 @@ fn are_bad(requests: &Requests, view: &View<'_>) -> bool {
 
 /// The service that got these requests: the one in the log, else one that logs the same route, else the only one behind a proxy.
 /// `None` for a proxy with several sites, of which another one may be logging errors.
-fn backend<'a, 'c>(logger: &'c Caller<'a>, requests: &Requests, callers: &'c [Caller<'a>], view: &View<'a>) -> Option<&'c Caller<'a>> {
+fn backend<'a, 'c>(
+    logger: &'c Caller<'a>,
+    requests: &Requests,
+    callers: &'c [Caller<'a>],
+    view: &View<'a>,
+) -> Option<&'c Caller<'a>> {
     use facts::connection::Origin;
     let caller = |server: Server<'_>| callers.iter().find(|caller| caller.name == server.name);
-    if !logger.dependencies.iter().any(|known| matches!(known.origin, Origin::Label | Origin::File { proxy: Some(_), .. })) {
+    if !logger
+        .dependencies
+        .iter()
+        .any(|known| matches!(known.origin, Origin::Label | Origin::File { proxy: Some(_), .. }))
+    {
         return Some(logger);
     }
     let behind: Vec<_> = servers(logger, view).into_iter().filter_map(caller).collect();
     let logs_it = |server: &&Caller<'_>| {
         server.read.is_some_and(|(client, _)| {
-            client.requests.iter().any(|own| own.route == requests.route) || requests.route.len() > 1 && client.repeated.iter().any(|error| error.contains(&requests.route))
+            client.requests.iter().any(|own| own.route == requests.route)
+                || requests.route.len() > 1
+                    && client.repeated.iter().any(|error| error.contains(&requests.route))
         })
     };
     let logged = requests.upstream.and_then(|addr| caller(Server::behind(&addr.to_string(), logger, view)?));
-    logged.or_else(|| behind.iter().copied().find(|server| logs_it(server) || behind.len() == 1 && requests.status == 500))
+    logged.or_else(|| {
+        behind.iter().copied().find(|server| logs_it(server) || behind.len() == 1 && requests.status == 500)
+    })
 }
 
 /// Whether a deployment accounts for the failures.
 fn is_starting(server: &Server<'_>, requests: &Requests, view: &View<'_>) -> bool {
-    let is_updating = server.service.and_then(|service| service.update.as_ref()).is_some_and(|update| update.state == "updating");
-    is_updating || server.instances.iter().filter_map(|task| task.age).any(|age| age - seconds_since(requests.at, view) < STARTING)
+    let is_updating = server
+        .service
+        .and_then(|service| service.update.as_ref())
+        .is_some_and(|update| update.state == "updating");
+    is_updating
+        || server
+            .instances
+            .iter()
+            .filter_map(|task| task.age)
+            .any(|age| age - seconds_since(requests.at, view) < STARTING)
 }

@@ -7,8 +7,7 @@ use model::paths::listening::{Deaf, deaf, listen_everywhere, owner, shown, socke
 use model::port_option::{in_mesh, ports_of};
 use model::tasks::task_slots::seconds_since;
 use model::{
-    Confidence, Evidence, Findings, Instruction, Judged, Remedy, ServiceChange, Severity, Step, Subject,
-    Target, View,
+    Confidence, Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, Target, View,
 };
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -25,7 +24,7 @@ check! {
     /// ## How to fix it
     /// Publish the port on which the program listens, or let the program listen on the published one on all its
     /// addresses (0.0.0.0). A program that advertises the address it binds, as NiFi does with `nifi.web.http.host`, must
-    /// be given its interfaces instead (`nifi.web.http.network.interface.*`), or be published with `mode: host`.
+    /// be given its interfaces instead (`nifi.web.http.network.interface.*`).
     ///
     /// ## When it is wrong
     /// While a program starts that opens its other ports first. A task that listens on no port at all is taken to be
@@ -34,7 +33,7 @@ check! {
     /// Source: libnetwork `service_linux.go`; apache/nifi, `nifi.web.http.host`.
     "service/target-port-closed": Error, "a published port leads to a port on which the task does not listen";
     healthy "every published port leads to a port on which the task listens";
-    needs Containers, TaskNetns, Networks, Services, Connections;
+    needs Containers, TaskNetns, Networks, Services, Connections, Apps;
     shows Published;
     for each Host: run
 }
@@ -158,13 +157,18 @@ fn judge(
         }
         Some(Deaf::Elsewhere(addrs)) => {
             let by = if port.ingress { "the mesh" } else { "the node" };
-            let mut remedy =
-                listen_everywhere(service, specification(), owner(&netns.listeners, *target), *target, view);
-            if !addrs.iter().any(IpAddr::is_loopback)
-                && let Some(Step::Manual(Instruction { text, .. })) = remedy.steps.first_mut()
-            {
-                text.push_str("; a program that advertises the address it binds, as NiFi does, must be given its interfaces by name instead");
-            }
+            let of_nifi =
+                || super::nifi_interfaces::listen_by_interface(container, netns, *target, out.meta, view);
+            let remedy =
+                (!addrs.iter().any(IpAddr::is_loopback)).then(of_nifi).flatten().unwrap_or_else(|| {
+                    listen_everywhere(
+                        service,
+                        specification(),
+                        owner(&netns.listeners, *target),
+                        *target,
+                        view,
+                    )
+                });
             (
                 format!("listens on it only at {}, and {by} delivers to {addr}", list(&addrs)),
                 Confidence::High,

@@ -1,10 +1,10 @@
-use facts::host::{Listener, Owner};
 use super::traefik_proxy::Traefik;
 use super::traefik_references::Defined;
 use super::traefik_remedy::remedy;
 use super::traefik_tasks::{closed_port, on_worker};
 use catalogue::quote::quote_word;
 use facts::Seen;
+use facts::host::{Listener, Owner};
 use facts::service::Service;
 use model::apps::traefik::{Flaw, Proxy, WrongOption, flaw, flaw_without_swarm, network_flaw, proxy_flaw};
 use model::networks::network_names::{names_are_known, network_name};
@@ -79,9 +79,11 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let found = if proxies.is_empty() {
             flaw_without_swarm(labels, on_containers)
         } else {
-            flaw(labels.clone(), on_containers.filter(|_| !by_containers)).or_else(|| proxy_flaw(labels.clone(), &proxies)).or_else(
-                || named.as_ref().ok().and_then(|()| network_flaw(labels, &networks_of(service), &proxies)),
-            )
+            flaw(labels.clone(), on_containers.filter(|_| !by_containers))
+                .or_else(|| proxy_flaw(labels.clone(), &proxies))
+                .or_else(|| {
+                    named.as_ref().ok().and_then(|()| network_flaw(labels, &networks_of(service), &proxies))
+                })
         };
         let Some(found) = found else {
             if !proxies.is_empty() && !defined.as_ref().is_some_and(|it| it.report(service, services, out)) {
@@ -109,17 +111,33 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// Reports a Traefik that runs on a node itself, from where no route leads into an overlay.
 fn on_host(services: &Seen<Vec<Service>>, view: &View<'_>, out: &mut Findings<'_>) {
-    let is_traefik = |socket: &Listener| matches!(&socket.owner, Owner::Process { name, .. } if name == "traefik");
-    let Some(host) = view.snapshot.hosts.iter().find(|host| host.listeners.items().iter().any(is_traefik)) else { return };
+    let is_traefik =
+        |socket: &Listener| matches!(&socket.owner, Owner::Process { name, .. } if name == "traefik");
+    let Some(host) = view.snapshot.hosts.iter().find(|host| host.listeners.items().iter().any(is_traefik))
+    else {
+        return;
+    };
     // A file of Traefik may lead to a published port.
-    for service in services.iter().filter(|service| service.traefik_port().is_some() && service.ports.is_empty() && service.replicas != Some(0)) {
-        let Some(network) = service.networks.first().map(|id| network_name(id, view)).filter(|name| name != "host") else { continue };
+    for service in services.iter().filter(|service| {
+        service.traefik_port().is_some() && service.ports.is_empty() && service.replicas != Some(0)
+    }) {
+        let Some(network) =
+            service.networks.first().map(|id| network_name(id, view)).filter(|name| name != "host")
+        else {
+            continue;
+        };
         let (name, node) = (&service.name, &host.name);
-        let summary = format!("Traefik cannot reach {name} because it runs on {node} itself, outside the network {network}");
-        out.report(service, summary, Evidence::value(services, format!("{name}: labels {}", shown_labels(service))))
-            .also_affects(host)
-            .confidence(Confidence::Medium)
-            .remedy(remedy!("service/run-traefik-as-service", host, network));
+        let summary = format!(
+            "Traefik cannot reach {name} because it runs on {node} itself, outside the network {network}"
+        );
+        out.report(
+            service,
+            summary,
+            Evidence::value(services, format!("{name}: labels {}", shown_labels(service))),
+        )
+        .also_affects(host)
+        .confidence(Confidence::Medium)
+        .remedy(remedy!("service/run-traefik-as-service", host, network));
     }
 }
 

@@ -77,7 +77,8 @@ fn free_space(path: &Path, shown: String, shared: bool) -> Result<Option<Disk>, 
     let mount = Mount::of(&mountinfo, &real);
     let read_only = stat.flags().contains(FsFlags::ST_RDONLY);
     let (size, free) = (stat.blocks() * stat.fragment_size(), stat.blocks_available() * stat.fragment_size());
-    let is_almost_full = !read_only && path == Path::new(&shown) && (free < size / 50 || free < size / 4 && free < 64 << 20);
+    let is_almost_full =
+        !read_only && path == Path::new(&shown) && (free < size / 50 || free < size / 4 && free < 64 << 20);
     Ok(Some(Disk {
         largest: if is_almost_full { super::bulk::largest(&real, &mountinfo, size / 10) } else { Vec::new() },
         path: shown,

@@ -4,15 +4,13 @@
 //! [`Session::fact`], so there is no order to keep and nothing waits for what it does not need.
 //! A failure is an artifact too: a gap with its reason.
 
-mod details;
-mod trace;
-mod usage;
-mod bulk;
 mod apps;
 mod bpf;
+mod bulk;
 mod clock;
 mod clocks;
 mod connections;
+mod details;
 mod disk;
 mod endpoint;
 mod engine_api;
@@ -42,6 +40,8 @@ mod sockets;
 mod stack;
 mod swarm_config;
 mod tls;
+mod trace;
+mod usage;
 
 use facts::artifact::{self, Id};
 use facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest};

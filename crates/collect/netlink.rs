@@ -12,7 +12,10 @@ use netlink_packet_core::{
     NetlinkPayload, NetlinkSerializable, NlasIterator,
 };
 use netlink_packet_route::address::{AddressAttribute, AddressMessage};
-use netlink_packet_route::link::{BridgePortState, InfoBridgePort, InfoPortData, LinkAttribute, LinkExtentMask, LinkFlags, LinkInfo, LinkMessage};
+use netlink_packet_route::link::{
+    BridgePortState, InfoBridgePort, InfoPortData, LinkAttribute, LinkExtentMask, LinkFlags, LinkInfo,
+    LinkMessage,
+};
 use netlink_packet_route::route::{
     RouteAddress, RouteAttribute, RouteHeader, RouteMessage, RouteType, RouteVia,
 };
@@ -366,7 +369,11 @@ pub(super) fn ask(question: RouteNetlinkMessage) -> io::Result<Vec<RouteNetlinkM
     exchange(NETLINK_ROUTE, question, NLM_F_ACK)
 }
 
-fn exchange<T: NetlinkDeserializable>(protocol: isize, question: impl NetlinkSerializable, flags: u16) -> io::Result<Vec<T>> {
+fn exchange<T: NetlinkDeserializable>(
+    protocol: isize,
+    question: impl NetlinkSerializable,
+    flags: u16,
+) -> io::Result<Vec<T>> {
     let mut message = NetlinkMessage::new(NetlinkHeader::default(), NetlinkPayload::InnerMessage(question));
     message.header.flags = NLM_F_REQUEST | flags;
     message.finalize();
@@ -406,7 +413,9 @@ fn answer<T: NetlinkDeserializable>(socket: &Socket, room: &mut usize) -> io::Re
             match message.payload {
                 NetlinkPayload::InnerMessage(inner) => answer.push(inner),
                 NetlinkPayload::Done(_) => return Ok(whole.then_some(answer)),
-                NetlinkPayload::Error(acknowledged) if acknowledged.code.is_none() => return Ok(Some(answer)),
+                NetlinkPayload::Error(acknowledged) if acknowledged.code.is_none() => {
+                    return Ok(Some(answer));
+                }
                 NetlinkPayload::Error(error) => return Err(error.to_io()),
                 NetlinkPayload::Overrun(_) => whole = false,
                 _ => {}

@@ -6,11 +6,15 @@ extern crate model;
 mod bundles;
 pub mod demo;
 pub mod diff;
+mod examination;
 pub mod explain;
 pub mod judge;
 pub mod matrix;
 pub mod policy;
+pub mod show;
 pub mod timeline;
 pub mod why;
 
 pub use bundles::{diagnose, diagnose_by, judged, members, offline, together};
+
+pub use examination::Examination;

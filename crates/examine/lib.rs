@@ -1,7 +1,9 @@
 //! The pipeline: collect, parse, judge.
 
 pub mod fleet;
+mod question;
 pub mod request;
+mod urls;
 pub mod version;
 
 use crate::fleet::Login;
@@ -21,6 +23,8 @@ use terminal::error::ExpectedError;
 pub use crate::fleet::collect;
 pub use crate::request::Asked;
 pub use diagnosis::{diagnose, diagnose_by, members, offline, together};
+pub use question::examination;
+pub use urls::request_listed;
 
 /// How long the matrix captures packets, unless --listen is given.
 const MATRIX_LISTENS: Duration = Duration::from_secs(30);
@@ -37,7 +41,9 @@ pub async fn examine(
         return offline(&run.bundle, policy);
     }
     if run.fleet.all_nodes {
-        return all_nodes(gather(run).await?, policy);
+        let (snapshot, mut diagnosis) = all_nodes(gather(run).await?, policy)?;
+        Box::pin(request_listed(&run.source, &run.fleet, policy, &mut diagnosis)).await?;
+        return Ok((snapshot, diagnosis));
     }
     this_host(run, policy, asked, None).await
 }
@@ -51,8 +57,9 @@ pub async fn this_host(
 ) -> Result<(Snapshot, Diagnosis), ExpectedError> {
     let Member { snapshot, manifest } = live(&run.source, run.save.as_deref(), policy, asked).await?;
     let checks = further.into_iter().chain(policy.catalogue.checks().map(|check| check as &dyn Check));
-    let diagnosis =
+    let mut diagnosis =
         Diagnosis { timeline: Timeline::recent(&[&snapshot]), ..judge(checks, &snapshot, &manifest, policy) };
+    Box::pin(request_listed(&run.source, &run.fleet, policy, &mut diagnosis)).await?;
     Ok((snapshot, diagnosis))
 }
 
@@ -88,12 +95,14 @@ pub async fn live(
 /// Judges the nodes that were examined; those that were not are an incomplete check.
 pub fn all_nodes(gathered: fleet::Gathered, policy: &Policy) -> Result<(Snapshot, Diagnosis), ExpectedError> {
     let fleet::Gathered { members, missing, .. } = gathered;
-    let (snapshot, mut diagnosis) = together(members, policy).ok_or_else(|| {
-        let reasons: Vec<String> = missing.iter().take(NAMED).map(ToString::to_string).collect();
-        ExpectedError::usage(format!("no node could be examined: {}", reasons.join("; ")))
-    })?;
+    let (snapshot, mut diagnosis) = together(members, policy).ok_or_else(|| none_examined(&missing))?;
     fleet::report(&mut diagnosis, &missing);
     Ok((snapshot, diagnosis))
+}
+
+fn none_examined(missing: &[fleet::Missing]) -> ExpectedError {
+    let reasons: Vec<String> = missing.iter().take(NAMED).map(ToString::to_string).collect();
+    ExpectedError::usage(format!("no node could be examined: {}", reasons.join("; ")))
 }
 
 /// The paths between the nodes that the options name.

@@ -3,14 +3,12 @@
 //! This crate performs no I/O. [`Snapshot::of`] turns a [`bundle::Bundle`] of collected artifacts
 //! into a [`Snapshot`]; checks read the snapshot.
 
-pub mod detail;
-pub mod loss;
-pub mod usage;
 pub mod app;
 pub mod balancer;
 pub mod bundle;
 pub mod connection;
 pub mod container;
+pub mod detail;
 pub mod engine;
 pub mod errno;
 pub mod events;
@@ -25,6 +23,7 @@ mod json_repair;
 pub mod json_strings;
 pub mod link;
 pub mod log;
+pub mod loss;
 pub mod messages;
 pub mod network;
 mod order;
@@ -41,6 +40,7 @@ pub mod stack;
 mod states;
 pub mod swarm;
 mod text;
+pub mod usage;
 mod words;
 
 pub use fact::{FACT_KEYWORD, Fact, GAP_KEY, Gap, Need, Seen, Source, Why};

@@ -8,8 +8,20 @@ use crate::redact::edit_text;
 /// The keys of messages of the engine.
 pub const OF_ENGINE: [&str; 3] = ["Err", "Error", "Message"];
 /// The keys of what programs and their health checks wrote.
-pub const OF_PROGRAMS: [&str; 12] =
-    ["Output", "body", "errors", "health", "line", "lines", "log", "meanwhile", "repeated", "route", "stderr", "stdout"];
+pub const OF_PROGRAMS: [&str; 12] = [
+    "Output",
+    "body",
+    "errors",
+    "health",
+    "line",
+    "lines",
+    "log",
+    "meanwhile",
+    "repeated",
+    "route",
+    "stderr",
+    "stdout",
+];
 /// The kinds of JSON artifacts that have them.
 const WITH_MESSAGES: [Need; 6] =
     [Need::Services, Need::Tasks, Need::Containers, Need::Connections, Need::Apps, Need::Programs];

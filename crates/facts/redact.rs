@@ -7,7 +7,13 @@ use serde_json::Value;
 /// The artifact without the known secrets in it.
 pub fn redacted(artifact: &str, mut content: Vec<u8>) -> Vec<u8> {
     let is_output = artifact.starts_with(artifact::EngineLog::PATH)
-        || [artifact::Apps::PATH, artifact::Clients::PATH, artifact::DaemonJson::PATH, artifact::Details::PATH].contains(&artifact);
+        || [
+            artifact::Apps::PATH,
+            artifact::Clients::PATH,
+            artifact::DaemonJson::PATH,
+            artifact::Details::PATH,
+        ]
+        .contains(&artifact);
     edit_text(&mut content, |text| match artifact {
         _ if is_stack_file(artifact) => crate::parse::redact_compose(text).into_owned(),
         artifact::Nodes::PATH => nodes(text),

@@ -142,7 +142,9 @@ impl Service {
     /// Whether it was changed within the last hour, other than by a rollback.
     pub fn was_just_updated(&self, now: Timestamp) -> bool {
         let is_rollback = self.update.as_ref().is_some_and(|update| update.state.starts_with("rollback"));
-        self.previous_image.is_some() && !is_rollback && self.updated.is_some_and(|at| now.duration_since(at).as_hours() < 1)
+        self.previous_image.is_some()
+            && !is_rollback
+            && self.updated.is_some_and(|at| now.duration_since(at).as_hours() < 1)
     }
 
     /// Whether its restart policy may leave a slot empty.
@@ -213,7 +215,9 @@ impl Service {
 
 /// Whether a name that the user typed may stand for a service: it is its name, with or without its stack, or that of the stack.
 pub fn is_meant(typed: &str, service: &str) -> bool {
-    typed == service || service.strip_suffix(typed).is_some_and(|stack| stack.ends_with('_')) || service.strip_prefix(typed).is_some_and(|rest| rest.starts_with('_'))
+    typed == service
+        || service.strip_suffix(typed).is_some_and(|stack| stack.ends_with('_'))
+        || service.strip_prefix(typed).is_some_and(|rest| rest.starts_with('_'))
 }
 
 /// A value that an update added, removed or changed.

@@ -1,14 +1,12 @@
 //! All the facts of one examination.
 
-use crate::detail::Detail;
-use crate::loss::Loss;
-use crate::usage::Usage;
 use crate::app::Apps;
 use crate::balancer::Sandbox;
 use crate::bundle::{Artifact, Bundle};
 use crate::connection::Client;
 use crate::connection::request::Request;
 use crate::container::{Container, HostsFile, ResolvConf};
+use crate::detail::Detail;
 use crate::engine::{DaemonJson, EngineProcess, EngineService, Info, Ping, ServiceManager, Version};
 use crate::events::Events;
 use crate::gossip_capture::GossipCapture;
@@ -19,6 +17,7 @@ use crate::host::{
 use crate::join::Join;
 use crate::link::{PeerClock, Probe};
 use crate::log::Log;
+use crate::loss::Loss;
 use crate::network::Network;
 use crate::overlay::{EngineNamespaces, Overlay};
 use crate::parse::{self, Stored};
@@ -26,6 +25,7 @@ use crate::program::ProgramRun;
 use crate::service::{Service, Task};
 use crate::stack::Stack;
 use crate::swarm::{Certificate, Cluster, LocalState, Node, RaftLog, RemoteManager, SwarmState};
+use crate::usage::Usage;
 use crate::{Fact, Gap, Need, NodeId, NodeName};
 use jiff::Timestamp;
 use netfilter::Ruleset;

@@ -72,8 +72,13 @@ impl<'a> View<'a> {
     /// The service with this name, or else the only one that has it in its stack file.
     pub fn service_meant(&self, typed: &str) -> Option<&'a Service> {
         let services = listed(&self.snapshot.services);
-        let mut short = services.iter().filter(|service| service.stack().is_some_and(|stack| service.name == format!("{stack}_{typed}")));
-        services.iter().find(|service| service.name == typed).or_else(|| short.next().filter(|_| short.next().is_none()))
+        let mut short = services.iter().filter(|service| {
+            service.stack().is_some_and(|stack| service.name == format!("{stack}_{typed}"))
+        });
+        services
+            .iter()
+            .find(|service| service.name == typed)
+            .or_else(|| short.next().filter(|_| short.next().is_none()))
     }
 
     /// The services with this name or alias on any network, in any letter case.

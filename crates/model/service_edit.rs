@@ -35,7 +35,7 @@ pub fn edit_command(service: &Service, edits: &[(String, String)]) -> Option<Str
 }
 
 /// The commands that pass a config through `sed` into a new one, and give that to the service: a config cannot change.
-pub(crate) fn edit_config(service: &str, config: &ConfigFile, script: &str) -> [String; 2] {
+pub fn edit_config(service: &str, config: &ConfigFile, script: &str) -> [String; 2] {
     let (old, name) = (shell_quote(&config.name), next_name(&config.name));
     let read = format!("docker config inspect -f '{{{{printf \"%s\" .Spec.Data}}}}' {old}");
     let options = format!("--config-rm {old} --config-add {}", mounted(&name, config));

@@ -1,6 +1,6 @@
 //! Arguments of `why`.
 
-use super::{Fleet, Source, TableOutput};
+use super::{Scope, TableOutput};
 use clap::Args;
 use std::path::PathBuf;
 
@@ -16,15 +16,9 @@ pub struct Why {
     /// For a URL, send no request and judge by the settings
     #[arg(long)]
     pub no_request: bool,
-    /// Where facts are collected from.
+    /// What is examined.
     #[command(flatten)]
-    pub source: Source,
-    /// Which other nodes are examined.
-    #[command(flatten)]
-    pub fleet: Fleet,
-    /// Answer from a bundle instead (repeatable)
-    #[arg(long, value_name = "PATH", conflicts_with_all = ["host", "context", "root", "all_nodes"], help_heading = "Source options")]
-    pub bundle: Vec<PathBuf>,
+    pub scope: Scope,
     /// Also save the collected facts as a bundle
     #[arg(long, value_name = "PATH", conflicts_with = "bundle", help_heading = "Source options")]
     pub save: Option<PathBuf>,

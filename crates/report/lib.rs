@@ -29,6 +29,7 @@ mod remedy;
 mod sample;
 mod sarif;
 mod short;
+mod show;
 mod stats;
 mod summary;
 mod tally;
@@ -62,6 +63,7 @@ pub use terminal::Terminal;
 
 pub use sarif::Sarif;
 pub use short::Short;
+pub use show::{SCHEMA as SHOW_SCHEMA, json as show_json, markdown as show_markdown, text as show};
 pub use stats::stats;
 pub use timeline::{json as timeline_json, schema as timeline_schema, text as timeline};
 pub use why::{json as why_json, text as why};

@@ -49,6 +49,22 @@ pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io
             &[Span::plain(format!("`swarm-doctor run` shows {} too.", count(more, "other cause")))],
         )?;
     }
+    if let Some(suspect) = &answer.suspect {
+        writer.blank()?;
+        let verdict = if answer.state() == State::Holds && first.is_none() {
+            "No fault was found"
+        } else {
+            "The exact cause is not known"
+        };
+        writer.flow(Indent(0, 2), &[Span::plain(format!("{verdict}; the ticks above are ruled out."))])?;
+        answer.leads.iter().try_for_each(|lead| {
+            writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Lead: "), Span::plain(lead.as_str())])
+        })?;
+        writer.whole(&[
+            Span::plain("All details: "),
+            Span::new(Style::Cyan, format!("swarm-doctor show {}", model::shell_quote(suspect))),
+        ])?;
+    }
     if let Some(node) = answer.elsewhere.first() {
         writer.blank()?;
         writer.flow(
@@ -68,6 +84,8 @@ struct Document<'a> {
     hops: Vec<JsonHop<'a>>,
     findings: Vec<OneFinding<'a>>,
     elsewhere: &'a [NodeName],
+    suspect: Option<&'a str>,
+    leads: &'a [String],
     #[serde(skip_serializing_if = "Option::is_none")]
     note: Option<&'a str>,
 }
@@ -118,6 +136,8 @@ pub fn json(answer: &Explanation, out: &mut dyn Write) -> io::Result<()> {
             .collect(),
         findings: answer.causes.iter().map(json::finding::top).collect(),
         elsewhere: &answer.elsewhere,
+        suspect: answer.suspect.as_deref(),
+        leads: &answer.leads,
         note: answer.note.as_deref(),
     };
     json::write(&document, true, out)

@@ -71,6 +71,15 @@ pub enum Command {
     /// `why shop_web db:5432`, `why :443`, `why https://shop.example.com/api`. Exits with 0 if all holds, 1 if not, 3 if that is
     /// unknown.
     Why(Box<Why>),
+    /// Show all facts about a service, node, network or volume
+    ///
+    /// For a service: its settings, last update, tasks, connections, limits, data, log and configs. Values that may be secrets are
+    /// withheld. Examples: `show web`, `show node2 --all-nodes`, `show shop -o markdown`.
+    Show(Box<Show>),
+    /// Give an assistant read-only tools over MCP
+    ///
+    /// A server of the Model Context Protocol on standard input and output, such as `ssh node1 sudo swarm-doctor mcp`.
+    Mcp(Box<Scope>),
     /// Show what happened: outages, elections, updates
     ///
     /// Each episode with its start, end, cause and effect, from the logs, the history of tasks and the events of the engine.
@@ -218,7 +227,9 @@ impl Command {
         let source = match self {
             Self::Run(chosen) if chosen.run.bundle.is_empty() => &chosen.run.source,
             Self::Matrix(matrix) if matrix.bundle.is_empty() => &matrix.source,
-            Self::Why(why) if why.bundle.is_empty() => &why.source,
+            Self::Why(why) if why.scope.bundle.is_empty() => &why.scope.source,
+            Self::Show(show) if show.scope.bundle.is_empty() => &show.scope.source,
+            Self::Mcp(scope) if scope.bundle.is_empty() => &scope.source,
             Self::Timeline(timeline) if timeline.bundle.is_empty() => &timeline.source,
             Self::Fix(fix) => &fix.source,
             Self::Undo { source, .. } => source,
@@ -277,6 +288,8 @@ pub enum Document {
     Answer,
     /// The episodes of `timeline`
     Timeline,
+    /// The facts of `show`
+    Show,
 }
 
 /// The names of the commands that `--help` lists.

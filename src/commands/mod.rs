@@ -7,11 +7,13 @@ mod info;
 pub mod output;
 mod report;
 mod rules;
+mod show;
 mod timeline;
 mod version;
 mod why;
 
 pub use rules::trial::test as test_rules;
+pub(crate) use timeline::window;
 
 use crate::cli::{Command, Document, When};
 use crate::report::{MATRIX_SCHEMA, SCHEMA};
@@ -34,6 +36,8 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
     match command {
         Command::Run(chosen) => report::run(&chosen.run, &chosen.checks, began),
         Command::Why(question) => why::why(&question),
+        Command::Show(asked) => show::show(&asked),
+        Command::Mcp(scope) => interruptible(crate::mcp::serve(&scope)),
         Command::Timeline(asked) => timeline::timeline(&asked),
         Command::Fix(fix) => report::fix(fix, began),
         Command::Undo { receipt, source, receipts, confirmation } => {
@@ -61,6 +65,7 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
             let schema = match of {
                 Document::Report => SCHEMA.to_owned(),
                 Document::Matrix => MATRIX_SCHEMA.to_owned(),
+                Document::Show => crate::report::SHOW_SCHEMA.to_owned(),
                 Document::Facts => facts_schema(),
                 Document::Answer => answer_schema(),
                 Document::Timeline => crate::report::timeline_schema(),

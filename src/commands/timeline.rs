@@ -29,7 +29,7 @@ pub(super) fn timeline(asked: &cli::Timeline) -> Result<ExitCode, ExpectedError>
         let recorded = members.first().filter(|it| !asked.bundle.is_empty() || it.manifest.root.is_some());
         let offset = recorded.and_then(|it| Offset::from_seconds(it.manifest.utc_offset_seconds).ok());
         let zone = offset.map_or_else(cli::local_zone, TimeZone::fixed);
-        let mut timeline = Timeline::of(&snapshots, window(asked, now, &zone)?);
+        let mut timeline = Timeline::of(&snapshots, window(asked.from, asked.until, now, &zone)?);
         timeline.holes.extend(missing.iter().map(|it| Hole {
             node: None,
             at: None,
@@ -57,7 +57,7 @@ async fn examined(asked: &cli::Timeline) -> Result<(Vec<Member>, Vec<fleet::Miss
     let now = Timestamp::now();
     // The present of a copy is not known yet, and neither is the day of its 03:00.
     let margin = if asked.source.root == Path::new("/") { BEFORE } else { DAY * 2 };
-    let back = now.duration_since(window(asked, now, &cli::local_zone())?.since) + margin;
+    let back = now.duration_since(window(asked.from, asked.until, now, &cli::local_zone())?.since) + margin;
     let source = Source { since: back.unsigned_abs(), ..asked.source.clone() };
     let save = asked.save.as_deref();
     if asked.fleet.all_nodes {
@@ -73,10 +73,16 @@ async fn examined(asked: &cli::Timeline) -> Result<(Vec<Member>, Vec<fleet::Miss
     Ok((vec![examine::live(&source, save, &Policy::default(), Asked::default()).await?], Vec::new()))
 }
 
-fn window(asked: &cli::Timeline, now: Timestamp, zone: &TimeZone) -> Result<Window, ExpectedError> {
+/// The period between two moments; a day where its start is not given.
+pub(crate) fn window(
+    from: Option<cli::Moment>,
+    until: Option<cli::Moment>,
+    now: Timestamp,
+    zone: &TimeZone,
+) -> Result<Window, ExpectedError> {
     let beyond = || ExpectedError::usage("--since or --until is outside the range of dates");
-    let since = asked.from.map(|it| it.resolve(now, zone, None).ok_or_else(beyond)).transpose()?;
-    let until = asked.until.map_or(Ok(now), |it| it.resolve(now, zone, since).ok_or_else(beyond))?.min(now);
+    let since = from.map(|it| it.resolve(now, zone, None).ok_or_else(beyond)).transpose()?;
+    let until = until.map_or(Ok(now), |it| it.resolve(now, zone, since).ok_or_else(beyond))?.min(now);
     let since = since.or(until.checked_sub(DAY).ok()).ok_or_else(beyond)?;
     if since >= until {
         let shown = |at: Timestamp| zone.to_datetime(at).strftime("%Y-%m-%d %H:%M:%S");

@@ -9,7 +9,7 @@ use terminal::exit::ExitCode;
 
 pub(super) fn why(question: &Why) -> Result<ExitCode, ExpectedError> {
     interruptible(async {
-        let answer = crate::why::why(question).await?;
+        let answer = crate::why::why(question, &question.subject).await?;
         print(|out| match question.output.format {
             Layout::Json => report::why_json(&answer, out),
             Layout::Table => report::why(&answer, Terminal::stdout(question.output.color), out),

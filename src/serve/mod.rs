@@ -53,12 +53,18 @@ pub async fn serve(serve: &Serve, ready: impl FnOnce(SocketAddr)) -> Result<Infa
 
 async fn diagnose(serve: &Serve, policy: &Policy) -> Result<Diagnosis, ExpectedError> {
     let asked = Asked { clocks: serve.fleet.all_nodes, ..Asked::default() };
-    if serve.fleet.all_nodes {
-        let gathered = fleet::gather(&serve.source, &serve.fleet, asked, Wanted::default()).await?;
-        return Ok(examine::all_nodes(gathered, policy)?.1);
-    }
-    let member = examine::live(&serve.source, None, policy, asked).await?;
-    Ok(diagnosis::judged(&member.snapshot, &member.manifest, policy))
+    let mut diagnosis = if serve.fleet.all_nodes {
+        examine::all_nodes(
+            fleet::gather(&serve.source, &serve.fleet, asked, Wanted::default()).await?,
+            policy,
+        )?
+        .1
+    } else {
+        let member = examine::live(&serve.source, None, policy, asked).await?;
+        diagnosis::judged(&member.snapshot, &member.manifest, policy)
+    };
+    examine::request_listed(&serve.source, &serve.fleet, policy, &mut diagnosis).await?;
+    Ok(diagnosis)
 }
 
 async fn listen<L, F>(listener: TcpListener, access: Access, cache: Cache<L>) -> Infallible

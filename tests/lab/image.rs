@@ -67,7 +67,9 @@ pub(crate) fn unpack(suite: &str, packages: &str, root: &Path) -> Result<()> {
         fs::remove_dir_all(root.join(unused)).or_else(|_| fs::create_dir_all(root.join(unused)))?;
     }
     // PostgreSQL depends on a compiler for queries, which would be half of its image.
-    run(Command::new("find").arg(root).args(["(", "-name", "libLLVM*", "-o", "-name", "libz3*", "-o", "-name", "*.bc", ")", "-delete"]))?;
+    run(Command::new("find")
+        .arg(root)
+        .args(["(", "-name", "libLLVM*", "-o", "-name", "libz3*", "-o", "-name", "*.bc", ")", "-delete"]))?;
     fs::create_dir_all(root.join("tmp"))?;
     Ok(fs::write(root.join("etc/passwd"), "root:x:0:0:root:/root:/bin/sh\n")?)
 }

@@ -46,8 +46,8 @@ mod switch;
 mod time_limit;
 mod unprivileged;
 
-pub use conda::from_conda;
 pub use builder::Builder;
+pub use conda::from_conda;
 pub use engine::{Engine, SUITES};
 pub use exec::{Exec, Output};
 pub use guest::{GUEST_APT_PACKAGES, Guest};

@@ -37,7 +37,12 @@ pub(crate) fn run(generate: &Generate, bench: &Bench, json: Option<&Path>) -> Re
         std::fs::write(path, serde_json::to_string_pretty(&trials)?)?;
     }
     let steady = || trials.iter().filter(|trial| trial.is_steady);
-    println!("{} of {} trials ran; in {} curl changed its outcome meanwhile", trials.len(), generate.count, trials.len() - steady().count());
+    println!(
+        "{} of {} trials ran; in {} curl changed its outcome meanwhile",
+        trials.len(),
+        generate.count,
+        trials.len() - steady().count()
+    );
     println!("{:<36} doctor baseline", "");
     for (text, fails, counts) in ROWS {
         let chosen = || steady().filter(|trial| trial.symptom.is_some() == fails);

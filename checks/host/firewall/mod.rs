@@ -10,3 +10,4 @@ pub(super) mod remedy;
 pub(super) mod required_flow;
 pub(crate) mod rule_owner;
 pub(super) mod source_nat;
+pub(super) mod telling;

@@ -1,7 +1,5 @@
 use facts::Host;
 use facts::firewall::{Expr, Ruleset};
-use facts::host::Route;
-use model::members::local_addresses::OUTSIDE;
 use model::networks::gateway_bridge::{GATEWAY, working};
 use model::{Confidence, Evidence, Findings, Judged, Severity, View};
 
@@ -34,7 +32,12 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     // The engine sets the MTU of the network on the veth pairs; before 25.0 it does not set that of the bridge.
     let ports = interfaces.iter().filter(|one| one.running && one.master == Some(bridge.index));
     let Some(port) = ports.min_by_key(|one| one.mtu) else { return Ok(()) };
-    let route = Route::to(OUTSIDE, &host.routes.get()?.value).filter(|route| route.prefix <= 1);
+    let route = host
+        .routes
+        .get()?
+        .iter()
+        .filter(|route| route.prefix <= 1 && route.network.is_ipv4())
+        .max_by_key(|route| (route.prefix, std::cmp::Reverse(route.metric)));
     let name = route.and_then(|route| route.interface.as_ref());
     let uplink = interfaces.iter().find(|one| Some(&one.name) == name && one.mtu <= bridge.mtu);
     let smallest = uplink.unwrap_or(bridge);

@@ -45,9 +45,15 @@ impl Pair<'_> {
         } else if *master != Some(bridge.index) {
             (format!("{name} is not connected to {GATEWAY}"), connect)
         } else if *blocked {
-            (format!("{name} of {GATEWAY} is not in the state forwarding"), format!("bridge link set dev {device} state 3"))
+            (
+                format!("{name} of {GATEWAY} is not in the state forwarding"),
+                format!("bridge link set dev {device} state 3"),
+            )
         } else {
-            (format!("{name} of {GATEWAY} has the MTU {own} instead of {mtu}"), format!("ip link set {device} mtu {mtu}"))
+            (
+                format!("{name} of {GATEWAY} has the MTU {own} instead of {mtu}"),
+                format!("ip link set {device} mtu {mtu}"),
+            )
         }
     }
 }
@@ -63,8 +69,11 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let outer =
             interfaces.iter().find(|one| Some(one.index) == inner.peer && one.peer == Some(inner.index))?;
         // The ends are read at different moments, so each state needs both: a pair that is being set up shows neither.
-        let is_broken =
-            if outer.up { outer.running && (outer.master != Some(bridge.index) || outer.blocked || outer.mtu < inner.mtu) } else { !inner.running };
+        let is_broken = if outer.up {
+            outer.running && (outer.master != Some(bridge.index) || outer.blocked || outer.mtu < inner.mtu)
+        } else {
+            !inner.running
+        };
         is_broken.then_some(Pair { outer, mtu: inner.mtu })
     };
     // Each interface with its effect, and the service that has it.
@@ -94,9 +103,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     for service in broken.iter().filter_map(|(.., service)| *service) {
         finding.also_affects(Subject::Service(service.clone()));
     }
-    let connect = broken
-        .iter()
-        .map(|(pair, ..)| pair.damage(bridge).1);
+    let connect = broken.iter().map(|(pair, ..)| pair.damage(bridge).1);
     finding.remedy(
         remedy!("network/connect-interfaces", host, gateway = GATEWAY)
             .running(connect)

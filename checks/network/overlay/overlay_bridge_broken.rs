@@ -75,7 +75,18 @@ fn idle<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damag
     // The other interfaces follow from the bridge.
     let worst = *idle.iter().find(|one| one.name == BRIDGE).or(idle.first())?;
     let shown = |one: &&IdleInterface| {
-        format!("{}: {} {}", one.namespace, one.name, if one.blocked { "does not forward" } else if one.up { "has no bridge" } else { "is down" })
+        format!(
+            "{}: {} {}",
+            one.namespace,
+            one.name,
+            if one.blocked {
+                "does not forward"
+            } else if one.up {
+                "has no bridge"
+            } else {
+                "is down"
+            }
+        )
     };
     let repair = |one: &&IdleInterface| match one.up {
         true if one.blocked => format!("bridge link set dev {} state 3", one.name),
@@ -85,7 +96,13 @@ fn idle<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damag
     Some(Damage {
         namespace: &worst.namespace,
         part: &worst.name,
-        state: if worst.blocked { "is not in the state forwarding".to_owned() } else if worst.up { format!("is not connected to {BRIDGE}") } else { "is down".to_owned() },
+        state: if worst.blocked {
+            "is not in the state forwarding".to_owned()
+        } else if worst.up {
+            format!("is not connected to {BRIDGE}")
+        } else {
+            "is down".to_owned()
+        },
         effect: match worst.name.as_str() {
             "vxlan0" => "its tasks there reach no other node",
             BRIDGE => "its tasks there are cut off",

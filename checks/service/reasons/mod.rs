@@ -1,6 +1,5 @@
 //! What the specifications add to the error that a program wrote: why it happens in this swarm, and the change that ends it.
 
-mod shared_folder;
 mod denied_path;
 mod given_file;
 mod last_update;
@@ -9,6 +8,7 @@ mod missing_file;
 mod missing_variable;
 mod needed_service;
 mod refused_login;
+mod shared_folder;
 mod socket_proxy;
 mod underscore;
 

@@ -15,7 +15,9 @@ const FAILING_WITHIN: i64 = 15;
 /// The other services that one connects to.
 pub fn servers<'a>(caller: &Caller<'a>, view: &View<'a>) -> Vec<Server<'a>> {
     let mut servers: Vec<Server<'a>> = Vec::new();
-    for server in caller.dependencies.iter().filter_map(|dependency| Server::behind(&dependency.host, caller, view)) {
+    for server in
+        caller.dependencies.iter().filter_map(|dependency| Server::behind(&dependency.host, caller, view))
+    {
         if server.name != caller.name && servers.iter().all(|known| known.name != server.name) {
             servers.push(server);
         }
@@ -24,12 +26,23 @@ pub fn servers<'a>(caller: &Caller<'a>, view: &View<'a>) -> Vec<Server<'a>> {
 }
 
 /// A service, and behind it each next one that is seen to fail too. `has_error` says whether a check has found a service broken.
-pub fn chain<'a, 'c>(first: &'c Caller<'a>, symptom: Symptom, callers: &'c [Caller<'a>], has_error: &dyn Fn(&str) -> bool, view: &View<'a>) -> Vec<&'c Caller<'a>> {
+pub fn chain<'a, 'c>(
+    first: &'c Caller<'a>,
+    symptom: Symptom,
+    callers: &'c [Caller<'a>],
+    has_error: &dyn Fn(&str) -> bool,
+    view: &View<'a>,
+) -> Vec<&'c Caller<'a>> {
     let (mut chain, mut last) = (vec![first], first);
     while chain.len() < LONGEST {
-        let behind = servers(last, view).into_iter().filter_map(|server| callers.iter().find(|caller| caller.name == server.name));
+        let behind = servers(last, view)
+            .into_iter()
+            .filter_map(|server| callers.iter().find(|caller| caller.name == server.name));
         let mut new = behind.filter(|server| chain.iter().all(|passed| passed.name != server.name));
-        let Some(next) = new.find(|server| has_error(server.name) || is_failing(server, symptom, view)) else { break };
+        let Some(next) = new.find(|server| has_error(server.name) || is_failing(server, symptom, view))
+        else {
+            break;
+        };
         chain.push(next);
         last = next;
     }
@@ -37,14 +50,19 @@ pub fn chain<'a, 'c>(first: &'c Caller<'a>, symptom: Symptom, callers: &'c [Call
 }
 
 fn is_failing(server: &Caller<'_>, symptom: Symptom, view: &View<'_>) -> bool {
-    let holds_back = |gauge: &Gauge| gauge.is_reached() && (gauge.resource != Resource::Cpu || symptom == Symptom::Delay);
+    let holds_back =
+        |gauge: &Gauge| gauge.is_reached() && (gauge.resource != Resource::Cpu || symptom == Symptom::Delay);
     if usage_of(server.name, view).any(|(_, usage)| usage.gauges.iter().any(holds_back)) {
         return true;
     }
     // A database also logs the errors of its clients.
     let is_database = server.service.is_some_and(|service| is_stateful(&service.image));
     let Some((client, _)) = server.read.filter(|_| !is_database) else { return false };
-    let failed_requests = client.requests.iter().filter(|requests| requests.streak >= 2).map(|requests| requests.at);
+    let failed_requests =
+        client.requests.iter().filter(|requests| requests.streak >= 2).map(|requests| requests.at);
     let failed_connections = server.dependencies.iter().filter_map(|known| Some(known.failure.as_ref()?.at));
-    client.present_errors().next().is_some() || failed_requests.chain(failed_connections).any(|at| at.is_some() && seconds_since(at, view) <= FAILING_WITHIN)
+    client.present_errors().next().is_some()
+        || failed_requests
+            .chain(failed_connections)
+            .any(|at| at.is_some() && seconds_since(at, view) <= FAILING_WITHIN)
 }

@@ -9,33 +9,55 @@ use model::{Remedy, Step, View, shell_quote};
 
 /// What the examined tasks of a service use, each with its node.
 pub fn usage_of<'a>(service: &str, view: &View<'a>) -> impl Iterator<Item = (&'a NodeName, &'a Usage)> {
-    let all = view.snapshot.hosts.iter().flat_map(|host| host.usage.items().iter().map(|usage| (&host.name, usage)));
+    let all = view
+        .snapshot
+        .hosts
+        .iter()
+        .flat_map(|host| host.usage.items().iter().map(|usage| (&host.name, usage)));
     all.filter(move |(_, usage)| usage.service == service)
 }
 
 /// A stopped process or a limit that fits the symptom, or the error of the C library that the program logs.
 pub(super) fn lead(name: &str, symptom: Symptom, error: Option<&str>, view: &View<'_>) -> Option<Lead> {
-    if let Some((node, usage)) = usage_of(name, view).find(|(_, usage)| symptom == Symptom::Delay && !usage.stopped.is_empty()) {
+    if let Some((node, usage)) =
+        usage_of(name, view).find(|(_, usage)| symptom == Symptom::Delay && !usage.stopped.is_empty())
+    {
         let pids = usage.stopped.iter().map(u32::to_string).collect::<Vec<_>>().join(" ");
         let remedy = remedy!("service/unpause", node, name).running([format!("kill -CONT {pids}")]);
-        return Some(Lead::reason(format!(" because a signal has stopped processes of {name} on {node}"), remedy));
+        return Some(Lead::reason(
+            format!(" because a signal has stopped processes of {name} on {node}"),
+            remedy,
+        ));
     }
     let logs = |words: &str| error.is_some_and(|error| error.to_ascii_lowercase().contains(words));
     let fits = |gauge: &&Gauge| match gauge.resource {
         Resource::Cpu => symptom == Symptom::Delay && gauge.was_reached(),
         Resource::Files => gauge.is_reached() || logs("too many open files"),
         // A program removes the file that did not fit. Each container has 64 MiB of /dev/shm, so that alone says nothing.
-        Resource::Space(ref path) => gauge.is_reached() || logs("no space left") && (gauge.limit < 64 << 20 || logs(path) || logs("shared memory")),
+        Resource::Space(ref path) => {
+            gauge.is_reached()
+                || logs("no space left") && (gauge.limit < 64 << 20 || logs(path) || logs("shared memory"))
+        }
         // These counters have no time, so an error about something else comes first.
-        Resource::Memory => gauge.was_reached() && (error.is_none() || logs("kill") || logs("signal 9") || logs("memory")),
-        Resource::Processes => gauge.was_reached() && (error.is_none() || logs("thread") || logs("fork") || logs("temporarily unavailable")),
+        Resource::Memory => {
+            gauge.was_reached() && (error.is_none() || logs("kill") || logs("signal 9") || logs("memory"))
+        }
+        Resource::Processes => {
+            gauge.was_reached()
+                && (error.is_none() || logs("thread") || logs("fork") || logs("temporarily unavailable"))
+        }
     };
-    let gauge = usage_of(name, view).flat_map(|(_, usage)| &usage.gauges).filter(fits).min_by_key(|gauge| (!gauge.is_reached(), gauge.limit))?;
+    let gauge = usage_of(name, view)
+        .flat_map(|(_, usage)| &usage.gauges)
+        .filter(fits)
+        .min_by_key(|gauge| (!gauge.is_reached(), gauge.limit))?;
     let mut lead = Lead::reason(format!(" because {name} {}", state(gauge)), raise(name, gauge));
     if !gauge.was_reached() {
         lead.remedy = lead.remedy.on_claim();
     }
-    let is_idle = |usage: &Usage| usage.gauges.iter().any(|own| own.resource == Resource::Cpu && own.hits == 0 && own.used < 25);
+    let is_idle = |usage: &Usage| {
+        usage.gauges.iter().any(|own| own.resource == Resource::Cpu && own.hits == 0 && own.used < 25)
+    };
     if gauge.resource == Resource::Cpu && usage_of(name, view).any(|(_, usage)| is_idle(usage)) {
         lead.clause += " in one task while another is idle, so its clients do not spread their requests";
     }
@@ -58,7 +80,9 @@ pub(in crate::service) fn state(gauge: &Gauge) -> String {
 pub fn describe(gauge: &Gauge) -> String {
     let Gauge { used, limit, hits, .. } = *gauge;
     match &gauge.resource {
-        Resource::Cpu => format!("CPU limit {}, throttled in {used} % of its busy periods", limit as f64 / 1000.0),
+        Resource::Cpu => {
+            format!("CPU limit {}, throttled in {used} % of its busy periods", limit as f64 / 1000.0)
+        }
         Resource::Memory => format!("memory {} of {}, {hits} killed", bytes(used), bytes(limit)),
         Resource::Processes => format!("{used} of {limit} processes and threads, {hits} refused"),
         Resource::Files => format!("{used} of {limit} open files"),
@@ -80,5 +104,8 @@ pub(in crate::service) fn raise(name: &str, gauge: &Gauge) -> Remedy {
         }
     };
     let text = "raise the limit, in the stack file too; if it is reached again, look for a leak or a flood of requests";
-    Remedy::restarting_tasks(format!("Give {name} more {what}"), vec![Step::update_by_hand(name, text, option)])
+    Remedy::restarting_tasks(
+        format!("Give {name} more {what}"),
+        vec![Step::update_by_hand(name, text, option)],
+    )
 }

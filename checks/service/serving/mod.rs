@@ -54,15 +54,23 @@ impl Lead {
     pub fn with_update(mut self, service: Option<&Service>, is_tied: bool, view: &View<'_>) -> Self {
         let is_recent = |service: &&Service| service.was_just_updated(view.snapshot.taken);
         // A change of labels alone replaces no task.
-        let can_return = |service: &&Service| has_way_back(service, view) || service.changed.is_empty() && !service.edits.is_empty();
+        let can_return = |service: &&Service| {
+            has_way_back(service, view) || service.changed.is_empty() && !service.edits.is_empty()
+        };
         let Some(service) = service.filter(is_recent).filter(can_return) else { return self };
         let (name, edits) = (&service.name, edits(service, view));
         let more = if edits.len() > 2 { ", and more" } else { "" };
-        self.clause += &format!("; the last update of {name} {}{more}", edits[..edits.len().min(2)].join(" and "));
+        self.clause +=
+            &format!("; the last update of {name} {}{more}", edits[..edits.len().min(2)].join(" and "));
         if is_tied {
             return Self::reason(self.clause, roll_back(service));
         }
-        self.remedy.steps.push(step!("paths/roll-back-if-it-worked", Target::AnyManager, name, reverts = reverts(service)));
+        self.remedy.steps.push(step!(
+            "paths/roll-back-if-it-worked",
+            Target::AnyManager,
+            name,
+            reverts = reverts(service)
+        ));
         self
     }
 }
@@ -70,26 +78,44 @@ impl Lead {
 /// The best lead at the service where requests fail. What the kernel shows comes before what the program says.
 pub fn lead<'a>(caller: &Caller<'a>, symptom: Symptom, view: &View<'a>) -> Lead {
     let (name, client) = (caller.name, caller.read.map(|(client, _)| client));
-    let errors = client.into_iter().flat_map(|client| if symptom == Symptom::Delay { &[][..] } else { &client.repeated }.iter().chain(&client.meanwhile));
+    let errors = client.into_iter().flat_map(|client| {
+        if symptom == Symptom::Delay { &[][..] } else { &client.repeated }.iter().chain(&client.meanwhile)
+    });
     let error = errors.rev().find(|line| is_error(line));
     let known = error.and_then(|line| explained(std::slice::from_ref(line), Writer::Running, view.errors));
     if let Some(lead) = limits::lead(name, symptom, error.map(String::as_str), view) {
         return lead;
     }
-    let mut lead = Lead { clause: String::new(), remedy: remedy!("paths/read-request-log", Target::AnyManager, name), is_reason: false };
+    let mut lead = Lead {
+        clause: String::new(),
+        remedy: remedy!("paths/read-request-log", Target::AnyManager, name),
+        is_reason: false,
+    };
     let Some(error) = error else {
         lead.clause = waiting(caller, view).filter(|_| symptom == Symptom::Delay).unwrap_or_default();
         return lead.with_update(caller.service, false, view);
     };
-    lead.clause = format!("; {name} logs: {}", last_error(&[without_time(error).to_owned()]).unwrap_or_default());
+    lead.clause =
+        format!("; {name} logs: {}", last_error(&[without_time(error).to_owned()]).unwrap_or_default());
     let suspect = setting::quoted_by(error, caller);
-    if let Some(found) = known.as_ref().zip(caller.service).and_then(|(cause, service)| reason(cause, service, view)) {
+    if let Some(found) =
+        known.as_ref().zip(caller.service).and_then(|(cause, service)| reason(cause, service, view))
+    {
         lead = Lead::reason(format!("{}, because {}", lead.clause, found.clause), found.remedy);
     } else if let Some(suspect) = &suspect {
-        lead = Lead::reason(format!("{} ({})", lead.clause, suspect.text), remedy!("paths/check-setting", Target::AnyManager, name, setting = suspect.name));
+        lead = Lead::reason(
+            format!("{} ({})", lead.clause, suspect.text),
+            remedy!("paths/check-setting", Target::AnyManager, name, setting = suspect.name),
+        );
     }
     if let Some(cause) = known.filter(|cause| cause.error.row.kind.is_some() && !lead.is_reason) {
-        lead.remedy = cause.remedy(format!("Fix the error that {name} logs"), name, caller.service, caller.node(), view);
+        lead.remedy = cause.remedy(
+            format!("Fix the error that {name} logs"),
+            name,
+            caller.service,
+            caller.node(),
+            view,
+        );
     }
     let is_tied = client.is_some_and(|client| client.fails_since_start)
         || caller.service.is_some_and(|service| setting::was_edited(error, suspect.as_ref(), service, view));
@@ -105,17 +131,29 @@ pub fn lead<'a>(caller: &Caller<'a>, symptom: Symptom, view: &View<'a>) -> Lead 
 
 /// The server that an error names by its host or its program.
 fn answering<'a>(error: &str, caller: &Caller<'a>, view: &View<'a>) -> Option<&'a Service> {
-    let has = |name: &str| error.split(|char: char| !char.is_alphanumeric() && char != '_').any(|word| word.eq_ignore_ascii_case(name));
-    servers(caller, view).into_iter().filter_map(|server| server.service).find(|server| has(base_name(&server.image)) || server.names().any(has))
+    let has = |name: &str| {
+        error
+            .split(|char: char| !char.is_alphanumeric() && char != '_')
+            .any(|word| word.eq_ignore_ascii_case(name))
+    };
+    servers(caller, view)
+        .into_iter()
+        .filter_map(|server| server.service)
+        .find(|server| has(base_name(&server.image)) || server.names().any(has))
 }
 
 /// The server to which a slow service has the most connections open.
 fn waiting<'a>(caller: &Caller<'a>, view: &View<'a>) -> Option<String> {
-    let open = usage_of(caller.name, view).flat_map(|(_, usage)| &usage.connections).filter(|open| !open.is_inbound);
+    let open =
+        usage_of(caller.name, view).flat_map(|(_, usage)| &usage.connections).filter(|open| !open.is_inbound);
     let most = open.max_by_key(|open| open.count)?;
     let server = Server::behind(&most.peer.to_string(), caller, view)?.name;
     let sessions = usage_of(server, view).flat_map(|(_, usage)| &usage.processes);
-    let locked = match sessions.filter(|session| session.line.ends_with(" waiting")).map(|session| session.count).sum() {
+    let locked = match sessions
+        .filter(|session| session.line.ends_with(" waiting"))
+        .map(|session| session.count)
+        .sum()
+    {
         0usize => String::new(),
         count => format!(", where sessions wait for a lock ({count})"),
     };
@@ -124,7 +162,10 @@ fn waiting<'a>(caller: &Caller<'a>, view: &View<'a>) -> Option<String> {
 
 /// A line of a log without the date and the time at its start.
 fn without_time(line: &str) -> &str {
-    let is_time = |word: &str| word.len() >= 8 && word.chars().all(|char| char.is_ascii_digit() || "-/:.,TZ+[]".contains(char));
-    let length: usize = line.split_inclusive(' ').take(2).take_while(|word| is_time(word.trim_end())).map(str::len).sum();
+    let is_time = |word: &str| {
+        word.len() >= 8 && word.chars().all(|char| char.is_ascii_digit() || "-/:.,TZ+[]".contains(char))
+    };
+    let length: usize =
+        line.split_inclusive(' ').take(2).take_while(|word| is_time(word.trim_end())).map(str::len).sum();
     &line[length..]
 }

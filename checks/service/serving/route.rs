@@ -13,10 +13,20 @@ use strsim::levenshtein;
 const TYPOS: usize = 2;
 
 /// The service whose settings lack the route, and what they lack.
-pub fn unrouted<'a>(proxy: &Caller<'a>, url: &Url, routing: Option<&Routing>, view: &View<'a>) -> Option<(&'a str, Lead)> {
+pub fn unrouted<'a>(
+    proxy: &Caller<'a>,
+    url: &Url,
+    routing: Option<&Routing>,
+    view: &View<'a>,
+) -> Option<(&'a str, Lead)> {
     if let Some(routing) = routing {
-        let has_new_config = proxy.service.is_some_and(|service| service.replaced_configs.iter().any(|old| old.path == routing.file));
-        return Some((proxy.name, of_nginx(proxy.name, url, routing)?.with_update(proxy.service, has_new_config, view)));
+        let has_new_config = proxy
+            .service
+            .is_some_and(|service| service.replaced_configs.iter().any(|old| old.path == routing.file));
+        return Some((
+            proxy.name,
+            of_nginx(proxy.name, url, routing)?.with_update(proxy.service, has_new_config, view),
+        ));
     }
     let options = Traefik::of(proxy.service?, view)?.settings()?;
     let service = meant(url, view.snapshot.services.items())?;
@@ -32,9 +42,13 @@ fn check(name: &str, clause: String, setting: &str) -> Lead {
 fn of_nginx(name: &str, url: &Url, Routing { routed, file, line }: &Routing) -> Option<Lead> {
     let place = format!("line {line} of {file}");
     let clause = match routed {
-        Routed::NoServer => format!(" because no server that listens there has the server_name {}; see {place}", url.host),
+        Routed::NoServer => {
+            format!(" because no server that listens there has the server_name {}; see {place}", url.host)
+        }
         Routed::NoLocation => format!(" because no location matches the path; the closest is in {place}"),
-        Routed::Local => format!("; nginx answers by itself, since the location in {place} has no proxy_pass"),
+        Routed::Local => {
+            format!("; nginx answers by itself, since the location in {place} has no proxy_pass")
+        }
         Routed::Forwarded => return None,
     };
     Some(check(name, clause, &place))
@@ -47,22 +61,34 @@ fn meant<'a>(url: &Url, services: &'a [Service]) -> Option<&'a Service> {
         quoted.map(|host| levenshtein(host, &url.host)).min().unwrap_or(usize::MAX)
     };
     let lacks_rule = |service: &&Service| {
-        service.labels.keys().any(|label| label.starts_with("traefik.http.routers.")) && Router::all(std::slice::from_ref(service)).next().is_none()
+        service.labels.keys().any(|label| label.starts_with("traefik.http.routers."))
+            && Router::all(std::slice::from_ref(service)).next().is_none()
     };
-    let closest = || services.iter().filter(|service| distance(service) <= TYPOS).min_by_key(|service| distance(service));
-    Router::taking(url, services).map(|router| router.service).or_else(closest).or_else(|| services.iter().find(lacks_rule))
+    let closest = || {
+        services.iter().filter(|service| distance(service) <= TYPOS).min_by_key(|service| distance(service))
+    };
+    Router::taking(url, services)
+        .map(|router| router.service)
+        .or_else(closest)
+        .or_else(|| services.iter().find(lacks_rule))
 }
 
 /// A label that the service has, and that Traefik logs as unknown.
 fn rejected(proxy: &Caller<'_>, service: &Service) -> Option<Lead> {
     let (client, name) = (proxy.read?.0, &service.name);
-    let mut errors = client.present_errors().chain(client.errors.iter().rev()).filter(|error| error.contains(&name.replace('_', "-")));
+    let mut errors = client
+        .present_errors()
+        .chain(client.errors.iter().rev())
+        .filter(|error| error.contains(&name.replace('_', "-")));
     errors.find_map(|error| {
         let words = || error.split(|char: char| !char.is_alphanumeric());
         let field = words().skip_while(|word| *word != "node").nth(2);
         let value = words().skip_while(|word| *word != "parsing").skip(1).find(|word| !word.is_empty());
-        let is_named = |(label, own): &(&String, &String)| label.split('.').any(|part| Some(part) == field) || Some(own.as_str()) == value;
-        let (label, _) = service.labels.iter().filter(|(label, _)| label.starts_with("traefik.")).find(is_named)?;
+        let is_named = |(label, own): &(&String, &String)| {
+            label.split('.').any(|part| Some(part) == field) || Some(own.as_str()) == value
+        };
+        let (label, _) =
+            service.labels.iter().filter(|(label, _)| label.starts_with("traefik.")).find(is_named)?;
         let error = without_time(error).split(" container=").next()?;
         Some(check(name, format!(" because Traefik rejects the label {label} of {name}: {error}"), label))
     })
@@ -73,26 +99,50 @@ fn of_labels(service: &Service, url: &Url, options: &[(String, String)]) -> Opti
     let lacks = |label: &str, value: &str| {
         let label = format!("{label}={value}");
         let text = "if it is meant to be public, add the label, in the stack file too";
-        let step = Step::update_by_hand(name, text, format!("--label-add {}", shell_quote(&label))).with_effect(Effect::GrantsAccess);
-        let remedy = Remedy::new(format!("Give {name} a route"), "Everyone who reaches Traefik can then reach the service.", vec![step]);
+        let step = Step::update_by_hand(name, text, format!("--label-add {}", shell_quote(&label)))
+            .with_effect(Effect::GrantsAccess);
+        let remedy = Remedy::new(
+            format!("Give {name} a route"),
+            "Everyone who reaches Traefik can then reach the service.",
+            vec![step],
+        );
         Some(Lead::reason(format!(" because {name} lacks the label {label}"), remedy))
     };
-    let is_exposed = !options.iter().any(|(option, value)| option.ends_with(".exposedbydefault") && value == "false");
+    let is_exposed =
+        !options.iter().any(|(option, value)| option.ends_with(".exposedbydefault") && value == "false");
     if !service.labels.get("traefik.enable").map_or(is_exposed, |value| value.eq_ignore_ascii_case("true")) {
         return lacks("traefik.enable", "true");
     }
     let routers = Router::all(std::slice::from_ref(service));
-    let Some(router) = routers.max_by_key(|router| (router.matches(url) == Some(true), router.has_tls() == url.tls)) else {
-        let router = service.labels.keys().find_map(|label| label.strip_prefix("traefik.http.routers.")?.split('.').next())?;
+    let Some(router) =
+        routers.max_by_key(|router| (router.matches(url) == Some(true), router.has_tls() == url.tls))
+    else {
+        let router = service
+            .labels
+            .keys()
+            .find_map(|label| label.strip_prefix("traefik.http.routers.")?.split('.').next())?;
         return lacks(&format!("traefik.http.routers.{router}.rule"), &format!("Host(`{}`)", url.host));
     };
     let Router { label, rule, .. } = router;
-    let has_tls = router.has_tls() || options.iter().any(|(option, _)| option.starts_with("entrypoints.") && option.contains(".http.tls"));
+    let has_tls = router.has_tls()
+        || options
+            .iter()
+            .any(|(option, _)| option.starts_with("entrypoints.") && option.contains(".http.tls"));
     match router.matches(url) {
-        Some(false) => Some(check(name, format!(" because the rule of {name} does not match it: {label}={rule}"), label)),
-        None => Some(check(name, format!("; Traefik may reject or not match the rule of {name}: {label}={rule}"), label)),
+        Some(false) => {
+            Some(check(name, format!(" because the rule of {name} does not match it: {label}={rule}"), label))
+        }
+        None => Some(check(
+            name,
+            format!("; Traefik may reject or not match the rule of {name}: {label}={rule}"),
+            label,
+        )),
         Some(true) if url.tls && !has_tls => lacks(&router.label_of("tls"), "true"),
-        Some(true) if !url.tls && router.has_tls() => Some(check(name, format!(" because the router of {name} serves only https"), &router.label_of("tls"))),
+        Some(true) if !url.tls && router.has_tls() => Some(check(
+            name,
+            format!(" because the router of {name} serves only https"),
+            &router.label_of("tls"),
+        )),
         Some(true) => None,
     }
 }

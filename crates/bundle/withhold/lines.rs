@@ -15,7 +15,12 @@ pub(crate) fn drop_unused(bundle: &mut Bundle) {
         }
     });
     edit::<artifact::Details>(bundle, |details| {
-        for output in details.as_array_mut().into_iter().flatten().filter_map(|detail| detail.get_mut("output")?.as_array_mut()) {
+        for output in details
+            .as_array_mut()
+            .into_iter()
+            .flatten()
+            .filter_map(|detail| detail.get_mut("output")?.as_array_mut())
+        {
             output.retain(|folded| folded["line"].as_str().is_some_and(model::tasks::last_words::is_error));
         }
     });

@@ -44,13 +44,18 @@ pub fn withheld_words(mut bundle: Bundle, snapshot: &Snapshot) -> Withheld {
     shown.remaining(harmless.withheld().clone())
 }
 
+/// What keeps of a value the parts that a bundle of this swarm would.
+pub fn harmless(snapshot: &Snapshot) -> Harmless {
+    Harmless::new(names(snapshot), is_setting)
+}
+
 /// The names of hosts that stay in the values of a bundle.
 pub(super) fn hosts_in_values(bundle: &Bundle, snapshot: &Snapshot) -> Vec<String> {
     withhold_values(&mut bundle.clone(), snapshot).harmless.hosts().map(str::to_owned).collect()
 }
 
 fn withhold_values(bundle: &mut Bundle, snapshot: &Snapshot) -> Values {
-    let mut values = Values::new(Harmless::new(names(snapshot), is_setting));
+    let mut values = Values::new(harmless(snapshot));
     let compose = snapshot.stack.get().ok().and_then(|stack| stack.parsed.as_ref().ok());
     let env_files = compose.iter().flat_map(|it| &it.services).flat_map(|service| &service.env_files);
     let env_files: Vec<String> =

@@ -1,6 +1,5 @@
 //! The names of the swarm as this node knows them, so that no other name is sent to a DNS server.
 
-use std::sync::Arc;
 use crate::Session;
 use facts::artifact;
 use facts::connection::{Client, Dependency, Origin};
@@ -8,6 +7,7 @@ use facts::container::Attachment;
 use facts::network::{EndpointRecord, Network};
 use facts::service::Service;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Managers without a leader list no services, and take long to say so.
@@ -25,7 +25,8 @@ impl Directory {
     }
 
     async fn read(session: &Session) -> Self {
-        let services = tokio::time::timeout(session.patience(SERVICES_WITHIN), session.fact::<artifact::Services>());
+        let services =
+            tokio::time::timeout(session.patience(SERVICES_WITHIN), session.fact::<artifact::Services>());
         let (networks, services) = tokio::join!(session.fact::<artifact::Networks>(), services);
         let services = services.ok().and_then(|services| services.into_value());
         Self { networks: networks.into_value().unwrap_or_default(), services: services.unwrap_or_default() }

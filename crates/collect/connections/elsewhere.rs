@@ -57,7 +57,12 @@ pub(super) async fn clients(
     chosen.retain(|task| others.contains_key(&task.service) && rank(task, session.taken).is_some());
     chosen.order_by_key(|task| (&task.service, Reverse((rank(task, session.taken), task.since))));
     chosen.dedup_by_key(|task| task.service.clone());
-    chosen.order_by_key(|task| Reverse((others.get(&task.service).is_some_and(|service| session.is_in_focus(&service.name)), task.since)));
+    chosen.order_by_key(|task| {
+        Reverse((
+            others.get(&task.service).is_some_and(|service| session.is_in_focus(&service.name)),
+            task.since,
+        ))
+    });
     let read = chosen.into_iter().take(MOST).filter_map(|task| {
         let is_here = task.node.as_ref() == Some(&info.swarm.node_id);
         Some(client(session, directory, tasks, others.get(&task.service)?, task, is_here))
@@ -86,8 +91,13 @@ async fn client(
     if !service.log_driver.as_deref().is_none_or(is_readable) || is_container_gone(session, task).await {
         return None;
     }
-    let output =
-        session.engine().await.ok()?.timed_task_log(task.id.as_str(), LAST_LINES, session.patience(LIMIT)).await.ok()?;
+    let output = session
+        .engine()
+        .await
+        .ok()?
+        .timed_task_log(task.id.as_str(), LAST_LINES, session.patience(LIMIT))
+        .await
+        .ok()?;
     let output = session.mask_output_of(task, &output).await?;
     let env = service.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let mut client = Client {

@@ -44,7 +44,10 @@ pub(super) fn anonymous_volume(process: &Process, inspected: &Inspected) -> Opti
 
 /// The upstream servers of the proxy in the container.
 pub(super) fn upstreams(process: &Process) -> Vec<Dependency> {
-    of_proxies(process).iter().flat_map(|(proxy, files)| facts::connection::upstreams(*proxy, files)).collect()
+    of_proxies(process)
+        .iter()
+        .flat_map(|(proxy, files)| facts::connection::upstreams(*proxy, files))
+        .collect()
 }
 
 /// The paths and texts of the configuration of each proxy in the container.

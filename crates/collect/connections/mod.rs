@@ -14,7 +14,6 @@ pub(super) mod request;
 
 use super::{Artifact, Place, Session, apart};
 pub(crate) use directory::Directory;
-pub(crate) use output::is_readable;
 use facts::Order as _;
 use facts::connection::{
     Client, Dependency, Line, Origin, add_failures, errors, has_any_error, loopback_line, of_files,
@@ -26,6 +25,7 @@ use facts::swarm::LocalState;
 use facts::{ContainerId, Why, artifact};
 use futures_util::stream::{self, StreamExt};
 use inspected::{Endpoint, existing_tag, inspected, is_image_id};
+pub(crate) use output::is_readable;
 use output::{failures, output};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -68,7 +68,10 @@ pub(super) async fn clients(session: &Session) -> Vec<Artifact> {
     match examine_all(session).await {
         Ok(clients) => {
             let kept = place.kept_as_json(&clients);
-            let losses = tokio::time::timeout(session.patience(FOLLOWED_WITHIN), crate::trace::losses(session, &clients));
+            let losses = tokio::time::timeout(
+                session.patience(FOLLOWED_WITHIN),
+                crate::trace::losses(session, &clients),
+            );
             [kept].into_iter().chain(losses.await.ok().flatten()).collect()
         }
         Err(why) => vec![place.missed(why)],
@@ -88,7 +91,8 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, Why> {
     }
     let listed: Vec<Listed> = session.engine().await?.read("/containers/json").await?;
     let mut clients: Vec<Client> = listed.into_iter().map(Client::from).collect();
-    let is_asked = |client: &Client| asked(session, client).next().is_some() || session.is_in_focus(&client.service);
+    let is_asked =
+        |client: &Client| asked(session, client).next().is_some() || session.is_in_focus(&client.service);
     clients.order_by_key(|client| (!is_asked(client), client.service.is_empty(), client.name.clone()));
     let mut labels = BTreeSet::new();
     clients.retain(|client| labels.insert(client.label().to_owned()));

@@ -2,8 +2,6 @@
 //!
 //! Each address is that of a node or a task of this swarm. The host in the URL is never resolved.
 
-use facts::connection::router::Router;
-use std::sync::Arc;
 use super::directory::Directory;
 use super::files;
 use super::get::get;
@@ -11,6 +9,7 @@ use super::inspected::inspected;
 use crate::netns::Process;
 use crate::{Artifact, Place, Session, apart, why};
 use facts::connection::request::{Backend, Request, Routing, Url};
+use facts::connection::router::Router;
 use facts::connection::{Client, Dependency, Origin, Proxy, nginx_route};
 use facts::container::Container;
 use facts::host::Protocol;
@@ -20,6 +19,7 @@ use facts::{Need, NodeName, Snapshot, TaskState, Why, artifact};
 use futures_util::future::join_all;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long the published port may take to answer.
@@ -53,7 +53,9 @@ pub(crate) async fn sent(session: &Session) -> Option<&Result<Request, Why>> {
 
 /// Whether a request was asked for, and this node has not seen it succeed quickly.
 pub(crate) async fn may_have_failed(session: &Session) -> bool {
-    sent(session).await.is_some_and(|sent| !sent.as_ref().is_ok_and(|request| request.front.succeeded() && !request.front.is_slow()))
+    sent(session).await.is_some_and(|sent| {
+        !sent.as_ref().is_ok_and(|request| request.front.succeeded() && !request.front.is_slow())
+    })
 }
 
 /// The address of a node that serves the port of the request. Nothing is sent.
@@ -102,7 +104,12 @@ struct Entrance<'a> {
 }
 
 impl<'a> Entrance<'a> {
-    fn find(url: &Url, snapshot: &'a Snapshot, peers: &[facts::link::Peer], serving: Option<IpAddr>) -> Result<Self, Why> {
+    fn find(
+        url: &Url,
+        snapshot: &'a Snapshot,
+        peers: &[facts::link::Peer],
+        serving: Option<IpAddr>,
+    ) -> Result<Self, Why> {
         let not_here = |reason: &str| Why::NotApplicable { reason: reason.to_owned() };
         let host = snapshot.hosts.first().ok_or_else(|| not_here("no node was examined"))?;
         let own = &host.info.get().map_err(|gap| gap.why)?.swarm;
@@ -178,7 +185,11 @@ impl<'a> Entrance<'a> {
     }
 }
 
-async fn ask_backends(session: &Session, url: &Url, proxy: &Container) -> Result<(Vec<Backend>, Option<Routing>), Why> {
+async fn ask_backends(
+    session: &Session,
+    url: &Url,
+    proxy: &Container,
+) -> Result<(Vec<Backend>, Option<Routing>), Why> {
     let client =
         Client { container: proxy.id.clone(), service: proxy.service_name.clone(), ..Client::default() };
     let inspected = inspected(session, &client).await?;

@@ -15,13 +15,19 @@ const MAX_FILES: usize = 6;
 const MAX_BYTES: usize = 64 << 10;
 const MAX_CHANGED_LINES: usize = 20;
 
-pub(super) async fn files(session: &Session, service: Option<&Service>, container: Option<&Container>, is_asked: bool) -> Vec<File> {
+pub(super) async fn files(
+    session: &Session,
+    service: Option<&Service>,
+    container: Option<&Container>,
+    is_asked: bool,
+) -> Vec<File> {
     let names = Directory::of(session).await.services().iter().flat_map(Service::names).map(str::to_owned);
     let mut harmless = Harmless::new(names, |_| false);
     let read = async |file| config(session, file).await.filter(|(_, text)| text.len() <= MAX_BYTES);
     let mut files = Vec::new();
     for file in service.iter().flat_map(|service| &service.configs) {
-        let replaced = service.iter().flat_map(|service| &service.replaced_configs).find(|old| old.path == file.path);
+        let replaced =
+            service.iter().flat_map(|service| &service.replaced_configs).find(|old| old.path == file.path);
         if files.len() == MAX_FILES || !is_asked && replaced.is_none() {
             continue;
         }
@@ -39,7 +45,11 @@ pub(super) async fn files(session: &Session, service: Option<&Service>, containe
     }
     if let Some(container) = container.cloned().filter(|_| session.elsewhere().is_none()) {
         let mounted = apart(move || Ok(mounted(&Process::open(&container)?))).await.unwrap_or_default();
-        files.extend(mounted.into_iter().map(|(path, text)| File { path, text: harmless.file(&text), ..File::default() }));
+        files.extend(mounted.into_iter().map(|(path, text)| File {
+            path,
+            text: harmless.file(&text),
+            ..File::default()
+        }));
     }
     files
 }
@@ -47,8 +57,12 @@ pub(super) async fn files(session: &Session, service: Option<&Service>, containe
 /// Compares the whole texts, and keeps the lines of the harmless ones, which have the same numbers.
 fn note_changes(file: &mut File, old: &str, new: &str, harmless_old: &str) {
     let difference = TextDiff::configure().timeout(Duration::from_millis(100)).diff_lines(old, new);
-    let changes = difference.iter_all_changes().filter(|change| change.tag() != ChangeTag::Equal && !change.value().trim().is_empty());
-    let line = |text: &str, index: Option<usize>| Some(text.lines().nth(index?)?.trim().chars().take(160).collect::<String>());
+    let changes = difference
+        .iter_all_changes()
+        .filter(|change| change.tag() != ChangeTag::Equal && !change.value().trim().is_empty());
+    let line = |text: &str, index: Option<usize>| {
+        Some(text.lines().nth(index?)?.trim().chars().take(160).collect::<String>())
+    };
     for change in changes.take(MAX_CHANGED_LINES) {
         file.removed.extend(line(harmless_old, change.old_index()));
         file.added.extend(line(&file.text, change.new_index()));

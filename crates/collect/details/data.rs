@@ -10,7 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// A folder with one of these in its path holds nothing that is meant to last.
-const TRANSIENT: [&str; 12] = [".cache", ".npm", "__pycache__", "cache", "dev", "etc", "log", "logs", "run", "sessions", "temp", "tmp"];
+const TRANSIENT: [&str; 12] =
+    [".cache", ".npm", "__pycache__", "cache", "dev", "etc", "log", "logs", "run", "sessions", "temp", "tmp"];
 const MAX_FOLDERS: usize = 5;
 const MAX_ENTRIES: usize = 2_000;
 
@@ -20,12 +21,15 @@ pub(super) async fn unmounted(session: &Session, running: &[&Container]) -> Opti
     let present = created(session, container.id.as_str()).await?;
     let label = format!("com.docker.swarm.service.id={}", container.service);
     let query = filters(&[("label", &[&label]), ("status", &["exited"])]);
-    let ended: Vec<Value> = session.engine().await.ok()?.read(&format!("/containers/json?limit=1&{query}")).await.ok()?;
+    let ended: Vec<Value> =
+        session.engine().await.ok()?.read(&format!("/containers/json?limit=1&{query}")).await.ok()?;
     let mut found = Vec::new();
     if let Some(id) = ended.first().and_then(|ended| ended["Id"].as_str()) {
         let mounts = mounts(session, container.id.as_str()).await;
         let mut lost = created(session, id).await.unwrap_or_default();
-        lost.retain(|path| !present.contains(path) && !mounts.iter().any(|mount| path.starts_with(&mount.destination)));
+        lost.retain(|path| {
+            !present.contains(path) && !mounts.iter().any(|mount| path.starts_with(&mount.destination))
+        });
         found.extend(by_folder(&lost, id, true));
     }
     found.extend(by_folder(&present, container.id.as_str(), false));
@@ -56,12 +60,15 @@ async fn created(session: &Session, container: &str) -> Option<BTreeSet<PathBuf>
         path: PathBuf,
         kind: u8,
     }
-    let changes: Option<Vec<Change>> = session.engine().await.ok()?.read(&format!("/containers/{container}/changes")).await.ok()?;
+    let changes: Option<Vec<Change>> =
+        session.engine().await.ok()?.read(&format!("/containers/{container}/changes")).await.ok()?;
     let (changes, mounts) = (changes.unwrap_or_default(), mounts(session, container).await);
     let mut folders: BTreeSet<&Path> = changes.iter().filter_map(|change| change.path.parent()).collect();
     folders.extend(mounts.iter().map(|mount| mount.destination.as_path()));
     let lasts = |path: &Path| !path.iter().any(|part| TRANSIENT.iter().any(|name| part == *name));
-    let added = changes.iter().filter(|change| change.kind == ADDED && !folders.contains(change.path.as_path()) && lasts(&change.path));
+    let added = changes.iter().filter(|change| {
+        change.kind == ADDED && !folders.contains(change.path.as_path()) && lasts(&change.path)
+    });
     Some(added.map(|change| change.path.clone()).collect())
 }
 
@@ -71,7 +78,12 @@ fn by_folder(paths: &BTreeSet<PathBuf>, container: &str, is_lost: bool) -> Vec<U
         *counts.entry(folder).or_default() += 1;
     }
     let container: String = container.chars().take(12).collect();
-    let unmounted = |(folder, files): (&Path, usize)| Unmounted { folder: folder.display().to_string(), files, container: container.clone(), is_lost };
+    let unmounted = |(folder, files): (&Path, usize)| Unmounted {
+        folder: folder.display().to_string(),
+        files,
+        container: container.clone(),
+        is_lost,
+    };
     let mut folders: Vec<Unmounted> = counts.into_iter().map(unmounted).collect();
     facts::Order::order_by_key(folders.as_mut_slice(), |folder| std::cmp::Reverse(folder.files));
     folders.truncate(MAX_FOLDERS);
@@ -85,10 +97,19 @@ pub(super) async fn covered(session: &Session, running: &[&Container]) -> Option
     apart(move || {
         let process = Process::open(&container)?;
         let local = process.local_mounts();
-        volumes.retain(|mount| mount.r#type == "volume" && mount.driver == "local" && local.iter().any(|(point, _)| mount.destination == Path::new(point)));
+        volumes.retain(|mount| {
+            mount.r#type == "volume"
+                && mount.driver == "local"
+                && local.iter().any(|(point, _)| mount.destination == Path::new(point))
+        });
         let table = process.table("mountinfo");
-        let layers = table.split([',', '\n']).find_map(|option| option.strip_prefix("lowerdir=")).unwrap_or_default();
-        let layers: Vec<PathBuf> = layers.split(':').filter(|layer| layer.starts_with('/')).filter_map(|layer| Path::new(layer).canonicalize().ok()).collect();
+        let layers =
+            table.split([',', '\n']).find_map(|option| option.strip_prefix("lowerdir=")).unwrap_or_default();
+        let layers: Vec<PathBuf> = layers
+            .split(':')
+            .filter(|layer| layer.starts_with('/'))
+            .filter_map(|layer| Path::new(layer).canonicalize().ok())
+            .collect();
         Ok(volumes.iter().flat_map(|volume| newer_in_image(volume, &layers)).take(MAX_FOLDERS).collect())
     })
     .await
@@ -106,8 +127,14 @@ fn newer_in_image(volume: &Mount, layers: &[PathBuf]) -> Vec<String> {
         }
         for entry in walkdir::WalkDir::new(&folder).into_iter().take(MAX_ENTRIES).flatten() {
             let Ok(path) = entry.path().strip_prefix(&folder) else { continue };
-            let (Ok(own), Ok(above)) = (entry.metadata(), volume.source.join(path).symlink_metadata()) else { continue };
-            if seen.insert(path.to_owned()) && own.is_file() && own.len() != above.len() && own.modified().ok() > above.modified().ok() {
+            let (Ok(own), Ok(above)) = (entry.metadata(), volume.source.join(path).symlink_metadata()) else {
+                continue;
+            };
+            if seen.insert(path.to_owned())
+                && own.is_file()
+                && own.len() != above.len()
+                && own.modified().ok() > above.modified().ok()
+            {
                 newer.push(volume.destination.join(path).display().to_string());
             }
         }

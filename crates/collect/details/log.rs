@@ -16,20 +16,36 @@ const MAX_TASKS: usize = 3;
 const LIMIT: Duration = Duration::from_millis(1500);
 
 /// What its containers on this node wrote and, on a manager, its newest other tasks that run or have failed.
-pub(super) async fn output(session: &Session, service: Option<&Service>, here: &[&Container]) -> Option<Vec<Folded>> {
+pub(super) async fn output(
+    session: &Session,
+    service: Option<&Service>,
+    here: &[&Container],
+) -> Option<Vec<Folded>> {
     let driver = service.and_then(|service| service.log_driver.as_deref());
     let engine = session.engine().await.ok().filter(|_| driver.is_none_or(is_readable))?;
     let tasks = session.fact::<artifact::Tasks>().await;
-    let mut others: Vec<&Task> = tasks.items().iter().filter(|task| service.is_some_and(|service| service.id == task.service)).collect();
-    others.retain(|task| matches!(task.state, TaskState::Running | TaskState::Failed | TaskState::Complete) && task.container.is_some());
+    let mut others: Vec<&Task> = tasks
+        .items()
+        .iter()
+        .filter(|task| service.is_some_and(|service| service.id == task.service))
+        .collect();
+    others.retain(|task| {
+        matches!(task.state, TaskState::Running | TaskState::Failed | TaskState::Complete)
+            && task.container.is_some()
+    });
     others.retain(|task| here.iter().all(|container| container.task != task.id));
     others.order_by_key(|task| std::cmp::Reverse(task.since));
-    let local = here.iter().take(MAX_TASKS).map(async |container| engine.timed_log(container.id.as_str(), LAST_LINES, LIMIT).await.ok());
+    let local = here
+        .iter()
+        .take(MAX_TASKS)
+        .map(async |container| engine.timed_log(container.id.as_str(), LAST_LINES, LIMIT).await.ok());
     let remote = others.into_iter().take(MAX_TASKS).map(async |task| {
         if is_container_gone(session, task).await {
             return None;
         }
-        session.mask_output_of(task, &engine.timed_task_log(task.id.as_str(), LAST_LINES, LIMIT).await.ok()?).await
+        session
+            .mask_output_of(task, &engine.timed_task_log(task.id.as_str(), LAST_LINES, LIMIT).await.ok()?)
+            .await
     });
     let (local, remote) = tokio::join!(join_all(local), join_all(remote));
     let mut text = local.into_iter().chain(remote).flatten().reduce(|all, next| all + "\n" + &next)?;

@@ -9,7 +9,6 @@ use crate::{Artifact, Place, Session};
 use facts::Order as _;
 use facts::artifact;
 use facts::detail::Detail;
-use facts::service::is_meant;
 use futures_util::future::join_all;
 
 /// The most services that are read.
@@ -25,23 +24,37 @@ pub(super) async fn details(session: &Session) -> Vec<Artifact> {
     };
     let is_asked = |name: &str| session.is_in_focus(name);
     let wanted = services.iter().filter(|service| {
-        is_asked(&service.name) || !service.replaced_configs.is_empty() && service.was_just_updated(session.taken)
+        is_asked(&service.name)
+            || !service.replaced_configs.is_empty() && service.was_just_updated(session.taken)
     });
-    let here = containers.iter().map(|container| container.service_name.as_str()).filter(|name| is_asked(name));
+    let here =
+        containers.iter().map(|container| container.service_name.as_str()).filter(|name| is_asked(name));
     let mut names: Vec<&str> = wanted.map(|service| service.name.as_str()).chain(here).collect();
     names.order_by_key(|name| (Some(*name) != focus, !is_asked(name), *name));
     names.dedup();
     let read = async |name: &str| {
         let service = services.iter().find(|service| service.name == name);
-        let own = containers.iter().filter(|container| container.service_name == name && container.pid != 0 && is_asked(name));
+        let own = containers
+            .iter()
+            .filter(|container| container.service_name == name && container.pid != 0 && is_asked(name));
         let own: Vec<_> = own.collect();
         let files = configs::files(session, service, own.first().copied(), is_asked(name));
         if !is_asked(name) {
             return Detail { service: name.to_owned(), files: files.await, ..Detail::default() };
         }
-        let (files, output, unmounted, covered) =
-            tokio::join!(files, log::output(session, service, &own), data::unmounted(session, &own), data::covered(session, &own));
-        Detail { service: name.to_owned(), output, files, unmounted: unmounted.unwrap_or_default(), covered: covered.unwrap_or_default() }
+        let (files, output, unmounted, covered) = tokio::join!(
+            files,
+            log::output(session, service, &own),
+            data::unmounted(session, &own),
+            data::covered(session, &own)
+        );
+        Detail {
+            service: name.to_owned(),
+            output,
+            files,
+            unmounted: unmounted.unwrap_or_default(),
+            covered: covered.unwrap_or_default(),
+        }
     };
     let details = join_all(names.into_iter().take(MOST).map(read)).await;
     if details.is_empty() { Vec::new() } else { vec![place.kept_as_json(&details)] }

@@ -125,7 +125,8 @@ impl Engine {
 
     /// The last lines that a container wrote, or all.
     pub async fn container_log(&self, container: &str, last: Option<u32>) -> Result<String, Why> {
-        self.call(self.deadline, |client| text(client.logs(container, Some(log_options(last))), MAX_ANSWER)).await
+        self.call(self.deadline, |client| text(client.logs(container, Some(log_options(last))), MAX_ANSWER))
+            .await
     }
 
     /// The last lines that a container wrote, each after its time.

@@ -68,12 +68,22 @@ fn is_port(link: &Interface) -> bool {
 
 fn idle(namespace: &str, links: &[Interface]) -> Vec<IdleInterface> {
     // A bridge that is down disables its ports.
-    let is_blocked = |port: &Interface| port.blocked && links.iter().any(|bridge| bridge.up && Some(bridge.index) == port.master);
-    let is_idle = |it: &&Interface| {
-        if is_port(it) { !it.up || it.master.is_none() || is_blocked(it) } else { it.kind == "bridge" && !it.up }
+    let is_blocked = |port: &Interface| {
+        port.blocked && links.iter().any(|bridge| bridge.up && Some(bridge.index) == port.master)
     };
-    let idle =
-        |it: &Interface| IdleInterface { namespace: namespace.to_owned(), name: it.name.clone(), up: it.up, blocked: is_blocked(it) };
+    let is_idle = |it: &&Interface| {
+        if is_port(it) {
+            !it.up || it.master.is_none() || is_blocked(it)
+        } else {
+            it.kind == "bridge" && !it.up
+        }
+    };
+    let idle = |it: &Interface| IdleInterface {
+        namespace: namespace.to_owned(),
+        name: it.name.clone(),
+        up: it.up,
+        blocked: is_blocked(it),
+    };
     links.iter().filter(is_idle).map(idle).collect()
 }
 

@@ -19,7 +19,11 @@ pub(crate) async fn connect(addr: SocketAddr, deadline: Duration) -> Outcome {
 }
 
 /// The same from a given socket.
-pub(crate) async fn connect_with(socket: io::Result<TcpSocket>, addr: SocketAddr, deadline: Duration) -> Outcome {
+pub(crate) async fn connect_with(
+    socket: io::Result<TcpSocket>,
+    addr: SocketAddr,
+    deadline: Duration,
+) -> Outcome {
     match timeout(deadline, async { half_open(socket?, addr).await }).await {
         Ok(Ok(_)) => Outcome::Open,
         Ok(Err(error)) => outcome(error.raw_os_error().unwrap_or(libc::EIO)),

@@ -28,9 +28,14 @@ pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Arti
     let place = Place::of::<artifact::Losses>("a probe, watched in each network namespace");
     let mut unanswered = Vec::new();
     for client in clients {
-        let connects = client.dependencies.iter().flat_map(|dependency| &dependency.probe).flat_map(|probe| &probe.connects);
+        let connects = client
+            .dependencies
+            .iter()
+            .flat_map(|dependency| &dependency.probe)
+            .flat_map(|probe| &probe.connects);
         let failed = connects.filter(|connect| !is_answer(&connect.outcome));
-        unanswered.extend(failed.map(|connect| (&client.container, SocketAddr::new(connect.addr, connect.port))));
+        unanswered
+            .extend(failed.map(|connect| (&client.container, SocketAddr::new(connect.addr, connect.port))));
     }
     if unanswered.is_empty() && session.options.request.is_none() {
         return None;
@@ -45,10 +50,19 @@ pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Arti
         ways.extend(client.map(|client| node.way(task(client), target)));
     }
     let request = request::sent(session).await.and_then(|sent| sent.as_ref().ok());
-    let proxy = containers.iter().find(|container| request.is_some_and(|request| request.service.as_ref() == Some(&container.service_name)));
+    let proxy = containers.iter().find(|container| {
+        request.is_some_and(|request| request.service.as_ref() == Some(&container.service_name))
+    });
     if let Some(request) = request.filter(|request| request.front.reply == Reply::Unreachable) {
         let mut way = node.way(Namespace::Node, request.front.addr);
-        way.watched.extend(node.host.networks.items().iter().filter(|network| network.ingress).flat_map(|ingress| node.of_network(ingress)));
+        way.watched.extend(
+            node.host
+                .networks
+                .items()
+                .iter()
+                .filter(|network| network.ingress)
+                .flat_map(|ingress| node.of_network(ingress)),
+        );
         way.watched.extend(proxy.map(task));
         ways.push(way);
     }
@@ -57,9 +71,14 @@ pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Arti
         ways.extend(containers.iter().filter_map(|container| node.last_hop(container)).take(MAX_TASKS));
     }
     let rules = firewall::Reader::of(session).await;
-    let followed = join_all(ways.into_iter().map(|way| apart(move || Ok(follow::follow(way, rules).ok().flatten())))).await;
+    let followed =
+        join_all(ways.into_iter().map(|way| apart(move || Ok(follow::follow(way, rules).ok().flatten()))))
+            .await;
     let mut losses: Vec<Loss> = followed.into_iter().flatten().flatten().collect();
-    if let Some((proxy, addr)) = proxy.filter(|proxy| !proxy.ports.is_empty()).and_then(|proxy| Some((task(proxy), outer_address(proxy)?))) {
+    if let Some((proxy, addr)) = proxy
+        .filter(|proxy| !proxy.ports.is_empty())
+        .and_then(|proxy| Some((task(proxy), outer_address(proxy)?)))
+    {
         let peers = session.peer_addresses().await;
         losses.extend(apart(move || Ok(routing::to_clients(proxy, addr, &peers))).await.ok().flatten());
     }
@@ -76,7 +95,14 @@ fn task(container: &Container) -> Namespace {
 
 /// Its address on docker_gwbridge, which is none of its attachments.
 fn outer_address(container: &Container) -> Option<IpAddr> {
-    let own = container.netns.get().ok()?.interfaces.iter().flat_map(|interface| &interface.addresses).map(|own| own.addr);
+    let own = container
+        .netns
+        .get()
+        .ok()?
+        .interfaces
+        .iter()
+        .flat_map(|interface| &interface.addresses)
+        .map(|own| own.addr);
     own.filter(|addr| addr.is_ipv4() && !addr.is_loopback()).find(|addr| !has_address(container, *addr))
 }
 
@@ -101,9 +127,21 @@ struct Node<'a> {
 
 impl Node<'_> {
     fn way(&self, origin: Namespace, target: SocketAddr) -> Way {
-        let networks = self.host.networks.items().iter().filter(|network| network.cidrs().any(|subnet| subnet.covers(target.ip())));
+        let networks = self
+            .host
+            .networks
+            .items()
+            .iter()
+            .filter(|network| network.cidrs().any(|subnet| subnet.covers(target.ip())));
         let mut watched: Vec<Namespace> = networks.flat_map(|network| self.of_network(network)).collect();
-        watched.extend(self.host.containers.items().iter().filter(|container| has_address(container, target.ip())).map(task));
+        watched.extend(
+            self.host
+                .containers
+                .items()
+                .iter()
+                .filter(|container| has_address(container, target.ip()))
+                .map(task),
+        );
         watched.push(Namespace::Node);
         watched.retain(|namespace| *namespace != origin);
         Way { origin, target, watched, is_untried: false }
@@ -112,18 +150,32 @@ impl Node<'_> {
     /// The bridge and the load balancer of a network.
     fn of_network(&self, network: &Network) -> impl Iterator<Item = Namespace> {
         self.files.iter().filter_map(move |(file, path)| {
-            let is_balancer = file.strip_prefix("lb_").map_or(network.ingress && file == "ingress_sbox", |id| network.id.as_str().starts_with(id));
-            let namespace = || Namespace::Network { name: network.name.clone(), is_balancer, path: path.display().to_string() };
+            let is_balancer = file
+                .strip_prefix("lb_")
+                .map_or(network.ingress && file == "ingress_sbox", |id| network.id.as_str().starts_with(id));
+            let namespace = || Namespace::Network {
+                name: network.name.clone(),
+                is_balancer,
+                path: path.display().to_string(),
+            };
             (is_balancer || network.has_namespace(file)).then(namespace)
         })
     }
 
     /// From the load balancer of its first network to a port on which a task listens.
     fn last_hop(&self, container: &Container) -> Option<Way> {
-        let port = sockets(&container.netns.get().ok()?.listeners).find(|socket| socket.addr.is_unspecified())?.port;
+        let port =
+            sockets(&container.netns.get().ok()?.listeners).find(|socket| socket.addr.is_unspecified())?.port;
         container.attachments.iter().find_map(|attachment| {
-            let network = self.host.networks.items().iter().find(|network| network.id == attachment.network && !network.ingress)?;
-            let balancer = self.of_network(network).find(|namespace| matches!(namespace, Namespace::Network { is_balancer: true, .. }))?;
+            let network = self
+                .host
+                .networks
+                .items()
+                .iter()
+                .find(|network| network.id == attachment.network && !network.ingress)?;
+            let balancer = self
+                .of_network(network)
+                .find(|namespace| matches!(namespace, Namespace::Network { is_balancer: true, .. }))?;
             Some(Way { is_untried: true, ..self.way(balancer, SocketAddr::new(attachment.addr?, port)) })
         })
     }

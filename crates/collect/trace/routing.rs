@@ -24,7 +24,11 @@ fn look_up(from: Option<IpAddr>, to: IpAddr) -> Option<(u32, bool)> {
             question.attributes.push(RouteAttribute::Iif(interface));
         }
     }
-    let RouteNetlinkMessage::NewRoute(route) = netlink::ask(RouteNetlinkMessage::GetRoute(question)).ok()?.pop()? else { return None };
+    let RouteNetlinkMessage::NewRoute(route) =
+        netlink::ask(RouteNetlinkMessage::GetRoute(question)).ok()?.pop()?
+    else {
+        return None;
+    };
     route.attributes.iter().find_map(|attribute| match attribute {
         RouteAttribute::Oif(interface) => Some((*interface, route.header.kind == RouteType::Local)),
         _ => None,
@@ -38,7 +42,10 @@ pub(super) fn obstacle(from: Option<IpAddr>, to: IpAddr) -> Option<Obstacle> {
     }
     let rule = netlink::plain_rules().ok()?.into_iter().find(|rule| {
         let has_source = rule.from.is_none_or(|sources| from.is_some_and(|from| sources.covers(from)));
-        !rule.kind.leads() && !rule.is_by_flow() && has_source && rule.to.is_none_or(|targets| targets.covers(to))
+        !rule.kind.leads()
+            && !rule.is_by_flow()
+            && has_source
+            && rule.to.is_none_or(|targets| targets.covers(to))
     });
     let routes = netlink::main_table().ok()?;
     let route = Route::to(to, &routes).filter(|route| !route.kind.leads()).cloned();
@@ -54,5 +61,12 @@ pub(super) fn to_clients(task: Namespace, addr: IpAddr, peers: &[IpAddr]) -> Opt
         netlink::link_names().ok()?.remove(&interface).map(Obstacle::Detour)
     };
     let obstacle = obstacle(None, addr).or_else(|| obstacle(Some(addr), client)).or_else(detour)?;
-    Some(Loss { origin: task, target: (client, 0).into(), sightings: Vec::new(), end: Namespace::Node, obstacle: Some(obstacle), firewall: None })
+    Some(Loss {
+        origin: task,
+        target: (client, 0).into(),
+        sightings: Vec::new(),
+        end: Namespace::Node,
+        obstacle: Some(obstacle),
+        firewall: None,
+    })
 }

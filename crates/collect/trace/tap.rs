@@ -60,7 +60,13 @@ impl Tap {
         const SYN: u8 = 2;
         let (mut packet, mut control) = ([0; SNAP as usize], nix::cmsg_space!(TimeSpec));
         let mut buffers = [IoSliceMut::new(&mut packet)];
-        let message = recvmsg::<LinkAddr>(self.socket.as_raw_fd(), &mut buffers, Some(&mut control), MsgFlags::MSG_DONTWAIT).ok()?;
+        let message = recvmsg::<LinkAddr>(
+            self.socket.as_raw_fd(),
+            &mut buffers,
+            Some(&mut control),
+            MsgFlags::MSG_DONTWAIT,
+        )
+        .ok()?;
         let ControlMessageOwned::ScmTimestampns(time) = message.cmsgs().ok()?.next()? else { return None };
         let link = message.address?;
         let (tunnel, inner) = match ip::read(&packet)? {
@@ -70,12 +76,16 @@ impl Tap {
         let (from, to, TCP, segment) = inner else { return None };
         let is_reply = word(segment, 2)? == self.port;
         // A bridge floods a packet for an unknown address to namespaces that it is not meant for.
-        let is_stray = link.pkttype() == libc::PACKET_OTHERHOST && matches!(self.namespace, Namespace::Network { is_balancer: true, .. });
+        let is_stray = link.pkttype() == libc::PACKET_OTHERHOST
+            && matches!(self.namespace, Namespace::Network { is_balancer: true, .. });
         if is_stray || segment.get(13)? & SYN == 0 || !is_reply && word(segment, 0)? != self.port {
             return None;
         }
         let interface = self.interfaces.get(&u32::try_from(link.ifindex()).ok()?)?.clone();
         let leaves = link.pkttype() == libc::PACKET_OUTGOING;
-        Some((time, Sighting { namespace: self.namespace.clone(), interface, leaves, is_reply, from, to, tunnel }))
+        Some((
+            time,
+            Sighting { namespace: self.namespace.clone(), interface, leaves, is_reply, from, to, tunnel },
+        ))
     }
 }

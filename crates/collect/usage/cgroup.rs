@@ -33,8 +33,10 @@ impl Throttling {
 
     /// The share is that since the first reading, or since the start of the task where that covers too few periods.
     pub(super) fn since(self, before: Self) -> Gauge {
-        let (periods, hits) = (self.periods.saturating_sub(before.periods), self.throttled.saturating_sub(before.throttled));
-        let used = if periods >= 3 { hits * 100 / periods } else { self.throttled * 100 / self.periods.max(1) };
+        let (periods, hits) =
+            (self.periods.saturating_sub(before.periods), self.throttled.saturating_sub(before.throttled));
+        let used =
+            if periods >= 3 { hits * 100 / periods } else { self.throttled * 100 / self.periods.max(1) };
         Gauge { resource: Resource::Cpu, used, limit: self.millicpus, hits }
     }
 }
@@ -45,39 +47,61 @@ impl Cgroup {
     }
 
     fn listed(table: &str, container: &str, root: &Path) -> Option<Self> {
-        let lines = || table.lines().filter_map(|line| line.split_once(':')?.1.split_once(":/")).filter(|(_, path)| path.contains(container));
+        let lines = || {
+            table
+                .lines()
+                .filter_map(|line| line.split_once(':')?.1.split_once(":/"))
+                .filter(|(_, path)| path.contains(container))
+        };
         let folder = |controller: &str| {
             let own = lines().find(|(controllers, _)| controllers.split(',').any(|name| name == controller));
-            let (controllers, path) = own.or_else(|| lines().find(|(controllers, _)| controllers.is_empty()))?;
+            let (controllers, path) =
+                own.or_else(|| lines().find(|(controllers, _)| controllers.is_empty()))?;
             Some(root.join(controllers).join(path))
         };
         Some(Self { cpu: folder("cpu")?, memory: folder("memory")?, pids: folder("pids")? })
     }
 
     pub(super) fn pids(&self) -> Vec<u32> {
-        text(&self.pids, &["cgroup.procs"]).lines().filter_map(|pid| pid.parse().ok()).take(MAX_PROCESSES).collect()
+        text(&self.pids, &["cgroup.procs"])
+            .lines()
+            .filter_map(|pid| pid.parse().ok())
+            .take(MAX_PROCESSES)
+            .collect()
     }
 
     pub(super) fn throttling(&self) -> Option<Throttling> {
         let limit = text(&self.cpu, &["cpu.max", "cpu.cfs_quota_us"]);
         let quota = number(&limit)?;
-        let period = limit.split_once(' ').map_or_else(|| number(&text(&self.cpu, &["cpu.cfs_period_us"])), |(_, period)| number(period))?;
+        let period = limit
+            .split_once(' ')
+            .map_or_else(|| number(&text(&self.cpu, &["cpu.cfs_period_us"])), |(_, period)| number(period))?;
         let counters = text(&self.cpu, &["cpu.stat"]);
-        Some(Throttling { millicpus: quota * 1000 / period.max(1), periods: field(&counters, "nr_periods")?, throttled: field(&counters, "nr_throttled")? })
+        Some(Throttling {
+            millicpus: quota * 1000 / period.max(1),
+            periods: field(&counters, "nr_periods")?,
+            throttled: field(&counters, "nr_throttled")?,
+        })
     }
 
     pub(super) fn memory(&self) -> Option<Gauge> {
         let limit = number(&text(&self.memory, &["memory.max", "memory.limit_in_bytes"]))?;
         let counters = text(&self.memory, &["memory.stat"]);
         let used = field(&counters, "anon").or(field(&counters, "total_rss"))?;
-        let hits = field(&text(&self.memory, &["memory.events", "memory.oom_control"]), "oom_kill").unwrap_or(0);
+        let hits =
+            field(&text(&self.memory, &["memory.events", "memory.oom_control"]), "oom_kill").unwrap_or(0);
         Some(Gauge { resource: Resource::Memory, used, limit, hits })
     }
 
     pub(super) fn processes(&self) -> Option<Gauge> {
         let limit = number(&text(&self.pids, &["pids.max"]))?;
         let hits = field(&text(&self.pids, &["pids.events"]), "max").unwrap_or(0);
-        Some(Gauge { resource: Resource::Processes, used: number(&text(&self.pids, &["pids.current"]))?, limit, hits })
+        Some(Gauge {
+            resource: Resource::Processes,
+            used: number(&text(&self.pids, &["pids.current"]))?,
+            limit,
+            hits,
+        })
     }
 }
 
@@ -117,7 +141,10 @@ mod tests {
         let cgroup = Cgroup::listed("0::/docker-abc.scope\n", "abc", root.path()).unwrap();
         let cpu = cgroup.throttling().unwrap();
         assert_eq!(cpu.since(cpu), Gauge { resource: Resource::Cpu, used: 75, limit: 500, hits: 0 });
-        assert_eq!(cgroup.memory(), Some(Gauge { resource: Resource::Memory, used: 1024, limit: 4096, hits: 2 }));
+        assert_eq!(
+            cgroup.memory(),
+            Some(Gauge { resource: Resource::Memory, used: 1024, limit: 4096, hits: 2 })
+        );
         assert_eq!(cgroup.processes(), None);
     }
 }

@@ -66,13 +66,17 @@ async fn measure(session: &Session) -> Result<Vec<Usage>, Why> {
     let (may_fail, focus) = (request::may_have_failed(session).await, session.options.focus.clone());
     apart(move || {
         // A throttled thread counts as runnable, so an idle task costs no wait.
-        let may_be_throttled = |task: &Watched| task.before.is_some_and(Throttling::is_frequent) && processes::any_runs(&task.cgroup.pids());
+        let may_be_throttled = |task: &Watched| {
+            task.before.is_some_and(Throttling::is_frequent) && processes::any_runs(&task.cgroup.pids())
+        };
         if watched.iter().any(may_be_throttled) {
             std::thread::sleep(WATCHED.saturating_sub(began.elapsed()));
         }
         let (mut all, mut listed) = (Vec::new(), 0);
         for task in watched {
-            let is_asked = focus.as_ref().is_some_and(|name| facts::service::is_meant(name, &task.container.service_name));
+            let is_asked = focus
+                .as_ref()
+                .is_some_and(|name| facts::service::is_meant(name, &task.container.service_name));
             let is_listed = (may_fail || is_asked) && listed < MAX_LISTED;
             listed += usize::from(is_listed);
             all.extend(task.finish(is_listed));

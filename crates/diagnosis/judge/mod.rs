@@ -4,6 +4,7 @@ mod config_drift;
 mod gather;
 mod header;
 mod map;
+mod requested;
 mod scattered;
 mod swarm;
 

@@ -2,6 +2,7 @@
 
 use super::{Excuse, Ignore, current, severity_named};
 use clap::ValueEnum as _;
+use facts::connection::request::Url;
 use model::{Severity, Thresholds};
 use options::CONFIGURATION;
 use os::input;
@@ -16,6 +17,8 @@ use terminal::exit::FailOn;
 use terminal::toml_place::{place, wrong};
 use toml::Spanned;
 
+const MAX_URLS: usize = 8;
+
 /// The content of the file.
 #[derive(Default)]
 pub(super) struct File {
@@ -27,6 +30,7 @@ pub(super) struct File {
     pub(super) baseline: Option<String>,
     pub(super) fail_on: Option<FailOn>,
     pub(super) allow_unknown: bool,
+    pub(super) urls: Vec<Url>,
     /// Checks that are named by an old id.
     pub(super) notices: BTreeSet<String>,
 }
@@ -42,6 +46,7 @@ struct Written {
     severity: BTreeMap<Spanned<String>, Spanned<String>>,
     threshold: BTreeMap<Spanned<String>, Spanned<String>>,
     ignore: Vec<Spanned<Entry>>,
+    urls: Vec<Spanned<String>>,
 }
 
 #[derive(Deserialize)]
@@ -97,6 +102,12 @@ impl File {
             let set =
                 file.thresholds.set(current(name.as_ref(), catalogue, &mut file.notices), value.as_ref());
             set.map_err(|why| (name.span().start, why))?;
+        }
+        for url in written.urls {
+            if file.urls.len() == MAX_URLS {
+                return Err((url.span().start, format!("a run requests at most {MAX_URLS} URLs")));
+            }
+            file.urls.push(url.as_ref().parse().map_err(|why| (url.span().start, why))?);
         }
         for entry in written.ignore {
             let at = entry.span().start;

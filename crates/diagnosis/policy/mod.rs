@@ -45,6 +45,8 @@ pub struct Policy {
     pub fail_on: FailOn,
     /// Incomplete checks do not fail the run.
     pub allow_unknown: bool,
+    /// The URLs that a live run requests.
+    pub urls: Vec<facts::connection::request::Url>,
     /// Checks that were named by an id that they had before.
     pub notices: BTreeSet<String>,
 }
@@ -107,6 +109,7 @@ impl Policy {
             baseline: baseline.map(|path| Baseline::read(&path)).transpose()?,
             fail_on: gate.fail_on.or(file.fail_on).unwrap_or_default(),
             allow_unknown: gate.allow_unknown || file.allow_unknown,
+            urls: if chosen.iter().all(|check| check.starts_with('!')) { file.urls } else { Vec::new() },
             notices,
         })
     }

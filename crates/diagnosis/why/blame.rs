@@ -12,15 +12,28 @@ use model::remedies::roll_back::or_roll_back;
 use model::{Condition, Evidence, Finding, Findings, Severity, Subject, Target};
 
 impl<'a> Asking<'a, '_> {
-    pub(super) fn blame_backend(&mut self, sent: Sent<'a>, proxy: &Caller<'a>, backend: &Backend, failure: Option<&Exchange>) {
+    pub(super) fn blame_backend(
+        &mut self,
+        sent: Sent<'a>,
+        proxy: &Caller<'a>,
+        backend: &Backend,
+        failure: Option<&Exchange>,
+    ) {
         if failure.is_none_or(|failure| matches!(failure.reply, Reply::Refused | Reply::Unreachable)) {
             self.follow(proxy, &backend.host, Some(backend.port));
         }
-        let name = Server::behind(&backend.host, proxy, self.view).map_or(backend.host.as_str(), |server| server.name);
+        let name = Server::behind(&backend.host, proxy, self.view)
+            .map_or(backend.host.as_str(), |server| server.name);
         // A backend that does not know the page may be the wrong one, and the proxy chose it.
         if sent.request.front.reply == Reply::Status(404) {
-            let is_new = proxy.service.is_some_and(|service| service.was_just_updated(self.view.snapshot.taken));
-            let place = sent.request.routing.as_ref().map(|at| format!(" (line {} of {})", at.line, at.file)).unwrap_or_default();
+            let is_new =
+                proxy.service.is_some_and(|service| service.was_just_updated(self.view.snapshot.taken));
+            let place = sent
+                .request
+                .routing
+                .as_ref()
+                .map(|at| format!(" (line {} of {})", at.line, at.file))
+                .unwrap_or_default();
             let symptom = format!("{} forwards the request to {name}{place}, which answers 404", proxy.name);
             return self.blame(sent, if is_new { proxy.name } else { name }, symptom);
         }
@@ -33,10 +46,19 @@ impl<'a> Asking<'a, '_> {
 
     /// Blames the last service behind this one that is seen to fail.
     pub(super) fn blame_last(&mut self, sent: Sent<'a>, name: &str, symptom: String) {
-        let has_error = |service: &str| self.model.found.iter().any(|finding| finding.severity == Severity::Error && is_reason_at(finding, service));
-        let chain = self.caller(name).map(|first| serving::chain(first, sent.symptom(), self.callers, &has_error, self.view));
+        let has_error = |service: &str| {
+            self.model
+                .found
+                .iter()
+                .any(|finding| finding.severity == Severity::Error && is_reason_at(finding, service))
+        };
+        let chain = self
+            .caller(name)
+            .map(|first| serving::chain(first, sent.symptom(), self.callers, &has_error, self.view));
         match chain.unwrap_or_default()[..] {
-            [_, .., last] => self.blame(sent, last.name, format!("{symptom}, and {name} depends on {}", last.name)),
+            [_, .., last] => {
+                self.blame(sent, last.name, format!("{symptom}, and {name} depends on {}", last.name))
+            }
             _ => self.blame(sent, name, symptom),
         }
     }
@@ -47,7 +69,9 @@ impl<'a> Asking<'a, '_> {
         let mut nodes: Vec<NodeName> = vec![sent.node(self.view)];
         let mut involved = caller.map(|caller| serving::servers(caller, self.view)).unwrap_or_default();
         involved.extend(caller.and_then(|caller| Some(Server::of(caller.service?, &[], self.view))));
-        nodes.extend(involved.iter().flat_map(|server| &server.instances).filter_map(|task| task.node.clone()));
+        nodes.extend(
+            involved.iter().flat_map(|server| &server.instances).filter_map(|task| task.node.clone()),
+        );
 
         // A page that is not found has nothing to do with the connections that the service makes for other pages.
         let is_not_found = matches!(sent.request.front.reply, Reply::Status(400..500));
@@ -58,9 +82,12 @@ impl<'a> Asking<'a, '_> {
                 let summary = self.explain(&trace);
                 self.hop(State::Broken, format!("{name} reaches {}", trace.dependency), summary);
             }
-            self.relate(|finding| is_reason_at(finding, name) || may_lose_packets && breaks_overlay(finding, &nodes));
+            self.relate(|finding| {
+                is_reason_at(finding, name) || may_lose_packets && breaks_overlay(finding, &nodes)
+            });
         }
-        let is_known = !self.answer.found.is_empty() || self.answer.related.iter().any(|finding| finding.severity == Severity::Error);
+        let is_known = !self.answer.found.is_empty()
+            || self.answer.related.iter().any(|finding| finding.severity == Severity::Error);
         let mut is_settled = is_known && !may_lose_packets;
         if !is_known {
             let lead = self.lead(sent, caller, &involved, may_lose_packets);
@@ -73,21 +100,37 @@ impl<'a> Asking<'a, '_> {
         }
     }
 
-    fn lead(&self, sent: Sent<'a>, caller: Option<&Caller<'a>>, involved: &[Server<'a>], may_lose_packets: bool) -> Lead {
+    fn lead(
+        &self,
+        sent: Sent<'a>,
+        caller: Option<&Caller<'a>>,
+        involved: &[Server<'a>],
+        may_lose_packets: bool,
+    ) -> Lead {
         let is_involved = |end: &Namespace| matches!(end, Namespace::Task { service, .. } if involved.iter().any(|server| server.name == service));
-        let losses = lost_packet::losses(self.view).filter(|(_, loss)| may_lose_packets && is_involved(&loss.end));
-        if let Some(lost) = losses.map(|(host, loss)| lost_packet::lead(host, loss, self.view)).find(|lead| lead.is_reason) {
+        let losses =
+            lost_packet::losses(self.view).filter(|(_, loss)| may_lose_packets && is_involved(&loss.end));
+        if let Some(lost) =
+            losses.map(|(host, loss)| lost_packet::lead(host, loss, self.view)).find(|lead| lead.is_reason)
+        {
             return lost;
         }
         let Some(caller) = caller else {
-            let remedy = remedy!("paths/examine-port", &sent.node(self.view), port = sent.request.front.addr.port());
+            let remedy =
+                remedy!("paths/examine-port", &sent.node(self.view), port = sent.request.front.addr.port());
             return Lead { clause: String::new(), remedy, is_reason: false };
         };
         let mut lead = serving::lead(caller, sent.symptom(), self.view);
         // The proxy itself goes wrong, and its config is new.
-        let new_config = |service: &&facts::service::Service| service.was_just_updated(self.view.snapshot.taken) && !service.replaced_configs.is_empty();
-        if let Some(proxy) = caller.service.filter(new_config).filter(|service| sent.request.service.as_ref() == Some(&service.name))
-            && !lead.is_reason && !sent.request.backends.is_empty()
+        let new_config = |service: &&facts::service::Service| {
+            service.was_just_updated(self.view.snapshot.taken) && !service.replaced_configs.is_empty()
+        };
+        if let Some(proxy) = caller
+            .service
+            .filter(new_config)
+            .filter(|service| sent.request.service.as_ref() == Some(&service.name))
+            && !lead.is_reason
+            && !sent.request.backends.is_empty()
         {
             lead.remedy = model::remedies::roll_back::roll_back(proxy);
         }
@@ -96,7 +139,8 @@ impl<'a> Asking<'a, '_> {
 
     /// The first connection of a service that fails both in its log and in our probe.
     fn failed_path<'c>(&self, caller: &'c Caller<'a>) -> Option<Trace<'a, 'c>> {
-        let mut traces = caller.dependencies.iter().map(|dependency| Trace::of(caller, dependency, self.view));
+        let mut traces =
+            caller.dependencies.iter().map(|dependency| Trace::of(caller, dependency, self.view));
         traces.find(|trace| trace.fault.is_some() && trace.is_tried())
     }
 
@@ -106,9 +150,19 @@ impl<'a> Asking<'a, '_> {
         if self.caller(name).is_none() {
             finding.subject = Subject::Node(sent.node(self.view));
         }
-        finding.with_all(lost_packet::losses(self.view).filter_map(|(host, loss)| lost_packet::evidence(host, loss)).take(2));
+        finding.with_all(
+            lost_packet::losses(self.view)
+                .filter_map(|(host, loss)| lost_packet::evidence(host, loss))
+                .take(2),
+        );
         if sent.request.front.succeeded() {
             finding.severity(Severity::Warning);
+        }
+        if !lead.is_reason {
+            self.suspect(name);
+            self.answer
+                .leads
+                .retain(|other| !lead.clause.contains(other.rsplit(": ").next().unwrap_or(other)));
         }
         lead.complete(&mut finding);
         self.answer.found.push(finding);
@@ -135,7 +189,9 @@ fn breaks_overlay(finding: &Finding, nodes: &[NodeName]) -> bool {
 }
 
 fn failed(sent: Sent<'_>, service: &str, summary: String) -> Finding {
-    let shown = |exchange: &Exchange| Evidence::value(sent.request, format!("GET at {} {}", exchange.addr, describe(exchange)));
+    let shown = |exchange: &Exchange| {
+        Evidence::value(sent.request, format!("GET at {} {}", exchange.addr, describe(exchange)))
+    };
     let mut out = Findings::of(&checks::request_failed::META);
     let finding = out.report(Subject::Service(service.to_owned()), summary, shown(&sent.request.front));
     for task in sent.request.backends.iter().flat_map(|backend| &backend.tasks) {

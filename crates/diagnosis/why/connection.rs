@@ -56,7 +56,8 @@ impl<'a, 'v> Asking<'a, 'v> {
         if !(dependency.origin == Origin::Label && matches!(trace.fault, Some(Fault::Vip))) {
             self.explain(&trace);
         }
-        if let Some((_, node)) = caller.container.filter(|_| trace.server.is_none() && trace.has_connected()) {
+        if let Some((_, node)) = caller.container.filter(|_| trace.server.is_none() && trace.has_connected())
+        {
             self.large_packets_outside(node);
         }
     }
@@ -64,7 +65,12 @@ impl<'a, 'v> Asking<'a, 'v> {
     /// A probe is small, so it passes where the answers of a server do not.
     fn large_packets_outside(&mut self, node: &facts::NodeName) {
         let here = model::Subject::Node(node.clone());
-        if let Some(finding) = self.model.found.iter().find(|finding| finding.check == checks::network::GATEWAY_MTU.id && finding.subject == here) {
+        if let Some(finding) = self
+            .model
+            .found
+            .iter()
+            .find(|finding| finding.check == checks::network::GATEWAY_MTU.id && finding.subject == here)
+        {
             self.hop(State::Unknown, "large packets pass", finding.summary.clone());
             self.answer.related.push(finding.clone());
         }

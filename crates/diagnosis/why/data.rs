@@ -13,15 +13,31 @@ impl Asking<'_, '_> {
                 let text = format!("a volume on {} covers a newer {path} of the image", host.name);
                 self.hop(State::Unknown, format!("{service} sees the files of its image"), text);
             }
-            let Some(Unmounted { folder, files, container, .. }) = detail.unmounted.iter().find(|written| written.is_lost) else { continue };
-            let shown = format!("its previous task left {} in {folder}", terminal::text::count(*files, "file"));
+            let Some(Unmounted { folder, files, container, .. }) =
+                detail.unmounted.iter().find(|written| written.is_lost)
+            else {
+                continue;
+            };
+            let shown =
+                format!("its previous task left {} in {folder}", terminal::text::count(*files, "file"));
             self.hop(State::Unknown, format!("{service} keeps its files"), shown.clone());
             let volume = format!("{service}-{container}");
             let mount = format!("source={volume},{}", catalogue::quote::field("target", folder));
-            let remedy = remedy!("service/rescue-files", host, service, folder, volume, mount, from = format!("{container}:{folder}/."));
+            let remedy = remedy!(
+                "service/rescue-files",
+                host,
+                service,
+                folder,
+                volume,
+                mount,
+                from = format!("{container}:{folder}/.")
+            );
             let mut out = Findings::of(checks::service::DATA_NOT_KEPT);
-            let summary = format!("{service} loses {folder} with each new task because that folder is in no volume");
-            out.report(Subject::Service(service.to_owned()), summary, Evidence::value(details, shown)).confidence(Confidence::Medium).remedy(remedy);
+            let summary =
+                format!("{service} loses {folder} with each new task because that folder is in no volume");
+            out.report(Subject::Service(service.to_owned()), summary, Evidence::value(details, shown))
+                .confidence(Confidence::Medium)
+                .remedy(remedy);
             self.answer.found.append(&mut out.found);
         }
     }

@@ -15,9 +15,16 @@ impl<'a> Asking<'a, '_> {
         let what = format!("clients get through {node}");
         let found = self.relate(|finding| {
             let is_about_server = super::is_about(finding, server);
-            let is_of_other_service = finding.places().any(|place| matches!(place, Subject::Service(_))) && !is_about_server;
-            let is_on_way = |condition| matches!(condition, Bridge | Chains | ForwardRules | Forwarding) || condition == Egress && is_about_server;
-            finding.severity == Severity::Error && finding.role.broken().any(is_on_way) && finding.affected_by(&Subject::Node(node.clone())) && !is_of_other_service
+            let is_of_other_service =
+                finding.places().any(|place| matches!(place, Subject::Service(_))) && !is_about_server;
+            let is_on_way = |condition| {
+                matches!(condition, Bridge | Chains | ForwardRules | Forwarding)
+                    || condition == Egress && is_about_server
+            };
+            finding.severity == Severity::Error
+                && finding.role.broken().any(is_on_way)
+                && finding.affected_by(&Subject::Node(node.clone()))
+                && !is_of_other_service
         });
         if let Some((_, summary)) = found {
             self.hop(State::Broken, what, summary);
@@ -33,7 +40,9 @@ impl<'a> Asking<'a, '_> {
         // Only a request from another node shows what the rule or the route does to clients.
         self.hop(State::Unknown, what, detail);
         let mut others = self.view.snapshot.nodes.items().iter().map(|other| &other.name);
-        self.answer.elsewhere.extend(others.find(|other| self.view.snapshot.hosts.iter().all(|host| host.name != **other)).cloned());
+        self.answer.elsewhere.extend(
+            others.find(|other| self.view.snapshot.hosts.iter().all(|host| host.name != **other)).cloned(),
+        );
         false
     }
 
@@ -42,7 +51,10 @@ impl<'a> Asking<'a, '_> {
         let (node, addr, has_failed) = (sent.node(self.view), sent.request.front.addr, !sent.has_arrived());
         let host = self.view.snapshot.hosts.iter().find(|host| host.name == node)?;
         if let Some(loss) = host.losses.items().iter().find(|loss| loss.is_route_to_clients()) {
-            return Some((lost_packet::lead(host, loss, self.view), has_failed || !matches!(loss.obstacle, Some(Obstacle::Detour(_)))));
+            return Some((
+                lost_packet::lead(host, loss, self.view),
+                has_failed || !matches!(loss.obstacle, Some(Obstacle::Detour(_))),
+            ));
         }
         let is_ours = |loss: &&Loss| has_failed && loss.origin == Namespace::Node && loss.target == addr;
         let followed = || Some(lost_packet::lead(host, host.losses.items().iter().find(is_ours)?, self.view));

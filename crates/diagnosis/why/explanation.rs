@@ -20,6 +20,10 @@ pub struct Explanation {
     pub causes: Vec<Cause>,
     /// The nodes on which more can be seen.
     pub elsewhere: Vec<NodeName>,
+    /// The service to look at next, where no reason was found.
+    pub suspect: Option<String>,
+    /// What is unusual about it, or about those that it connects to.
+    pub leads: Vec<String>,
     /// What the hops do not show, as a sentence.
     pub note: Option<String>,
 }
@@ -55,7 +59,7 @@ pub fn explain(
     let view = View::of(snapshot);
     let model = Model { view: &view, observed: &diagnosis.observed, found: &found };
     let (sent, note) = requests(&question, snapshot);
-    let Answer { mut hops, found: mut own, related, elsewhere } =
+    let Answer { mut hops, found: mut own, related, elsewhere, suspect, mut leads } =
         crate::why::answer(&question, &view, model, &sent).map_err(|unknown| {
             let hint = hint(&unknown.name, unknown.known.iter().map(String::as_str));
             ExpectedError::usage(format!(
@@ -66,7 +70,7 @@ pub fn explain(
     model::fit_remedies(&mut own, snapshot);
     let withheld = facts::hidden::withheld_on(&[snapshot]);
     own.iter_mut().for_each(|finding| finding.withhold(&withheld, snapshot));
-    for text in hops.iter_mut().flat_map(|hop| [&mut hop.what, &mut hop.detail]) {
+    for text in hops.iter_mut().flat_map(|hop| [&mut hop.what, &mut hop.detail]).chain(&mut leads) {
         *text = withheld.mask(text);
     }
     for observation in hops.iter_mut().flat_map(|hop| &mut hop.observations) {
@@ -79,7 +83,15 @@ pub fn explain(
         _ => subject,
     };
     let question = [subject].into_iter().chain(target).map(model::shell_quote).collect::<Vec<_>>().join(" ");
-    Ok(Explanation { question, hops, causes, elsewhere: elsewhere.into_iter().collect(), note })
+    Ok(Explanation {
+        question,
+        hops,
+        causes,
+        elsewhere: elsewhere.into_iter().collect(),
+        suspect,
+        leads,
+        note,
+    })
 }
 
 /// The requests that were sent for the question, or else a note that none was.

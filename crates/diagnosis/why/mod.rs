@@ -1,12 +1,13 @@
 //! Answers a question about one service, stack, node, connection, port or URL: each hop that has to hold, and whether it does.
 
-mod data;
-mod entrance;
 mod app;
 mod balancer;
 mod blame;
 mod connection;
+mod data;
+mod entrance;
 mod explanation;
+mod leads;
 mod node;
 mod question;
 mod request;
@@ -46,6 +47,10 @@ pub struct Answer {
     pub found: Vec<Finding>,
     /// The findings of the run that are about the hops.
     pub related: Vec<Finding>,
+    /// The service to look at next, where no reason was found.
+    pub suspect: Option<String>,
+    /// What is unusual about it, or about those that it connects to.
+    pub leads: Vec<String>,
     /// The nodes on which the unknown hops can be seen.
     pub elsewhere: BTreeSet<NodeName>,
 }
@@ -85,6 +90,12 @@ pub fn answer<'a>(
         Question::Port(port) => asking.behind_port(*port),
         Question::Url(url) if sent.is_empty() => asking.url(url),
         Question::Url(url) => asking.requested(url, sent),
+    }
+    if let Question::Name(name) | Question::Connection { client: name, .. } = question
+        && asking.answer.found.is_empty()
+        && asking.answer.related.is_empty()
+    {
+        asking.suspect(view.service_meant(name).map_or(name, |service| &service.name));
     }
     Ok(asking.answer)
 }

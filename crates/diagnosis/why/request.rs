@@ -1,11 +1,11 @@
 //! The hops of a request that was sent. Its answer decides whether the site works; the first place where the answers of the proxy
 //! and of its backends differ is where it breaks.
 
-use facts::connection::router::Router;
+use super::{Asking, State};
 use checks::service::serving::{self, Symptom, unrouted};
 use facts::connection::Origin;
-use super::{Asking, State};
 use facts::connection::request::{Backend, Exchange, Reply, Request, Served, Url};
+use facts::connection::router::Router;
 use facts::{Host, NodeName, Seen, Timestamp};
 use model::paths::Caller;
 use model::{Condition, Subject, View};
@@ -34,7 +34,11 @@ impl Sent<'_> {
     }
 
     pub(super) fn has_unreached_backend(&self) -> bool {
-        self.request.backends.iter().flat_map(|backend| &backend.tasks).any(|task| task.reply == Reply::Unreachable)
+        self.request
+            .backends
+            .iter()
+            .flat_map(|backend| &backend.tasks)
+            .any(|task| task.reply == Reply::Unreachable)
     }
 
     /// Whether it got as far as a server that speaks HTTP, or that hangs.
@@ -105,14 +109,20 @@ impl<'a> Asking<'a, '_> {
 
     /// Finds the service that makes a request slow.
     fn locate_delay(&mut self, sent: Sent<'a>, server: &str) {
-        let slow = sent.request.backends.iter().find_map(|backend| Some((backend, backend.tasks.iter().find(|task| task.is_slow())?)));
+        let slow = sent
+            .request
+            .backends
+            .iter()
+            .find_map(|backend| Some((backend, backend.tasks.iter().find(|task| task.is_slow())?)));
         let mut name = server;
         if let Some(((backend, _), proxy)) = slow.zip(self.caller(server)) {
             self.backend_hop(backend, State::Unknown);
-            name = model::paths::Server::behind(&backend.host, proxy, self.view).map_or(server, |behind| behind.name);
+            name = model::paths::Server::behind(&backend.host, proxy, self.view)
+                .map_or(server, |behind| behind.name);
         }
         let Some(first) = self.caller(name) else { return };
-        let last = serving::chain(first, Symptom::Delay, self.callers, &|_| false, self.view).pop().unwrap_or(first);
+        let last =
+            serving::chain(first, Symptom::Delay, self.callers, &|_| false, self.view).pop().unwrap_or(first);
         let symptom = format!("{name} is slow: the request {}", describe(&sent.request.front));
         self.report(sent, last.name, symptom, serving::lead(last, Symptom::Delay, self.view));
     }
@@ -126,7 +136,6 @@ impl<'a> Asking<'a, '_> {
         self.answer.related.clear();
     }
 
-
     /// Finds the service at which a failed request breaks.
     fn locate(&mut self, url: &Url, sent: Sent<'a>, server: &str) {
         let Request { front, backends, .. } = &sent.request.value;
@@ -136,17 +145,24 @@ impl<'a> Asking<'a, '_> {
         }
         let proxy = self.caller(server);
         // A router that Traefik has dropped leaves a 404, and a server without the host in nginx any answer.
-        if let Some(proxy) = proxy.filter(|_| front.reply == Reply::Status(404) || sent.request.routing.is_some())
+        if let Some(proxy) =
+            proxy.filter(|_| front.reply == Reply::Status(404) || sent.request.routing.is_some())
             && let Some((name, lead)) = unrouted(proxy, url, sent.request.routing.as_ref(), self.view)
         {
-            let known = self.relate(|finding| super::is_about(finding, name) && finding.broken().any(|condition| condition == Condition::Proxy));
+            let known = self.relate(|finding| {
+                super::is_about(finding, name)
+                    && finding.broken().any(|condition| condition == Condition::Proxy)
+            });
             if known.is_none() {
                 self.report(sent, name, symptom, lead);
             }
             return;
         }
         if proxy.is_none() {
-            self.relate(|finding| finding.broken().any(|condition| condition == Condition::Proxy) && finding.affected_by(&Subject::Node(sent.from.name.clone())));
+            self.relate(|finding| {
+                finding.broken().any(|condition| condition == Condition::Proxy)
+                    && finding.affected_by(&Subject::Node(sent.from.name.clone()))
+            });
         }
         let suspect = proxy.and_then(|proxy| Some((proxy, suspect(front, backends, proxy)?)));
         if let Some((proxy, (backend, failure))) = suspect {
@@ -162,10 +178,23 @@ impl<'a> Asking<'a, '_> {
                 self.not_examined(format!("{server} works inside"), &tasks);
             }
             // Without a backend to ask, the labels of those with this host may say why there is none.
-            let routed = Router::taking(url, self.view.snapshot.services.items()).map(|router| &router.service.name);
-            self.relate(|finding| routed.is_some_and(|name| super::is_about(finding, name)) && !finding.role.shows.contains(&Condition::Serving));
-            let forwards = |proxy: &Caller<'_>| proxy.dependencies.iter().any(|known| matches!(known.origin, Origin::Label | Origin::File { proxy: Some(_), .. }));
-            return if proxy.is_some_and(forwards) { self.blame(sent, server, symptom) } else { self.blame_last(sent, server, symptom) };
+            let routed =
+                Router::taking(url, self.view.snapshot.services.items()).map(|router| &router.service.name);
+            self.relate(|finding| {
+                routed.is_some_and(|name| super::is_about(finding, name))
+                    && !finding.role.shows.contains(&Condition::Serving)
+            });
+            let forwards = |proxy: &Caller<'_>| {
+                proxy
+                    .dependencies
+                    .iter()
+                    .any(|known| matches!(known.origin, Origin::Label | Origin::File { proxy: Some(_), .. }))
+            };
+            return if proxy.is_some_and(forwards) {
+                self.blame(sent, server, symptom)
+            } else {
+                self.blame_last(sent, server, symptom)
+            };
         };
         self.backend_hop(working, State::Holds);
         // The labels of a backend are settings of the proxy.
@@ -213,10 +242,10 @@ fn suspect<'r>(
     let mut unreached = Vec::new();
     for backend in backends {
         // A backend that speaks FastCGI or gRPC closes the connection, too, so that singles out none among several.
-        let failure = backend
-            .tasks
-            .iter()
-            .find(|task| matches!(task.reply, Reply::Refused | Reply::Unreachable | Reply::Silent | Reply::Cut(_)) || task.reply == Reply::NotHttp && backends.len() == 1);
+        let failure = backend.tasks.iter().find(|task| {
+            matches!(task.reply, Reply::Refused | Reply::Unreachable | Reply::Silent | Reply::Cut(_))
+                || task.reply == Reply::NotHttp && backends.len() == 1
+        });
         let is_logged =
             proxy.dependencies.iter().any(|known| known.host == backend.host && known.failure.is_some());
         // A host outside the swarm has no tasks either.

@@ -3,12 +3,12 @@
 use super::{Asking, State};
 use facts::NodeName;
 use facts::connection::Origin;
+use facts::connection::request::Url;
+use facts::connection::router::Router;
 use facts::host::Protocol;
 use facts::service::{Service, base_name};
 use model::Condition;
 use model::Subject;
-use facts::connection::request::Url;
-use facts::connection::router::Router;
 use model::conditions::observe::Observer;
 use model::paths::{Server, listening};
 
@@ -79,7 +79,8 @@ impl<'a> Asking<'a, '_> {
         let Some(caller) = self.caller(&proxy.name) else { return };
         let what = format!("{} has a route for {host}", proxy.name);
         if base_name(&proxy.image) == "traefik" {
-            let Some(Router { service, .. }) = Router::taking(url, self.view.snapshot.services.items()) else {
+            let Some(Router { service, .. }) = Router::taking(url, self.view.snapshot.services.items())
+            else {
                 return self.hop(
                     State::Unknown,
                     what,
@@ -100,16 +101,19 @@ impl<'a> Asking<'a, '_> {
             Origin::File { proxy: Some(_), sites, .. } => Some((it, sites)),
             _ => None,
         });
-        let named: Vec<_> = upstreams
-            .clone()
-            .filter(|(_, sites)| sites.iter().any(|it| url.is_for(it)))
-            .collect();
+        let named: Vec<_> =
+            upstreams.clone().filter(|(_, sites)| sites.iter().any(|it| url.is_for(it))).collect();
         let chosen =
             if named.is_empty() { upstreams.filter(|(_, sites)| sites.is_empty()).collect() } else { named };
         if chosen.is_empty() && caller.container.is_none() {
             return self.not_examined(what, &Server::of(proxy, &[], self.view).instances);
         }
-        if chosen.is_empty() && caller.dependencies.iter().any(|known| matches!(known.origin, Origin::File { proxy: Some(_), .. })) {
+        if chosen.is_empty()
+            && caller
+                .dependencies
+                .iter()
+                .any(|known| matches!(known.origin, Origin::File { proxy: Some(_), .. }))
+        {
             return self.hop(State::Unknown, what, "none of the routes that were understood has this host");
         }
         for (upstream, _) in chosen {
@@ -118,4 +122,3 @@ impl<'a> Asking<'a, '_> {
         }
     }
 }
-

@@ -68,7 +68,9 @@ pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Ve
         (counts.status, counts.at, counts.upstream) = (status, line.at, upstream);
     }
     let mut routes: Vec<Requests> = routes.into_values().collect();
-    crate::Order::order_by_key(routes.as_mut_slice(), |route| std::cmp::Reverse((route.failed, route.slow, route.total)));
+    crate::Order::order_by_key(routes.as_mut_slice(), |route| {
+        std::cmp::Reverse((route.failed, route.slow, route.total))
+    });
     routes.truncate(MOST);
     routes
 }
@@ -103,7 +105,13 @@ fn logged(line: &str) -> Option<Logged> {
     // `$request_time` of nginx has three decimals, and follows what the client sent.
     let mut words = after.rsplit('"').next()?.split([' ', '=']);
     let seconds = words.find(|word| word.split_once('.').is_some_and(|(_, decimals)| decimals.len() == 3));
-    Some(Logged { route, site: String::new(), status, seconds: seconds.and_then(|word| word.parse().ok()), upstream: None })
+    Some(Logged {
+        route,
+        site: String::new(),
+        status,
+        seconds: seconds.and_then(|word| word.parse().ok()),
+        upstream: None,
+    })
 }
 
 /// The keys are those of Traefik, of Caddy, and the names of the variables of nginx.
@@ -119,7 +127,10 @@ fn in_json(line: &str) -> Option<Logged> {
         route: route(text(&["/RequestPath", "/request/uri", "/request_uri", "/uri"])?),
         site: text(&["/RouterName", "/request/host", "/host"]).unwrap_or_default().to_owned(),
         status: number("DownstreamStatus").or(number("status"))? as u16,
-        seconds: number("Duration").map(|nanos| nanos / 1e9).or(number("duration")).or(number("request_time")),
+        seconds: number("Duration")
+            .map(|nanos| nanos / 1e9)
+            .or(number("duration"))
+            .or(number("request_time")),
         upstream: text(&["/ServiceAddr", "/upstream_addr"]).and_then(address),
     })
 }
@@ -133,7 +144,8 @@ fn route(path: &str) -> String {
     let path = path.split('?').next().unwrap_or_default();
     // HAProxy logs the whole URL of a request over HTTP/2.
     let path = path.split_once("://").map_or(path, |(_, rest)| rest);
-    let is_word = |part: &&str| (1..=12).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_lowercase());
+    let is_word =
+        |part: &&str| (1..=12).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_lowercase());
     format!("/{}", path.split('/').skip(1).take(2).take_while(is_word).collect::<Vec<_>>().join("/"))
 }
 
@@ -144,12 +156,27 @@ mod tests {
     #[test]
     fn each_format_gives_the_route_the_status_and_the_time() {
         for (line, seconds) in [
-            (r#"10.0.0.2 - - [01/Jan/2026:00:00:00 +0000] "GET /cart/7?t=x HTTP/1.1" 502 157 "-" "curl 9.000 x""#, None),
-            (r#"10.0.0.2 - - [01/Jan/2026:00:00:00 +0000] "GET /cart HTTP/1.1" 502 157 "-" "curl" rt=2.500"#, Some(2.5)),
-            (r#"10.0.0.2 - - [01/Jan/2026:00:00:00 +0000] "GET /cart HTTP/2.0" 502 11 "-" "-" 4 "a@swarm" "http://10.0.1.5:80" 2500ms"#, Some(2.5)),
-            (r#"10.0.0.2:4 [01/Jan/2026:00:00:00.000] in~ shop/a 0/0/-1/-1/2500 502 217 - - SC-- 1/1/0/0/3 0/0 "GET https://a/cart HTTP/2.0""#, Some(2.5)),
+            (
+                r#"10.0.0.2 - - [01/Jan/2026:00:00:00 +0000] "GET /cart/7?t=x HTTP/1.1" 502 157 "-" "curl 9.000 x""#,
+                None,
+            ),
+            (
+                r#"10.0.0.2 - - [01/Jan/2026:00:00:00 +0000] "GET /cart HTTP/1.1" 502 157 "-" "curl" rt=2.500"#,
+                Some(2.5),
+            ),
+            (
+                r#"10.0.0.2 - - [01/Jan/2026:00:00:00 +0000] "GET /cart HTTP/2.0" 502 11 "-" "-" 4 "a@swarm" "http://10.0.1.5:80" 2500ms"#,
+                Some(2.5),
+            ),
+            (
+                r#"10.0.0.2:4 [01/Jan/2026:00:00:00.000] in~ shop/a 0/0/-1/-1/2500 502 217 - - SC-- 1/1/0/0/3 0/0 "GET https://a/cart HTTP/2.0""#,
+                Some(2.5),
+            ),
             (r#"{"DownstreamStatus":502,"Duration":2500000000,"RequestPath":"/cart"}"#, Some(2.5)),
-            (r#"{"logger":"http.log.access","request":{"uri":"/cart"},"duration":2.5,"status":502}"#, Some(2.5)),
+            (
+                r#"{"logger":"http.log.access","request":{"uri":"/cart"},"duration":2.5,"status":502}"#,
+                Some(2.5),
+            ),
         ] {
             let read = logged(line).unwrap();
             assert_eq!((read.route.as_str(), read.status, read.seconds), ("/cart", 502, seconds), "{line}");
@@ -160,6 +187,9 @@ mod tests {
     fn a_client_cannot_choose_the_status() {
         assert_eq!(status(r#"a - - [t] "GET / HTTP/1.1" 200 1 "-" "\"GET / HTTP/1.1\" 500 1""#), Some(200));
         assert_eq!(status(r#"a - - [t] "GET / HTTP/1.1\" 500 1" 400 1"#), None);
-        assert_eq!(status(r#"[error] connect() failed, request: "GET / HTTP/1.1", upstream: "http://a""#), None);
+        assert_eq!(
+            status(r#"[error] connect() failed, request: "GET / HTTP/1.1", upstream: "http://a""#),
+            None
+        );
     }
 }

@@ -1,26 +1,26 @@
 //! What the containers of a node connect to, by their settings and their output, and what a probe from inside gets there.
 
 pub mod access;
-mod nginx;
-mod quoted;
-pub mod router;
 mod address;
 mod announced;
 mod errors;
 mod files;
+mod nginx;
 mod output;
 mod proxy;
+mod quoted;
 pub mod request;
+pub mod router;
 mod settings;
 mod traefik;
 
 pub use announced::announced;
 pub use errors::{errors, errors_since, has_any_error};
-pub use nginx::nginx_route;
-pub use quoted::{quoted, quoted_setting};
 pub use files::{FileLine, is_settings_file, loopback_line, of_files};
+pub use nginx::nginx_route;
 pub use output::{Line, add_failures, has_failure};
 pub use proxy::{PROXY_FILES, Proxy, includes, upstreams};
+pub use quoted::{quoted, quoted_setting};
 pub use settings::of_settings;
 pub use traefik::{traefik_files, traefik_options, traefik_routes};
 

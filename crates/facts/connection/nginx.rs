@@ -23,13 +23,23 @@ impl<'a> Configuration<'a> {
             for (line, words) in statements(Proxy::Nginx, text) {
                 let Some(last) = words.last().copied() else { continue };
                 if last.ends_with('}') {
-                    open.pop().into_iter().for_each(|block| all[block].lines = *all[block].lines.start()..=line);
+                    open.pop()
+                        .into_iter()
+                        .for_each(|block| all[block].lines = *all[block].lines.start()..=line);
                     continue;
                 }
                 // A brace on a line of its own opens the directive before it.
                 if words != ["{"] {
-                    let words = words.into_iter().map(|word| word.trim_end_matches('{')).filter(|word| !word.is_empty());
-                    all.push(Directive { file, lines: line..=line, words: words.collect(), parent: open.last().copied() });
+                    let words = words
+                        .into_iter()
+                        .map(|word| word.trim_end_matches('{'))
+                        .filter(|word| !word.is_empty());
+                    all.push(Directive {
+                        file,
+                        lines: line..=line,
+                        words: words.collect(),
+                        parent: open.last().copied(),
+                    });
                 }
                 open.extend(all.len().checked_sub(1).filter(|_| last.ends_with('{')));
             }
@@ -39,32 +49,52 @@ impl<'a> Configuration<'a> {
 
     /// The directives of a block whose name ends so, each with its position and its arguments.
     fn inside(&self, block: usize, name: &'a str) -> impl Iterator<Item = (usize, &[&'a str])> {
-        let below = self.0.iter().enumerate().skip(block + 1).take_while(move |(_, directive)| directive.parent >= Some(block));
-        below.filter(move |(_, directive)| directive.parent == Some(block)).filter_map(move |(at, directive)| {
-            let (first, arguments) = directive.words.split_first()?;
-            first.ends_with(name).then_some((at, arguments))
-        })
+        let below = self
+            .0
+            .iter()
+            .enumerate()
+            .skip(block + 1)
+            .take_while(move |(_, directive)| directive.parent >= Some(block));
+        below.filter(move |(_, directive)| directive.parent == Some(block)).filter_map(
+            move |(at, directive)| {
+                let (first, arguments) = directive.words.split_first()?;
+                first.ends_with(name).then_some((at, arguments))
+            },
+        )
     }
 
     /// What happens to the request, and the directive that shows it.
     fn route(&self, url: &Url) -> Option<(Routed, usize)> {
-        let listens = |server: usize, flag: &str| self.inside(server, "listen").any(|(_, words)| words.contains(&flag));
-        let mut servers: Vec<usize> = (0..self.0.len()).filter(|at| self.0[*at].words == ["server"]).collect();
+        let listens =
+            |server: usize, flag: &str| self.inside(server, "listen").any(|(_, words)| words.contains(&flag));
+        let mut servers: Vec<usize> =
+            (0..self.0.len()).filter(|at| self.0[*at].words == ["server"]).collect();
         servers.retain(|server| listens(*server, "ssl") || !url.tls);
-        let names = |server: &usize| self.inside(*server, "server_name").flat_map(|(at, names)| names.iter().map(move |name| (at, *name)));
-        let mut named: Vec<usize> = servers.iter().copied().filter(|server| names(server).any(|(_, name)| url.is_for(name))).collect();
+        let names = |server: &usize| {
+            self.inside(*server, "server_name")
+                .flat_map(|(at, names)| names.iter().map(move |name| (at, *name)))
+        };
+        let mut named: Vec<usize> = servers
+            .iter()
+            .copied()
+            .filter(|server| names(server).any(|(_, name)| url.is_for(name)))
+            .collect();
         if named.len() > 1 {
             named.retain(|server| listens(*server, "ssl") == url.tls);
         }
         let server = match (&named[..], &servers[..]) {
             ([only], _) | ([], [only]) => *only,
             ([], [.., last]) if !servers.iter().flat_map(names).any(|(_, name)| name.starts_with('~')) => {
-                let default = servers.iter().find(|server| listens(**server, "default_server")).unwrap_or(&servers[0]);
+                let default =
+                    servers.iter().find(|server| listens(**server, "default_server")).unwrap_or(&servers[0]);
                 // A default server with locations is meant to serve.
                 if self.inside(*default, "location").next().is_some() {
                     return None;
                 }
-                let nearest = servers.iter().flat_map(names).min_by_key(|(_, name)| strsim::levenshtein(name, &url.host));
+                let nearest = servers
+                    .iter()
+                    .flat_map(names)
+                    .min_by_key(|(_, name)| strsim::levenshtein(name, &url.host));
                 return Some((Routed::NoServer, nearest.map_or(*last, |(at, _)| at)));
             }
             _ => return None,
@@ -73,14 +103,19 @@ impl<'a> Configuration<'a> {
     }
 
     fn location(&self, server: usize, path: &str) -> Option<(Routed, usize)> {
-        let is_indirect = |block| ["rewrite", "if", "try_files"].iter().any(|name| self.inside(block, name).next().is_some());
+        let is_indirect = |block| {
+            ["rewrite", "if", "try_files"].iter().any(|name| self.inside(block, name).next().is_some())
+        };
         let (mut longest, mut by_regex) = (None, None);
         for (at, words) in self.inside(server, "location") {
             match *words {
                 ["=", whole] if whole == path => longest = Some((usize::MAX, true, at)),
-                [prefix] | ["^~", prefix] if path.starts_with(prefix) => longest = longest.max(Some((prefix.len(), words.len() == 2, at))),
+                [prefix] | ["^~", prefix] if path.starts_with(prefix) => {
+                    longest = longest.max(Some((prefix.len(), words.len() == 2, at)))
+                }
                 [kind @ ("~" | "~*"), pattern] if by_regex.is_none() => {
-                    let regex = regex::RegexBuilder::new(pattern).case_insensitive(kind == "~*").build().ok()?;
+                    let regex =
+                        regex::RegexBuilder::new(pattern).case_insensitive(kind == "~*").build().ok()?;
                     by_regex = regex.is_match(path).then_some(at);
                 }
                 _ => {}
@@ -93,7 +128,9 @@ impl<'a> Configuration<'a> {
         let location = match (longest, by_regex) {
             (Some((_, true, at)), _) | (_, Some(at)) | (Some((.., at)), None) => at,
             (None, None) => {
-                let nearest = self.inside(server, "location").min_by_key(|(_, words)| strsim::levenshtein(&words.concat(), path));
+                let nearest = self
+                    .inside(server, "location")
+                    .min_by_key(|(_, words)| strsim::levenshtein(&words.concat(), path));
                 return Some((Routed::NoLocation, nearest?.0));
             }
         };
@@ -108,17 +145,20 @@ impl<'a> Configuration<'a> {
 }
 
 /// Where nginx sends a request; `None` where its files do not settle that. Upstream servers of other routes are removed.
-pub fn nginx_route(files: &[(String, String)], url: &Url, upstreams: &mut Vec<Dependency>) -> Option<Routing> {
+pub fn nginx_route(
+    files: &[(String, String)],
+    url: &Url,
+    upstreams: &mut Vec<Dependency>,
+) -> Option<Routing> {
     let configuration = Configuration::read(files);
     let (routed, at) = configuration.route(url)?;
     let directive = &configuration.0[at];
     if routed == Routed::Forwarded {
         let group = directive.words.get(1).and_then(|server| server.rsplit("://").next()?.split('/').next());
-        let group = configuration.0.iter().find(|other| other.words == ["upstream", group.unwrap_or_default()]);
+        let group =
+            configuration.0.iter().find(|other| other.words == ["upstream", group.unwrap_or_default()]);
         let block = group.or(configuration.0.get(directive.parent?))?;
-        let is_inside = |upstream: &Dependency| {
-            matches!(&upstream.origin, Origin::File { at, port_line, .. } if at.path == block.file && block.lines.contains(&port_line.unwrap_or(at.line)))
-        };
+        let is_inside = |upstream: &Dependency| matches!(&upstream.origin, Origin::File { at, port_line, .. } if at.path == block.file && block.lines.contains(&port_line.unwrap_or(at.line)));
         if upstreams.iter().any(is_inside) {
             upstreams.retain(is_inside);
         }

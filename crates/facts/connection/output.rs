@@ -64,7 +64,8 @@ impl<'a> Line<'a> {
     /// Whether its words are not the program's own: it logs a request, or a line of source code in a Python traceback.
     pub(super) fn is_quotation(self) -> bool {
         const CODE: [&str; 8] = ["File \"", "for ", "raise ", "return ", "self.", "with ", "await ", "if "];
-        let is_code = CODE.iter().any(|start| self.text.trim_start().starts_with(start)) && self.text.starts_with("  ");
+        let is_code =
+            CODE.iter().any(|start| self.text.trim_start().starts_with(start)) && self.text.starts_with("  ");
         is_code || super::access::status(self.text).is_some_and(|_| !self.text.starts_with('{'))
     }
 

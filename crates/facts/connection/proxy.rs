@@ -109,7 +109,9 @@ pub fn upstreams(proxy: Proxy, files: &[(String, String)]) -> Vec<Dependency> {
                     &[]
                 }
                 (Proxy::Caddy, ["reverse_proxy" | "php_fastcgi" | "to", servers @ ..]) => servers,
-                (Proxy::Caddy, [names @ .., "{"]) if names.first().is_some_and(|name| name.contains(['.', ':'])) => {
+                (Proxy::Caddy, [names @ .., "{"])
+                    if names.first().is_some_and(|name| name.contains(['.', ':'])) =>
+                {
                     let hosts = names.iter().filter_map(|name| Address::of(name.trim_end_matches(',')));
                     sites = hosts.map(|address| address.host.to_owned()).collect();
                     &[]

@@ -5,13 +5,18 @@ use super::FileLine;
 /// The words in quotes and the absolute paths of a line, the last one first: the reason follows what was tried.
 pub fn quoted(line: &str) -> Vec<&str> {
     const QUOTES: [char; 3] = ['"', '\'', '`'];
-    let words = line.rsplit([' ', '(', ')', '[', ']', ',', '=']).map(|word| word.trim_end_matches([':', '.', ';']));
-    let marked = words.filter(|word| word.starts_with('/') || word.starts_with(QUOTES) && word.ends_with(QUOTES));
+    let words =
+        line.rsplit([' ', '(', ')', '[', ']', ',', '=']).map(|word| word.trim_end_matches([':', '.', ';']));
+    let marked =
+        words.filter(|word| word.starts_with('/') || word.starts_with(QUOTES) && word.ends_with(QUOTES));
     marked.map(|word| word.trim_matches(QUOTES)).filter(|word| word.len() >= 3).collect()
 }
 
 /// The setting in these files whose value one of the errors quotes last. Only its name is kept.
-pub fn quoted_setting<'a>(errors: impl Iterator<Item = &'a String>, files: &[(String, String)]) -> Option<FileLine> {
+pub fn quoted_setting<'a>(
+    errors: impl Iterator<Item = &'a String>,
+    files: &[(String, String)],
+) -> Option<FileLine> {
     const CODE: [&str; 6] = [".js", ".mjs", ".php", ".py", ".rb", ".sh"];
     for value in errors.filter_map(|error| quoted(error).first().copied()) {
         for (path, text) in files.iter().filter(|(path, _)| !CODE.iter().any(|end| path.ends_with(end))) {
@@ -34,7 +39,8 @@ pub fn quoted_setting<'a>(errors: impl Iterator<Item = &'a String>, files: &[(St
 mod tests {
     #[test]
     fn the_last_quoted_value_leads_to_its_line() {
-        let error = r#"connection to server at "store" (10.0.1.2) failed: database "shop" does not exist"#.to_owned();
+        let error =
+            r#"connection to server at "store" (10.0.1.2) failed: database "shop" does not exist"#.to_owned();
         let files = [("/app.yml".to_owned(), "host: store\nname: 'shop'\n".to_owned())];
         let found = super::quoted_setting([&error].into_iter(), &files).unwrap();
         assert_eq!((found.line, found.written.as_str()), (2, "name"));

@@ -32,7 +32,8 @@ impl Url {
     /// Whether its host is that of a site, which may begin with a wildcard.
     pub fn is_for(&self, site: &str) -> bool {
         let domain = site.trim_start_matches('*');
-        site.trim_start_matches('.').eq_ignore_ascii_case(&self.host) || domain.starts_with('.') && self.host.ends_with(domain)
+        site.trim_start_matches('.').eq_ignore_ascii_case(&self.host)
+            || domain.starts_with('.') && self.host.ends_with(domain)
     }
 
     /// The value of the header `Host`.

@@ -22,7 +22,8 @@ impl<'a> Router<'a> {
     pub fn all(services: &'a [Service]) -> impl Iterator<Item = Self> {
         services.iter().flat_map(|service| {
             let labels = service.labels.iter().chain(&service.container_labels);
-            let rules = labels.filter(|(label, _)| label.starts_with("traefik.http.routers.") && label.ends_with(".rule"));
+            let rules = labels
+                .filter(|(label, _)| label.starts_with("traefik.http.routers.") && label.ends_with(".rule"));
             rules.map(move |(label, rule)| Self { service, label, rule })
         })
     }
@@ -30,7 +31,9 @@ impl<'a> Router<'a> {
     /// The router with the highest priority among those whose rule matches. `None` also where a rule before it cannot be decided.
     pub fn taking(url: &Url, services: &'a [Service]) -> Option<Self> {
         let possible = Self::all(services).filter(|router| router.matches(url) != Some(false));
-        let priority = |router: &Self| router.option("priority").and_then(|set| set.parse().ok()).unwrap_or(router.rule.len());
+        let priority = |router: &Self| {
+            router.option("priority").and_then(|set| set.parse().ok()).unwrap_or(router.rule.len())
+        };
         let first = possible.max_by_key(|router| (router.has_tls() == url.tls, priority(router)))?;
         first.matches(url).map(|_| first)
     }
@@ -47,7 +50,8 @@ impl<'a> Router<'a> {
     /// Whether its own labels turn TLS on.
     pub fn has_tls(&self) -> bool {
         let below = self.label_of("tls.");
-        self.option("tls").is_some_and(|set| set.eq_ignore_ascii_case("true")) || self.service.labels.keys().any(|label| label.starts_with(&below))
+        self.option("tls").is_some_and(|set| set.eq_ignore_ascii_case("true"))
+            || self.service.labels.keys().any(|label| label.starts_with(&below))
     }
 
     /// Whether its rule matches a GET; `None` where it is invalid or asks for more than the URL.

@@ -6,8 +6,8 @@ use crate::Order as _;
 use crate::hidden::{Hidden, ValueFlaw, password_in};
 use crate::host::Protocol;
 use crate::service::{
-    Changed, ConfigFile, Edit, Mount, Placement, Platform, PublishedPort, Resources, RestartCondition, Service,
-    UpdateConfig, UpdateStatus,
+    Changed, ConfigFile, Edit, Mount, Placement, Platform, PublishedPort, Resources, RestartCondition,
+    Service, UpdateConfig, UpdateStatus,
 };
 use crate::{NetworkId, ServiceId};
 use jiff::Timestamp;
@@ -287,11 +287,18 @@ impl ContainerSpec {
         values.retain(|name, _| !name.starts_with("com.docker."));
         values.extend(self.env.iter().map(|variable| named(variable)));
         values.insert("image".to_owned(), self.image.split('@').next().unwrap_or_default().to_owned());
-        for (name, amount, unit) in [("cpus", limits.nano_cpus as f64 / 1e9, ""), ("memory", (limits.memory_bytes >> 20) as f64, "M"), ("pids", limits.pids as f64, "")] {
+        for (name, amount, unit) in [
+            ("cpus", limits.nano_cpus as f64 / 1e9, ""),
+            ("memory", (limits.memory_bytes >> 20) as f64, "M"),
+            ("pids", limits.pids as f64, ""),
+        ] {
             values.extend((amount > 0.0).then(|| (format!("limits.{name}"), format!("{amount}{unit}"))));
         }
         for ulimit in self.rest.get("Ulimits").and_then(Value::as_array).into_iter().flatten() {
-            values.insert(format!("ulimits.{}", ulimit["Name"].as_str().unwrap_or_default()), ulimit["Soft"].to_string());
+            values.insert(
+                format!("ulimits.{}", ulimit["Name"].as_str().unwrap_or_default()),
+                ulimit["Soft"].to_string(),
+            );
         }
         values
     }
@@ -539,11 +546,15 @@ fn service(answer: ServiceAnswer) -> Service {
     let container = template.container_spec;
     let edits = previous.as_ref().map(|previous| {
         let PreviousSpec { task_template: old, labels } = &previous.fields;
-        edits(old.container_spec.values(labels, &old.resources.limits), container.values(&spec.labels, &template.resources.limits))
+        edits(
+            old.container_spec.values(labels, &old.resources.limits),
+            container.values(&spec.labels, &template.resources.limits),
+        )
     });
     let previous = previous.map(|spec| spec.fields.task_template.container_spec);
     let is_gone = |old: &&Reference| container.configs.iter().all(|config| config.name != old.name);
-    let replaced_configs = previous.iter().flat_map(|old| &old.configs).filter(is_gone).filter_map(config_file).collect();
+    let replaced_configs =
+        previous.iter().flat_map(|old| &old.configs).filter(is_gone).filter_map(config_file).collect();
     let changed = previous.as_ref().map(|previous| container.changed_since(previous)).unwrap_or_default();
     let attachments: Vec<_> = template.networks.into_iter().chain(spec.networks).collect();
     let virtual_ips = answer.endpoint.virtual_ips.into_iter();

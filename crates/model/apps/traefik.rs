@@ -67,8 +67,10 @@ pub fn provider<'a>(
     let is_true = |name: &str| settings.iter().any(|(it, value)| it == name && value == "true");
     let swarm =
         has("providers.swarm") || is_true("providers.docker.swarmmode") || is_true("docker.swarmmode");
-    let remote =
-        settings.iter().any(|(name, value)| ["swarm.endpoint", "docker.endpoint"].iter().any(|end| name.ends_with(end)) && !value.starts_with("unix:"));
+    let remote = settings.iter().any(|(name, value)| {
+        ["swarm.endpoint", "docker.endpoint"].iter().any(|end| name.ends_with(end))
+            && !value.starts_with("unix:")
+    });
     let network = settings.iter().find(|(name, _)| {
         matches!(name.as_str(), "providers.swarm.network" | "providers.docker.network" | "docker.network")
     });
@@ -101,7 +103,9 @@ pub fn settings<'a>(
     }
     // Traefik reads its variables only where it has no flag.
     let has_flags = words.iter().any(|word| word.starts_with("--"));
-    let variables = env.filter(|_| !has_flags).filter_map(|(key, value)| Some(format!("{}={value}", key.strip_prefix("TRAEFIK_")?.replace('_', "."))));
+    let variables = env.filter(|_| !has_flags).filter_map(|(key, value)| {
+        Some(format!("{}={value}", key.strip_prefix("TRAEFIK_")?.replace('_', ".")))
+    });
     let all = words.iter().map(|word| word.trim_start_matches('-').to_owned()).chain(variables);
     let pairs = all.map(|setting| match setting.split_once('=') {
         Some((name, value)) => (name.to_ascii_lowercase(), value.to_owned()),
@@ -221,7 +225,9 @@ pub fn flaw<'a>(
         let first = on_containers.clone().find(|(name, _)| asks_for_route(name))?;
         return is_routed(on_containers).then(|| Flaw::OnContainers(first.0.to_owned()));
     }
-    let is_misquoted = |(name, rule): &(&str, &str)| name.contains(".routers.") && name.ends_with(".rule") && rule.contains("('") && !rule.contains('`');
+    let is_misquoted = |(name, rule): &(&str, &str)| {
+        name.contains(".routers.") && name.ends_with(".rule") && rule.contains("('") && !rule.contains('`')
+    };
     if let Some((name, rule)) = labels.clone().find(is_misquoted) {
         return Some(Flaw::SingleQuotes(name.to_owned(), rule.replace('\'', "`")));
     }
@@ -423,7 +429,9 @@ impl Flaw {
             | Self::FirstVersion(_)
             | Self::BothProviders
             | Self::AllowList(_) => None,
-            Self::OldRule(label, rule) | Self::SingleQuotes(label, rule) => Some((label.clone(), rule.clone())),
+            Self::OldRule(label, rule) | Self::SingleQuotes(label, rule) => {
+                Some((label.clone(), rule.clone()))
+            }
             Self::NoPort(label) => Some((label.clone(), "PORT".to_owned())),
             Self::NoNetwork(label, network) => Some(((*label).to_owned(), network.clone())),
             Self::WrongNetwork(label, _, network) => Some((label.clone(), network.clone())),

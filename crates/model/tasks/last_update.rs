@@ -1,8 +1,8 @@
 //! Whether the last update of a service is why its tasks fail.
 
-use facts::detail::File;
 use super::task_slots::{listed, seconds_since};
 use crate::View;
+use facts::detail::File;
 use facts::service::{Changed, Edit, Service, SpecPart, Task};
 use facts::{TaskState, Timestamp};
 
@@ -21,7 +21,6 @@ pub struct SuspectUpdate {
 }
 
 impl SuspectUpdate {
-
     /// For a service whose tasks fail now.
     pub fn of(service: &Service, view: &View<'_>) -> Option<Self> {
         let update = service.update.as_ref().filter(|_| !service.changed.is_empty())?;
@@ -43,8 +42,16 @@ pub fn changes(service: &Service) -> String {
 
 /// The configs of a service whose lines its last update changed.
 pub fn changed_files<'a>(service: &Service, view: &View<'a>) -> impl Iterator<Item = &'a File> {
-    let details = view.snapshot.hosts.iter().flat_map(|host| host.details.items()).filter(|detail| detail.service == service.name);
-    details.take(1).flat_map(|detail| &detail.files).filter(|file| !file.added.is_empty() || !file.removed.is_empty())
+    let details = view
+        .snapshot
+        .hosts
+        .iter()
+        .flat_map(|host| host.details.items())
+        .filter(|detail| detail.service == service.name);
+    details
+        .take(1)
+        .flat_map(|detail| &detail.files)
+        .filter(|file| !file.added.is_empty() || !file.removed.is_empty())
 }
 
 /// Each change with its values, as it follows "the update".
@@ -57,18 +64,31 @@ pub fn edits(service: &Service, view: &View<'_>) -> Vec<String> {
     };
     let (mut edits, mut told) = (Vec::new(), Vec::new());
     for file in changed_files(service, view) {
-        let lines = |lines: &[String]| (!lines.is_empty()).then(|| format!("`{}`", lines[..lines.len().min(2)].join(" ")));
+        let lines = |lines: &[String]| {
+            (!lines.is_empty()).then(|| format!("`{}`", lines[..lines.len().min(2)].join(" ")))
+        };
         edits.push(format!("{} in {}", in_words(lines(&file.removed), lines(&file.added)), file.path));
         told.push(Changed::File(file.path.clone()));
     }
     for Edit { name, old, new } in &service.edits {
         // Each value stands beside its name, by which a withheld one is recognised.
-        let entry = |value: &Option<String>| value.as_ref().map(|value| service.hidden.withheld.mask(&format!("{name}={value}")));
+        let entry = |value: &Option<String>| {
+            value.as_ref().map(|value| service.hidden.withheld.mask(&format!("{name}={value}")))
+        };
         edits.push(in_words(entry(old), entry(new)));
         told.push(if name == "image" { Changed::Image } else { Changed::Variable(name.clone()) });
     }
-    let parts = service.changed_parts.iter().filter(|part| service.edits.is_empty() || !matches!(part, SpecPart::Labels | SpecPart::Resources));
-    edits.extend(service.changed.iter().filter(|changed| !told.contains(changed)).map(|changed| format!("changed {changed}")));
+    let parts = service
+        .changed_parts
+        .iter()
+        .filter(|part| service.edits.is_empty() || !matches!(part, SpecPart::Labels | SpecPart::Resources));
+    edits.extend(
+        service
+            .changed
+            .iter()
+            .filter(|changed| !told.contains(changed))
+            .map(|changed| format!("changed {changed}")),
+    );
     edits.extend(service.hidden.login_changed.then(|| "changed a password".to_owned()));
     edits.extend(parts.map(|part| format!("changed {part}")));
     edits

@@ -26,10 +26,15 @@ pub struct Answer {
 impl Answer {
     pub(super) fn ask(site: &Site, program: &str, url: &str, change: &Change) -> Result<Self> {
         let ask = |more: &[&str]| -> Result<(i32, Value)> {
-            let words = [&[program, "why", url, "-o", "json", "--timeout", "10s", "--save", "/why.tar.zst"], more].concat();
+            let words =
+                [&[program, "why", url, "-o", "json", "--timeout", "10s", "--save", "/why.tar.zst"], more]
+                    .concat();
             site.manager().shell("rm -f /why.tar.zst", &[])?;
             let output = site.manager().command(&words)?.timeout(Duration::from_secs(120)).run()?;
-            Ok((output.status.code().unwrap_or(-1), serde_json::from_str(&output.stdout).context(output.stderr)?))
+            Ok((
+                output.status.code().unwrap_or(-1),
+                serde_json::from_str(&output.stdout).context(output.stderr)?,
+            ))
         };
         let (mut exit, mut document) = ask(&[])?;
         let all_nodes = exit != 0 && document["elsewhere"].get(0).is_some();
@@ -37,23 +42,36 @@ impl Answer {
             (exit, document) = ask(&["--all-nodes", "--via", "ssh"])?;
         }
         let cause = &document["findings"][0];
-        let (subject, summary) = (cause["subject"].to_string(), cause["summary"].as_str().unwrap_or_default());
+        let (subject, summary) =
+            (cause["subject"].to_string(), cause["summary"].as_str().unwrap_or_default());
         let is_on_node = change.commands.is_some() && subject.contains(site.layout.node_of(change.service));
-        let names_place = exit == 1 && (is_on_node || format!("{subject} {summary}").contains(&format!("shop_{}", change.service)));
-        let remedy = steps(&document).map(|step| format!(" {} {}", step["text"], step["commands"])).collect::<String>();
-        let names_setting = names_place && change.words.iter().any(|word| has_word(&format!("{summary}{remedy}"), word));
+        let names_place = exit == 1
+            && (is_on_node || format!("{subject} {summary}").contains(&format!("shop_{}", change.service)));
+        let remedy = steps(&document)
+            .map(|step| format!(" {} {}", step["text"], step["commands"]))
+            .collect::<String>();
+        let names_setting =
+            names_place && change.words.iter().any(|word| has_word(&format!("{summary}{remedy}"), word));
         Ok(Self { exit, all_nodes, names_place, names_setting, document })
     }
 
     /// Types the remedy as it is printed, without its alternatives. Returns whether it had a command that changes anything.
     pub(super) fn type_remedy(&self, site: &Site) -> bool {
         let mut has_typed = false;
-        for step in steps(&self.document).filter(|step| step["alternative"] != true && step["effect"] != "reads") {
-            let commands: Vec<&str> = step["commands"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+        for step in
+            steps(&self.document).filter(|step| step["alternative"] != true && step["effect"] != "reads")
+        {
+            let commands: Vec<&str> =
+                step["commands"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
             let script = format!("{HOST}{}", commands.join("\n"));
-            for node in named(site.lab(), site.manager(), step["node"].as_str().unwrap_or_default()).unwrap_or_default() {
+            for node in named(site.lab(), site.manager(), step["node"].as_str().unwrap_or_default())
+                .unwrap_or_default()
+            {
                 // Only curl decides whether it worked.
-                drop(node.command(&["bash", "-c", &script]).and_then(|typed| typed.timeout(Duration::from_secs(40)).run()));
+                drop(
+                    node.command(&["bash", "-c", &script])
+                        .and_then(|typed| typed.timeout(Duration::from_secs(40)).run()),
+                );
                 has_typed |= !commands.is_empty();
             }
         }
@@ -67,5 +85,6 @@ fn steps(document: &Value) -> impl Iterator<Item = &Value> {
 
 fn has_word(text: &str, word: &str) -> bool {
     let is_letter = |char: char| char.is_alphanumeric() || char == '_';
-    text.match_indices(word).any(|(at, _)| !text[..at].ends_with(is_letter) && !text[at + word.len()..].starts_with(is_letter))
+    text.match_indices(word)
+        .any(|(at, _)| !text[..at].ends_with(is_letter) && !text[at + word.len()..].starts_with(is_letter))
 }

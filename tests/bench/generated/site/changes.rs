@@ -17,7 +17,13 @@ pub(super) struct Change {
 
 impl Change {
     fn new(kind: &'static str, service: &'static str, said: String, words: &[&str]) -> Self {
-        Self { kind, service, said, words: words.iter().map(|word| (*word).to_owned()).collect(), commands: None }
+        Self {
+            kind,
+            service,
+            said,
+            words: words.iter().map(|word| (*word).to_owned()).collect(),
+            commands: None,
+        }
     }
 }
 
@@ -28,7 +34,7 @@ pub(super) fn choose(stack: &mut Stack, layout: Layout, random: &mut Random) -> 
         0 => entry("variable", &mut api["environment"], random),
         1 if layout.traefik => entry("label", &mut api["deploy"]["labels"], random),
         1 => config_line("front", stack, random),
-        2 => config_line(random.pick(&["api", "cache"]), stack, random),
+        2 => config_line(random.pick::<&str>(&["api", "cache"]), stack, random),
         3 => {
             let secret = *random.pick(&["site-2.crt", "site-3.crt", "site-4.crt"]);
             stack.services["front"]["secrets"][0]["source"] = json!(secret);
@@ -43,7 +49,8 @@ pub(super) fn choose(stack: &mut Stack, layout: Layout, random: &mut Random) -> 
 
 /// The text with another number, or with a typing error in a word.
 fn mistyped(text: &str, random: &mut Random) -> String {
-    let words: Vec<&str> = text.split(|char: char| !char.is_ascii_alphanumeric()).filter(|word| !word.is_empty()).collect();
+    let words: Vec<&str> =
+        text.split(|char: char| !char.is_ascii_alphanumeric()).filter(|word| !word.is_empty()).collect();
     let word = *random.pick(&words);
     let wrong = match word.parse::<u64>() {
         Ok(number) => random.pick(&[number + 1, number + 80, (number / 100).max(1)]).to_string(),
@@ -54,7 +61,8 @@ fn mistyped(text: &str, random: &mut Random) -> String {
 
 /// Removes a variable or a label, or mistypes its name or its value.
 fn entry(kind: &'static str, entries: &mut Value, random: &mut Random) -> Change {
-    let names: Vec<String> = entries.as_object().into_iter().flatten().map(|(name, _)| name.clone()).collect();
+    let names: Vec<String> =
+        entries.as_object().into_iter().flatten().map(|(name, _)| name.clone()).collect();
     let name = random.pick(&names);
     let value = entries.as_object_mut().and_then(|entries| entries.remove(name)).unwrap_or_default();
     let value = value.as_str().unwrap_or_default();
@@ -71,7 +79,10 @@ fn entry(kind: &'static str, entries: &mut Value, random: &mut Random) -> Change
 fn config_line(service: &'static str, stack: &mut Stack, random: &mut Random) -> Change {
     let (_, text) = stack.configs.entry(service).or_default();
     let lines = text.lines().map(str::trim).zip(1..).filter(|(line, _)| !line.contains('}'));
-    let settings: Vec<_> = lines.filter_map(|(line, number)| Some((line.split_once(' ')?, number))).filter(|((_, value), _)| *value != "{").collect();
+    let settings: Vec<_> = lines
+        .filter_map(|(line, number)| Some((line.split_once(' ')?, number)))
+        .filter(|((_, value), _)| *value != "{")
+        .collect();
     let ((key, value), number) = *random.pick(&settings);
     let old = format!("{key} {value}");
     let is_removed = *random.pick(&[true, false, false]) && !value.ends_with('{');
@@ -105,7 +116,11 @@ fn mount(service: &mut Value, random: &mut Random) -> Change {
     let mount = &mut service["volumes"][*random.pick(&[0, 1])];
     let old = mount.as_str().unwrap_or_default().to_owned();
     let (source, target) = old.split_once(':').unwrap_or_default();
-    let ways = [format!("{old}:ro"), format!("{source}:{}", mistyped(target, random)), format!("/srv/site/empty:{target}")];
+    let ways = [
+        format!("{old}:ro"),
+        format!("{source}:{}", mistyped(target, random)),
+        format!("/srv/site/empty:{target}"),
+    ];
     *mount = json!(random.pick(&ways));
     Change::new("mount", "api", format!("{old} becomes {mount}"), &[target])
 }
@@ -121,16 +136,41 @@ const PROCESSES: [Way; 3] = [
 
 /// Those that name `$outer` or port 443 are on the way of clients, so they are made at the proxy.
 const PATHS: [Way; 11] = [
-    ("route", "$task ip route add blackhole ${addr%.*}.0/25", "$task ip route del ${addr%.*}.0/25", &["route"]),
+    (
+        "route",
+        "$task ip route add blackhole ${addr%.*}.0/25",
+        "$task ip route del ${addr%.*}.0/25",
+        &["route"],
+    ),
     ("route", "$task ip rule add pref 9 to ${addr%.*}.0/24 prohibit", "$task ip rule del pref 9", &["rule"]),
     ("route", "ip route add unreachable $outer_addr", "ip route del $outer_addr", &["route"]),
     ("route", "ip rule add pref 9 from $outer_addr blackhole", "ip rule del pref 9", &["rule"]),
-    ("NAT", "iptables -t nat -I PREROUTING -p tcp --dport 443 -j REDIRECT --to 8443", "iptables -t nat -D PREROUTING -p tcp --dport 443 -j REDIRECT --to 8443", &["PREROUTING"]),
-    ("NAT", "iptables -t nat -I DOCKER -p tcp --dport 443 -j DNAT --to 172.18.0.99", "iptables -t nat -D DOCKER -p tcp --dport 443 -j DNAT --to 172.18.0.99", &["nat"]),
-    ("NAT", "$task iptables -t nat -I PREROUTING -p tcp -j DNAT --to 198.51.100.9", "$task iptables -t nat -F PREROUTING", &["PREROUTING"]),
+    (
+        "NAT",
+        "iptables -t nat -I PREROUTING -p tcp --dport 443 -j REDIRECT --to 8443",
+        "iptables -t nat -D PREROUTING -p tcp --dport 443 -j REDIRECT --to 8443",
+        &["PREROUTING"],
+    ),
+    (
+        "NAT",
+        "iptables -t nat -I DOCKER -p tcp --dport 443 -j DNAT --to 172.18.0.99",
+        "iptables -t nat -D DOCKER -p tcp --dport 443 -j DNAT --to 172.18.0.99",
+        &["nat"],
+    ),
+    (
+        "NAT",
+        "$task iptables -t nat -I PREROUTING -p tcp -j DNAT --to 198.51.100.9",
+        "$task iptables -t nat -F PREROUTING",
+        &["PREROUTING"],
+    ),
     ("MTU", "$overlay ip link set $port mtu 1000", "$overlay ip link set $port mtu 1450", &["MTU"]),
     ("MTU", "ip link set $outer mtu 600", "ip link set $outer mtu 1500", &["MTU"]),
-    ("bridge port", "$overlay bridge link set dev $port state 0", "$overlay bridge link set dev $port state 3", &["state"]),
+    (
+        "bridge port",
+        "$overlay bridge link set dev $port state 0",
+        "$overlay bridge link set dev $port state 3",
+        &["state"],
+    ),
     ("bridge port", "bridge link set dev $outer state 0", "bridge link set dev $outer state 3", &["state"]),
 ];
 
@@ -148,6 +188,10 @@ outer_addr=$(address 172.16.0.0/12 4); outer=$(peer 172.16.0.0/12 "")
 
 fn on_node(ways: &[Way], random: &mut Random) -> Change {
     let (kind, make, undo, words) = *random.pick(ways);
-    let service = if make.contains("$outer") || make.contains("443") { "front" } else { *random.pick(&SERVICES) };
-    Change { commands: Some((make.to_owned(), undo.to_owned())), ..Change::new(kind, service, make.to_owned(), words) }
+    let service =
+        if make.contains("$outer") || make.contains("443") { "front" } else { *random.pick(&SERVICES) };
+    Change {
+        commands: Some((make.to_owned(), undo.to_owned())),
+        ..Change::new(kind, service, make.to_owned(), words)
+    }
 }

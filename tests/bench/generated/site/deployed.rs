@@ -49,7 +49,10 @@ impl Site {
         site.lab().start_ssh()?;
         site.lab().node("node3").stop_engine()?;
         for node in &site.lab().nodes()[..2] {
-            node.import_packages("nginx postgresql-15 redis-server python3-psycopg2 python3-redis", "servers")?;
+            node.import_packages(
+                "nginx postgresql-15 redis-server python3-psycopg2 python3-redis",
+                "servers",
+            )?;
             node.shell("mkdir -p /srv/site/app", &[])?;
             node.write_file("/srv/site/app/shop.py", include_str!("shop.py"))?;
             node.write_file("/srv/site/app/postgres.sh", POSTGRES)?;
@@ -104,7 +107,8 @@ impl Site {
     /// How curl fails at a URL, if it does.
     pub(super) fn failure(&self, url: &str) -> Option<String> {
         let to_node = format!("::{}:", self.lab().node(self.layout.node_of("front")).address());
-        let curl = ["curl", "-fsS", "--noproxy", "*", "-m", "10", "-o", "/dev/null", "--connect-to", &to_node, url];
+        let curl =
+            ["curl", "-fsS", "--noproxy", "*", "-m", "10", "-o", "/dev/null", "--connect-to", &to_node, url];
         match self.lab().node("node3").exec(&curl) {
             Ok(output) if output.success() => None,
             Ok(output) => Some(output.stderr.lines().next().unwrap_or_default().to_owned()),

@@ -73,7 +73,13 @@ impl Generate {
         Ok(site)
     }
 
-    fn site_trial(&self, number: u64, layout: Layout, bench: &Bench, kept: &mut Option<Site>) -> Result<Trial> {
+    fn site_trial(
+        &self,
+        number: u64,
+        layout: Layout,
+        bench: &Bench,
+        kept: &mut Option<Site>,
+    ) -> Result<Trial> {
         let site = kept.take().map_or_else(|| self.site(layout, bench), Ok)?;
         let (mut random, mut stack) = (Random::new(self.seed, number), Stack::new(layout));
         let change = changes::choose(&mut stack, layout, &mut random);
@@ -88,11 +94,19 @@ impl Generate {
         let answer = Answer::ask(&site, DOCTOR, url, &change)?;
         if let Some(folder) = &bench.record {
             std::fs::create_dir_all(folder)?;
-            std::fs::write(folder.join(format!("{number}.tar.zst")), site.manager().read_file("/why.tar.zst")?)?;
+            std::fs::write(
+                folder.join(format!("{number}.tar.zst")),
+                site.manager().read_file("/why.tar.zst")?,
+            )?;
         }
-        let baseline = self.baseline.as_ref().map(|_| Answer::ask(&site, BASELINE, url, &change)).transpose()?;
+        let baseline =
+            self.baseline.as_ref().map(|_| Answer::ask(&site, BASELINE, url, &change)).transpose()?;
         let is_steady = site.failure(url).is_some() == symptom.is_some();
-        let is_repaired = bench.as_printed && symptom.is_some() && is_steady && answer.type_remedy(&site) && site.works_within(RECOVERY).is_ok();
+        let is_repaired = bench.as_printed
+            && symptom.is_some()
+            && is_steady
+            && answer.type_remedy(&site)
+            && site.works_within(RECOVERY).is_ok();
         *kept = restore(&site, &change).is_ok().then_some(site);
         let (kind, change) = (change.kind, format!("{}: {}", change.service, change.said));
         Ok(Trial { number, kind, change, is_update, url, symptom, is_steady, answer, baseline, is_repaired })
@@ -110,7 +124,8 @@ fn restore(site: &Site, change: &Change) -> Result<()> {
         // The remedy may have undone it already.
         drop(at_task(site, change, undo));
     }
-    let updated = "docker service inspect -f '{{if .PreviousSpec}}{{.Spec.Name}}{{end}}' $(docker service ls -q)";
+    let updated =
+        "docker service inspect -f '{{if .PreviousSpec}}{{.Spec.Name}}{{end}}' $(docker service ls -q)";
     let updated = site.manager().shell(updated, &[])?;
     for service in SERVICES {
         if updated.contains(service) || service == change.service && change.commands.is_none() {

@@ -13,8 +13,12 @@ pub fn soak(bench: &Bench, time: Duration) -> Result<(usize, Vec<String>)> {
     const RUNS_PER_DEPLOYMENT: usize = 16;
     let site = Site::up(LAYOUTS[0], bench)?;
     let mut stack = Stack::new(site.layout);
-    let more = ["/api/offers", "/api/offers", "/wp-admin/error-ANY.php", "/api/ANY/.env"].map(|path| json!(path));
-    stack.services["client"]["command"].as_array_mut().into_iter().for_each(|command| command.extend(more.clone()));
+    let more =
+        ["/api/offers", "/api/offers", "/wp-admin/error-ANY.php", "/api/ANY/.env"].map(|path| json!(path));
+    stack.services["client"]["command"]
+        .as_array_mut()
+        .into_iter()
+        .for_each(|command| command.extend(more.clone()));
     site.deploy(&stack, "client", true)?;
     let (began, mut runs, mut alarms) = (Instant::now(), 0, Vec::new());
     while began.elapsed() < time {

@@ -1,0 +1,58 @@
+//! A published port of NiFi. NiFi advertises the host that it binds, so 0.0.0.0 would take it out of its cluster.
+
+use facts::app::Origin;
+use facts::container::{Container, Netns};
+use model::apps::app_member::members;
+use model::remedies::app_address::restart;
+use model::service_edit::edit_config;
+use model::{Effect, Findings, Meta, Remedy, Step, View, shell_quote};
+
+/// Makes the web server listen on each interface by name; `None` for another program or port.
+pub(super) fn listen_by_interface(
+    container: &Container,
+    netns: &Netns,
+    port: u16,
+    check: &Meta,
+    view: &View<'_>,
+) -> Option<Remedy> {
+    let name = &container.service_name;
+    let member = members(view, &mut Findings::of(check)).into_iter().find(|member| member.service == name)?;
+    let setting = &member.bound().find(|(endpoint, _)| endpoint.port == Some(port))?.1.setting;
+    let scheme = setting.name.strip_suffix(".host").filter(|scheme| scheme.starts_with("nifi.web."))?;
+    let Origin::File { path, .. } = &setting.origin else { return None };
+    let links = netns.interfaces.iter().filter(|link| link.up && link.name != "lo");
+    let lines: Vec<String> =
+        links.map(|link| format!("{scheme}.network.interface.{0}={0}", link.name)).collect();
+    let script = format!("$a {}", lines.join("\\n"));
+    let text = format!("leave {} as it is, and add {} to nifi.properties", setting.name, lines.join(" and "));
+    let edit = |file: &str| format!("sed -i {} {}", shell_quote(&script), shell_quote(file));
+
+    let mounted = member.spec.into_iter().flat_map(|spec| &spec.mounts).filter(|mount| mount.kind == "bind");
+    let on_node = mounted
+        .filter_map(|mount| Some(format!("{}{}", mount.source, path.strip_prefix(&mount.target)?)))
+        .next();
+    let config = member.spec.and_then(|spec| spec.configs.iter().find(|config| config.path == *path));
+    let steps = match (on_node.zip(member.host(view)), config) {
+        (Some((file, host)), _) => {
+            vec![Step::manual(host.name.clone(), Effect::GrantsAccess, text, [edit(&file)]), restart(name)]
+        }
+        (None, Some(config)) => {
+            vec![Step::on_manager(Effect::GrantsAccess, text, edit_config(name, config, &script))]
+        }
+        // The official image has no variable for these lines.
+        (None, None) => {
+            let start =
+                format!("sh -c {}", shell_quote(&format!("{} && exec ../scripts/start.sh", edit(path))));
+            let is_official = member.spec.is_some_and(|spec| {
+                spec.command.is_empty() && spec.args.is_empty() && spec.image.contains("apache/nifi")
+            });
+            let option = is_official.then(|| format!("--entrypoint {}", shell_quote(&start)));
+            vec![
+                Step::update_by_hand(name, format!("{text} at each start, in the stack file too"), option)
+                    .with_effect(Effect::GrantsAccess),
+            ]
+        }
+    };
+    let impact = "The tasks restart. Everyone who reaches the published port can then reach NiFi.";
+    Some(Remedy::new(format!("Let {name} listen on each of its interfaces"), impact, steps))
+}

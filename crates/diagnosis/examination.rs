@@ -1,0 +1,40 @@
+//! A diagnosis together with all the facts behind it, for several questions.
+
+use crate::judge::{Diagnosis, Member};
+use crate::policy::Policy;
+use facts::Snapshot;
+use facts::bundle::Manifest;
+use terminal::error::ExpectedError;
+
+/// The examined nodes, judged by the built-in checks.
+pub struct Examination {
+    /// The facts of the swarm. With several nodes it lacks those that only the checks of one host read.
+    pub snapshot: Snapshot,
+    /// What the checks found.
+    pub diagnosis: Diagnosis,
+    /// The manifest of the first node.
+    pub manifest: Manifest,
+    /// All facts of each node, where there are several.
+    several: Vec<Snapshot>,
+}
+
+impl Examination {
+    /// Judges these nodes.
+    ///
+    /// # Errors
+    /// If there is none.
+    pub fn of(members: Vec<Member>) -> Result<Self, ExpectedError> {
+        let manifest = members.first().map(|member| member.manifest.clone());
+        let several =
+            members.iter().filter(|_| members.len() > 1).map(|member| member.snapshot.clone()).collect();
+        let judged = manifest.zip(crate::together(members, &Policy::default()));
+        let (manifest, (snapshot, diagnosis)) =
+            judged.ok_or_else(|| ExpectedError::usage("no node could be examined"))?;
+        Ok(Self { snapshot, diagnosis, manifest, several })
+    }
+
+    /// All facts of each node.
+    pub fn nodes(&self) -> &[Snapshot] {
+        if self.several.is_empty() { std::slice::from_ref(&self.snapshot) } else { &self.several }
+    }
+}

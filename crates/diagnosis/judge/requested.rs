@@ -1,0 +1,68 @@
+//! The outcomes of the requests that the configuration asks for, as a part of a run.
+
+use super::{Cause, Diagnosis, Status, Verdict};
+use crate::why::{Explanation, State};
+use checks::request_failed::META;
+use facts::connection::request::Url;
+use facts::{Gap, Need, Source, Why};
+use model::{Evidence, Findings, Subject};
+
+impl Diagnosis {
+    /// Puts each failed request under its cause, and that cause first.
+    pub fn add_requests(&mut self, answers: Vec<(&Url, Explanation)>) {
+        if answers.is_empty() {
+            return;
+        }
+        let source = Source {
+            need: Need::Connections,
+            artifact: "request.json".into(),
+            origin: "the request that was sent".into(),
+        };
+        let mut out = Findings::of(&META);
+        for (url, answer) in answers.into_iter().rev() {
+            let worst = answer.hops.iter().find(|hop| hop.state == answer.state());
+            let shown = answer
+                .note
+                .clone()
+                .or(worst.map(|hop| format!("{}: {}", hop.what, hop.detail)))
+                .unwrap_or_default();
+            if answer.state() != State::Broken {
+                if answer.state() == State::Unknown || answer.note.is_some() {
+                    let why = Why::Undecidable { what: format!("{}: {shown}", url.authority()) };
+                    out.inconclusive(Subject::Cluster, Gap { source: source.clone(), why });
+                }
+                continue;
+            }
+            // The path may be a secret.
+            let summary = format!("the request for {} fails", url.authority());
+            let failed = out
+                .report(Subject::Cluster, summary, Evidence::Value { source: source.clone(), shown })
+                .clone();
+            let Some(mut cause) = answer.causes.into_iter().next() else {
+                self.findings.insert(0, Cause { finding: failed, consequences: Vec::new() });
+                continue;
+            };
+            if let Some(known) =
+                self.findings.iter().position(|known| known.finding.is_same_problem(&cause.finding))
+            {
+                cause = self.findings.remove(known);
+            }
+            cause.consequences.push(failed);
+            self.findings.insert(0, cause);
+        }
+        let status = match (&out.found[..], &out.unknown[..]) {
+            ([], []) => Status::Healthy,
+            ([], _) => Status::Unknown,
+            _ => Status::Error,
+        };
+        let (check, title, healthy) = (META.id.clone(), META.title.clone(), META.healthy.clone());
+        self.verdicts.push(Verdict {
+            check,
+            title,
+            healthy,
+            status,
+            unknown: out.unknown,
+            took: Default::default(),
+        });
+    }
+}

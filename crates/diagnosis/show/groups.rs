@@ -1,0 +1,133 @@
+//! What several services share: the swarm, a stack, a network, a volume.
+
+use super::sheet::{Section, joined, row};
+use super::{Showing, node, settings};
+use facts::service::Service;
+use model::Subject;
+use std::collections::BTreeSet;
+
+impl<'a> Showing<'a> {
+    pub(super) fn swarm(&self) -> Vec<Section> {
+        let snapshot = self.view.snapshot;
+        let nodes = snapshot.nodes.items().iter().map(|node| row(&node.name, node::listed(node)));
+        let unlisted = snapshot.services.get().err().map(|_| row("", self.listing()));
+        vec![Section::new("Nodes", nodes), self.services(|_| true), Section::new("Known here", unlisted)]
+    }
+
+    pub(super) fn stack(&self, name: &str) -> Vec<Section> {
+        let is_member = |service: &Service| service.stack() == Some(name);
+        let findings = self.findings(
+            |place| matches!(place, Subject::Service(own) if self.view.services_called(own).any(is_member)),
+        );
+        let members = self.callers.iter().filter(|caller| caller.service.is_some_and(is_member));
+        let calls: BTreeSet<_> = members
+            .map(|caller| {
+                (
+                    caller.name,
+                    joined(BTreeSet::from_iter(caller.dependencies.iter().map(ToString::to_string))),
+                )
+            })
+            .collect();
+        vec![
+            findings,
+            self.services(is_member),
+            Section::new("Connections", calls.into_iter().map(|(name, to)| row(name, to))).untrusted(),
+        ]
+    }
+
+    /// One line for each, the one that changed last first.
+    fn services(&self, is_wanted: impl Fn(&Service) -> bool) -> Section {
+        const MOST: usize = 50;
+        let mut services: Vec<&'a Service> =
+            self.view.snapshot.services.items().iter().filter(|service| is_wanted(service)).collect();
+        facts::Order::order_by_key(services.as_mut_slice(), |service| std::cmp::Reverse(service.updated));
+        let rows = services.iter().take(MOST).map(|service| {
+            let change = format!(
+                "{} {}",
+                if service.previous_image.is_some() { "updated" } else { "created" },
+                self.ago(service.updated)
+            );
+            let image = service.image.split('@').next().unwrap_or_default().to_owned();
+            row(
+                &service.name,
+                joined([
+                    self.replicas(service),
+                    image,
+                    joined(service.ports.iter().map(settings::port)),
+                    change,
+                ]),
+            )
+        });
+        Section { omitted: services.len().saturating_sub(MOST), ..Section::up_to(MOST, "Services", rows) }
+    }
+
+    pub(super) fn network(&self, name: &str) -> Vec<Section> {
+        let seen = || {
+            self.hosts()
+                .flat_map(|host| host.networks.items().iter().map(move |network| (host, network)))
+                .filter(|(_, network)| network.name == name)
+        };
+        let Some((_, network)) = seen().max_by_key(|(_, network)| network.records.as_ref().map(Vec::len))
+        else {
+            return Vec::new();
+        };
+        let flags = [
+            (network.ingress, "ingress"),
+            (network.internal, "internal"),
+            (network.encrypted, "encrypted"),
+            (network.attachable, "attachable"),
+        ];
+        let settings = [
+            row("driver", format!("{}, scope {}", network.driver, network.scope)),
+            row("subnets", joined(&network.subnets)),
+            row("MTU", network.mtu.map_or_else(|| "the default".to_owned(), |mtu| mtu.to_string())),
+            row("VNIs", joined(&network.vnis)),
+            row("options", joined(flags.into_iter().filter_map(|(is_set, word)| is_set.then_some(word)))),
+        ];
+        let peers = seen().map(|(host, own)| {
+            row(&host.name, joined(own.peers.iter().flatten().map(|peer| self.view.name_of(peer.addr))))
+        });
+        let endpoints = network.records.iter().flatten().map(|record| {
+            row(
+                record.addr,
+                joined([record.name.clone(), joined(record.host.map(|addr| self.view.name_of(addr)))]),
+            )
+        });
+        vec![
+            self.findings(|place| matches!(place, Subject::Network(own) if own == name)),
+            Section::new("Settings", settings),
+            self.services(|service| {
+                service.networks.iter().any(|id| id == network.id.as_str())
+                    || service.vips.iter().any(|(id, _)| *id == network.id)
+            }),
+            Section::new("The peers that each node knows", peers),
+            Section::new("Endpoints", endpoints),
+        ]
+    }
+
+    pub(super) fn volume(&self, name: &str) -> Vec<Section> {
+        let (mut users, mut nodes) = (Vec::new(), BTreeSet::new());
+        for service in self.view.snapshot.services.items() {
+            for mount in service.mounts.iter().filter(|mount| mount.source == name) {
+                users.push(row(&service.name, format!("at {} ({})", mount.target, settings::mount(mount))));
+                let started = self.view.tasks_of(service).filter(|task| task.container.is_some());
+                nodes.extend(started.map(|task| {
+                    (
+                        self.node_of(task),
+                        format!("a task of {} ({} {})", service.name, task.state, self.ago(task.since)),
+                    )
+                }));
+            }
+        }
+        vec![
+            self.findings(
+                |place| matches!(place, Subject::Service(own) if users.iter().any(|user| user.key == *own)),
+            ),
+            Section::new("Mounted by", users),
+            Section::new(
+                "Used on (a local volume has separate data on each node)",
+                nodes.into_iter().map(|(node, task)| row(node, task)),
+            ),
+        ]
+    }
+}

@@ -1,0 +1,119 @@
+//! The specification of a service, with its values as a bundle would keep them.
+
+use super::Showing;
+use super::sheet::{Section, joined, row};
+use facts::service::{Edit, Mount, PublishedPort, Resources, Service};
+use model::networks::network_names::network_name;
+use model::phrase::bytes;
+use model::tasks::last_update::{changed_files, edits};
+use redaction::Harmless;
+
+impl Showing<'_> {
+    pub(super) fn settings(&self, service: &Service) -> Vec<Section> {
+        let mut harmless = bundle::harmless(self.view.snapshot);
+        let order = if service.update_config.start_first { "start-first" } else { "stop-first" };
+        let attempts =
+            (service.restart_attempts > 0).then(|| format!(", at most {} times", service.restart_attempts));
+        let vips = joined(service.vips.iter().map(|(_, vip)| vip));
+        let rows = [
+            row("image", &service.image),
+            row("replicas", self.replicas(service)),
+            row("command", command(&mut harmless, &[&service.command[..], &service.args].concat())),
+            row("health check", command(&mut harmless, &service.health_test)),
+            row("user", &service.user),
+            row("hostname", service.hostname.as_deref().unwrap_or_default()),
+            row("networks", joined(service.networks.iter().map(|id| network_name(id, &self.view)))),
+            row("aliases", joined(service.aliases())),
+            row("endpoint", if service.dnsrr { "dnsrr".to_owned() } else { format!("vip {vips}") }),
+            row("ports", joined(service.ports.iter().map(port))),
+            row("extra hosts", joined(&service.hosts)),
+            row("constraints", joined(&service.placement.constraints)),
+            row("limits", resources(service.limits)),
+            row("reserved", resources(service.reserved)),
+            row("capabilities", joined(&service.capabilities)),
+            row("secrets", joined(service.secrets.iter().map(|(name, path)| format!("{name} as {path}")))),
+            row(
+                "configs",
+                joined(service.configs.iter().map(|config| format!("{} as {}", config.name, config.path))),
+            ),
+            row("log driver", service.log_driver.as_deref().unwrap_or_default()),
+            row("restart", format!("{}{}", service.restart, attempts.unwrap_or_default())),
+            row("update order", order),
+        ];
+        let mut sections = vec![Section::new("Settings", rows).untrusted()];
+        for (title, entries) in [
+            ("Variables", &service.env),
+            ("Labels", &service.labels),
+            ("Container labels", &service.container_labels),
+        ] {
+            let own = entries.iter().filter(|(name, _)| !name.starts_with("com.docker.stack."));
+            sections.push(
+                Section::up_to(
+                    60,
+                    title,
+                    own.map(|(name, value)| row("", harmless.entry(&format!("{name}={value}")))),
+                )
+                .untrusted(),
+            );
+        }
+        sections.push(self.last_update(service, &mut harmless));
+        sections
+    }
+
+    fn last_update(&self, service: &Service, harmless: &mut Harmless) -> Section {
+        if service.previous_image.is_none() {
+            return Section::new(
+                "Last update",
+                [row("", format!("none; it was created {}", self.ago(service.updated)))],
+            );
+        }
+        let mut shown = service.clone();
+        for Edit { name, old, new } in shown.edits.iter_mut().filter(|edit| edit.name != "image") {
+            [old, new].into_iter().flatten().for_each(|value| *value = harmless.value(name, value));
+        }
+        let state = service.update.as_ref().map(|update| update.message.clone());
+        let mut rows = vec![row("", joined([self.ago(service.updated)].into_iter().chain(state)))];
+        rows.extend(edits(&shown, &self.view).into_iter().map(|edit| row("", edit)));
+        for file in
+            changed_files(service, &self.view).filter(|file| file.added.len().max(file.removed.len()) > 2)
+        {
+            rows.extend(file.removed.iter().map(|line| row("", format!("- {line}"))));
+            rows.extend(file.added.iter().map(|line| row("", format!("+ {line}"))));
+        }
+        Section::new("Last update", rows).untrusted()
+    }
+}
+
+fn command(harmless: &mut Harmless, words: &[String]) -> String {
+    let kept = words.iter().enumerate().map(|(at, word)| {
+        if at == 0 { harmless.command(word) } else { harmless.argument(&words[..at], word) }
+    });
+    kept.collect::<Vec<_>>().join(" ")
+}
+
+pub(super) fn port(port: &PublishedPort) -> String {
+    let protocol = port.protocol.map(|protocol| format!("/{protocol}")).unwrap_or_default();
+    format!(
+        "{}:{}{protocol} ({})",
+        port.published,
+        port.target,
+        if port.ingress { "routing mesh" } else { "host mode" }
+    )
+}
+
+pub(super) fn resources(Resources { nano_cpus, memory_bytes }: Resources) -> String {
+    let cpus = (nano_cpus > 0).then(|| format!("{} CPUs", nano_cpus as f64 / 1e9));
+    joined(cpus.into_iter().chain((memory_bytes > 0).then(|| bytes(memory_bytes.unsigned_abs()))))
+}
+
+pub(super) fn mount(mount: &Mount) -> String {
+    let size = (mount.size_bytes > 0).then(|| bytes(mount.size_bytes)).unwrap_or_default();
+    let kind = mount.options.get("type").map_or("", String::as_str);
+    joined([
+        format!("{} {}", mount.kind, mount.source).trim(),
+        &mount.driver,
+        kind,
+        &size,
+        if mount.read_only { "read-only" } else { "" },
+    ])
+}

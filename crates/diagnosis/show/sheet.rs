@@ -1,0 +1,73 @@
+//! What `show` prints, whatever the format.
+
+use facts::Timestamp;
+use serde::Serialize;
+
+/// The most rows of a section, unless it says otherwise.
+const ROWS: usize = 30;
+
+/// The facts about one object.
+#[derive(Debug, Serialize)]
+pub struct Sheet {
+    /// `service`, `stack`, `node`, `network`, `volume` or `swarm`.
+    pub kind: &'static str,
+    /// Its whole name.
+    pub name: String,
+    /// When the facts were collected.
+    pub taken: Timestamp,
+    /// The sections that have anything to say.
+    pub sections: Vec<Section>,
+}
+
+/// The facts on one topic.
+#[derive(Debug, Serialize)]
+pub struct Section {
+    /// The topic.
+    pub title: String,
+    /// Whether a program, or someone who deploys, has written its text.
+    pub untrusted: bool,
+    /// Its rows.
+    pub rows: Vec<Row>,
+    /// How many more there are.
+    pub omitted: usize,
+}
+
+/// One fact.
+#[derive(Debug, Serialize)]
+pub struct Row {
+    /// What it is about; may be empty.
+    pub key: String,
+    /// What is known.
+    pub value: String,
+}
+
+pub(super) fn row(key: impl ToString, value: impl ToString) -> Row {
+    Row { key: key.to_string(), value: value.to_string() }
+}
+
+/// Items with commas between them.
+pub(super) fn joined(items: impl IntoIterator<Item: ToString>) -> String {
+    let texts = items.into_iter().map(|item| item.to_string()).filter(|text| !text.is_empty());
+    texts.collect::<Vec<_>>().join(", ")
+}
+
+impl Section {
+    /// Rows without a value are left out.
+    pub(super) fn new(title: impl Into<String>, rows: impl IntoIterator<Item = Row>) -> Self {
+        Self::up_to(ROWS, title, rows)
+    }
+
+    pub(super) fn up_to(most: usize, title: impl Into<String>, rows: impl IntoIterator<Item = Row>) -> Self {
+        let mut all = rows.into_iter().filter(|row| !row.value.is_empty());
+        Self {
+            title: title.into(),
+            untrusted: false,
+            rows: all.by_ref().take(most).collect(),
+            omitted: all.count(),
+        }
+    }
+
+    pub(super) fn untrusted(self) -> Self {
+        Self { untrusted: true, ..self }
+    }
+}

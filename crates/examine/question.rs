@@ -1,0 +1,30 @@
+//! Collects the facts that a question needs.
+
+use crate::{Asked, fleet, request};
+use diagnosis::Examination;
+use diagnosis::policy::Policy;
+use options::Scope;
+use std::path::Path;
+use terminal::error::ExpectedError;
+
+/// Examines what the options name. No finding is ignored: one that a gate accepts may still be the answer.
+pub async fn examination(scope: &Scope, save: Option<&Path>) -> Result<Examination, ExpectedError> {
+    if !scope.bundle.is_empty() {
+        return Examination::of(crate::members(&scope.bundle)?);
+    }
+    if !scope.fleet.all_nodes {
+        return Examination::of(vec![
+            crate::live(&scope.source, save, &Policy::default(), Asked::default()).await?,
+        ]);
+    }
+    let mut source = scope.source.clone();
+    if let Ok(options) = request::options(&source, Asked::default()) {
+        source.request_at = collect::entrance(&collect::Session::new(options)).await;
+    }
+    let wanted = fleet::Wanted { save, ..fleet::Wanted::default() };
+    let fleet::Gathered { members, missing, .. } =
+        fleet::gather(&source, &scope.fleet, Asked::default(), wanted).await?;
+    let mut examination = Examination::of(members).map_err(|_| crate::none_examined(&missing))?;
+    fleet::report(&mut examination.diagnosis, &missing);
+    Ok(examination)
+}

@@ -1,0 +1,29 @@
+//! The command `show`.
+
+use super::{interruptible, print};
+use crate::cli::{SheetFormat, Show};
+use crate::report;
+use crate::why::asking;
+use diagnosis::why::Question;
+use terminal::Terminal;
+use terminal::error::{ExpectedError, notice};
+use terminal::exit::ExitCode;
+
+pub(super) fn show(show: &Show) -> Result<ExitCode, ExpectedError> {
+    interruptible(async {
+        let scope = show
+            .name
+            .clone()
+            .map_or_else(|| show.scope.clone(), |name| asking(&show.scope, Question::Name(name)));
+        let examination = examine::examination(&scope, None).await?;
+        for (node, gap) in examination.diagnosis.not_examined() {
+            notice(&format!("{node} was not examined: {}", gap.why));
+        }
+        let sheet = diagnosis::show::show(show.name.as_deref(), &examination)?;
+        print(|out| match show.format {
+            SheetFormat::Table => report::show(&sheet, Terminal::stdout(show.color), out),
+            SheetFormat::Json => report::show_json(&sheet, out),
+            SheetFormat::Markdown => report::show_markdown(&sheet, out),
+        })
+    })
+}
