@@ -4,7 +4,7 @@ use clap::Parser;
 use std::io::Write as _;
 use std::process;
 use std::time::Instant;
-use swarm_doctor::cli::{Cli, Format, Invocation, invocation};
+use swarm_doctor::cli::{Cli, Format, Invocation, OVERVIEW, invocation, suggestion};
 use swarm_doctor::commands::execute;
 use swarm_doctor::error::notice;
 use swarm_doctor::terminal::Printable;
@@ -23,6 +23,10 @@ fn main() -> process::ExitCode {
             return process::ExitCode::from(2);
         }
     };
+    if words.get(1).is_some_and(|word| word == "--help" || word == "-h") {
+        drop(write!(std::io::stdout(), "{OVERVIEW}"));
+        return process::ExitCode::SUCCESS;
+    }
     let command = match Cli::try_parse_from(words) {
         Ok(cli) => cli.command,
         Err(error) if !error.use_stderr() => {
@@ -31,8 +35,11 @@ fn main() -> process::ExitCode {
             return process::ExitCode::SUCCESS;
         }
         Err(error) => {
-            // If standard error is closed as well, the error cannot be reported.
-            drop(write!(std::io::stderr(), "{}", Printable::new(&error.render().to_string())));
+            match suggestion(&error) {
+                Some(text) => notice(&text),
+                // If standard error is closed as well, the error cannot be reported.
+                None => drop(write!(std::io::stderr(), "{}", Printable::new(&error.render().to_string()))),
+            }
             return process::ExitCode::from(2);
         }
     };
@@ -40,9 +47,15 @@ fn main() -> process::ExitCode {
     if plugin {
         swarm_doctor::watchdog::exit_as_plugin();
     }
+    // A report says so itself.
+    let lacks_root =
+        command.output().is_none() && command.is_about_this_host() && !rustix::process::geteuid().is_root();
     let code = execute(command, began).unwrap_or_else(|error| {
         notice(&error.to_string());
         error.exit()
     });
+    if lacks_root {
+        notice("without root, most of the node cannot be read; run this command with sudo");
+    }
     process::ExitCode::from(if plugin { code.of_plugin() } else { code.number() })
 }

@@ -52,6 +52,10 @@ pub(crate) fn predict_from(
     let found: Vec<Finding> = now.all_findings().cloned().collect();
     let predictions = change.predictions(&found);
     let mut diagnosis = judge(predictions.iter().map(|it| it as &dyn Check), snapshot, manifest, policy);
+    let changes = [("drain", &asked.drain), ("reboot", &asked.reboot), ("upgrade to", &asked.upgrade)];
+    diagnosis.change =
+        changes.into_iter().find_map(|(verb, object)| Some(format!("{verb} {}", object.as_ref()?)));
+    diagnosis.services = None;
     diagnosis.header = now.header.clone();
     if diagnosis.all_findings().all(|finding| finding.severity < Severity::Error) {
         diagnosis.next = change.steps(&View::of(snapshot));

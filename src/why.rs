@@ -1,9 +1,11 @@
 //! `why`: collects the facts that a question needs.
 
-use diagnosis::why::Question;
+use diagnosis::why::{Deployment, Question, State};
 use facts::connection::Connection;
 use options::{Scope, Why};
+use std::time::{Duration, Instant};
 use terminal::error::ExpectedError;
+use terminal::{Console, MessageKind};
 
 pub use diagnosis::why::{Explanation, explain};
 
@@ -28,4 +30,31 @@ pub(crate) fn asking(scope: &Scope, question: Question) -> Scope {
         Question::Port(_) => {}
     }
     scope
+}
+
+/// Follows a deployment until its outcome is known or the time is over, and prints its progress.
+pub(crate) async fn deployed(
+    why: &Why,
+    name: &str,
+    limit: Duration,
+    console: &Console,
+) -> Result<Explanation, ExpectedError> {
+    let (began, mut seen) = (Instant::now(), examine::examination(&why.scope, None).await?);
+    let (deployment, mut printed) = (Deployment::find(name, &seen)?, Vec::new());
+    loop {
+        let mut verdict = deployment.verdict(&seen);
+        if verdict.state() != State::Unknown {
+            return Ok(verdict);
+        }
+        if began.elapsed() >= limit {
+            verdict.note = Some(format!("The outcome is still open after {} s.", limit.as_secs()));
+            return Ok(verdict);
+        }
+        for hop in verdict.hops.iter().filter(|hop| hop.state == State::Unknown && !printed.contains(*hop)) {
+            console.say(MessageKind::Plain, &format!("Waiting for {}: {}", hop.what, hop.detail));
+        }
+        printed = verdict.hops;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        seen = examine::examination(&why.scope, None).await?;
+    }
 }

@@ -27,3 +27,11 @@ pub fn diagnosis() -> Result<Diagnosis, ExpectedError> {
 pub fn without_leader() -> Result<Bundle, ExpectedError> {
     embedded(include_bytes!("../../fixtures/no-leader.tar.zst"))
 }
+
+/// The URL that was requested from [`site`].
+pub const URL: &str = "https://shop.example/api/products";
+
+/// A web site whose API has a wrong variable since its last update.
+pub fn site() -> Result<crate::Examination, ExpectedError> {
+    crate::Examination::of(vec![embedded(include_bytes!("../../fixtures/site.tar.zst"))?.into()])
+}

@@ -132,6 +132,25 @@ impl Plan {
         (self.finding.check.to_string(), self.finding.subject.to_string())
     }
 
+    /// Why `--fix` on this node has not resolved it.
+    pub(super) fn why_left(&self, here: &NodeName) -> String {
+        let manual = self.rest.iter().find(|step| step.is_manual() && !step.is_alternative());
+        let elsewhere = self.rest.first().filter(|step| !step.is_manual() && !step.target().is(here));
+        match (&self.too_weak, elsewhere, manual) {
+            _ if !self.here.is_empty() => "its fix was declined, refused or not enough; see above".to_owned(),
+            (Some(why), ..) => why.to_string(),
+            (_, Some(step), _) => format!("run the fix on {}", step.target()),
+            (.., Some(step)) if step.effect() == model::Effect::GrantsAccess => {
+                "the remedy widens access, so it is your decision".to_owned()
+            }
+            (.., Some(step)) if step.commands().is_empty() || step.effect() == model::Effect::Reads => {
+                "it needs a value or a decision from you".to_owned()
+            }
+            (.., Some(_)) => "its commands need your review, and have no automatic undo".to_owned(),
+            (.., None) => "no remedy is known".to_owned(),
+        }
+    }
+
     /// Whether it cannot be rolled back.
     pub fn is_final(&self) -> bool {
         self.here.iter().any(|step| matches!(step, Step::RemoveNode { .. } | Step::ForceNewCluster { .. }))

@@ -32,6 +32,9 @@ const SETTLES: Duration = Duration::from_secs(15);
 /// The pause between two examinations.
 const PAUSE: Duration = Duration::from_millis(700);
 
+const MOVED: &str =
+    "The swarm has moved. Let each worker join again first, with the commands above this report.";
+
 /// The answer to a plan.
 enum Answer {
     Apply(Box<Plan>, Planned),
@@ -95,10 +98,7 @@ impl Session<'_> {
                 "--fix=",
             );
             relocate(relocation, consent, &self.run.source, self.fixing, &context, self.console).await?;
-            let summary = match plans_only {
- true => String::new(),
- false => "The swarm has moved. Let each worker join again first, with the commands above this report.".to_owned(),
-};
+            let summary = if plans_only { String::new() } else { MOVED.to_owned() };
             return Ok(Ended { diagnosis: Some(self.examine().await?), summary, exit: None });
         }
         if plans_only {
@@ -145,14 +145,24 @@ impl Session<'_> {
 
     /// The last line, and the exit code where a fix failed.
     fn ended(&self, mut diagnosis: Diagnosis, context: &FixContext<'_>, tally: &Tally) -> Ended {
-        let left = Plan::all(&diagnosis, &context.here).iter().filter(|plan| self.wanted(plan)).count();
-        let left = left + note_open_steps(&tally.applied, &mut diagnosis);
+        let mut plans = Plan::all(&diagnosis, &context.here);
+        plans.retain(|plan| self.wanted(plan));
+        let reason = |plan: &Plan| {
+            format!(
+                "Left: {} ({}): {}.\n",
+                plan.finding.subject,
+                plan.finding.check,
+                plan.why_left(&context.here)
+            )
+        };
+        let reasons: String = plans.iter().map(reason).collect();
+        let left = plans.len() + note_open_steps(&tally.applied, &mut diagnosis);
         let failed = if tally.failed > 0 { format!(", {} failed", tally.failed) } else { String::new() };
         let undo =
             tally.undoable.as_ref().map(|id| format!(" Undo: swarm-doctor undo {id}")).unwrap_or_default();
         Ended {
             diagnosis: Some(diagnosis),
-            summary: format!("Fixed {}{failed}, {left} left for you.{undo}", tally.applied.len()),
+            summary: format!("{reasons}Fixed {}{failed}, {left} left for you.{undo}", tally.applied.len()),
             // A fix that failed must not look like a finding that was left alone.
             exit: (tally.failed > 0).then_some(ExitCode::Refused),
         }

@@ -62,6 +62,7 @@ impl From<Fix> for Run {
             gate: Gate::default(),
             wait: None,
             watch: None,
+            notify: super::Notify::default(),
             stats: false,
             fix: Some(level),
             fixing,
@@ -139,7 +140,7 @@ pub struct Confirmation {
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Fix options")]
 pub struct Receipts {
-    /// Directory of the receipts and backups of fixes
+    /// Directory for receipts of fixes, and sent notifications
     #[arg(
         long,
         value_name = "PATH",

@@ -73,6 +73,9 @@ pub struct Run {
         help_heading = "Repeat options"
     )]
     pub watch: Option<Duration>,
+    /// Where changes are sent.
+    #[command(flatten)]
+    pub notify: super::Notify,
     /// Print how long each fact and check took
     #[arg(long, hide_short_help = true, help_heading = "Output options")]
     pub stats: bool,
@@ -292,6 +295,12 @@ pub struct Serve {
     /// Maximum age of a report before the checks run again
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = values::duration, help_heading = "Server options")]
     pub fresh: Duration,
+    /// Where changes are sent.
+    #[command(flatten)]
+    pub notify: super::Notify,
+    /// Where the state of notifications is kept.
+    #[command(flatten)]
+    pub receipts: super::Receipts,
     /// Which findings fail the run.
     #[command(flatten)]
     pub gate: Gate,

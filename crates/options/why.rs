@@ -8,14 +8,21 @@ use std::path::PathBuf;
 #[derive(Clone, Debug, Args)]
 pub struct Why {
     /// Service, stack, container, node, :PORT or URL
+    ///
+    /// Without it, all that is broken is listed.
     #[arg(value_name = "WHAT")]
-    pub subject: String,
+    pub subject: Option<String>,
     /// What the service or container connects to
     #[arg(value_name = "NAME:PORT")]
     pub target: Option<String>,
     /// For a URL, send no request and judge by the settings
     #[arg(long)]
     pub no_request: bool,
+    /// Wait for the outcome of a deployment, at most this long
+    ///
+    /// Run it after `docker stack deploy`. It exits with 0 once the new version runs, with 1 if it has failed, and with 3 if the time is over.
+    #[arg(long, value_name = "DURATION", value_parser = super::values::duration, requires = "subject", conflicts_with_all = ["target", "bundle", "save"])]
+    pub wait: Option<std::time::Duration>,
     /// What is examined.
     #[command(flatten)]
     pub scope: Scope,

@@ -62,5 +62,14 @@ pub(super) fn headline(diagnosis: &Diagnosis) -> Headline {
             (Style::Green, Symbol::Healthy, "Healthy", format!(": {} passed.", count(tally.passed, "check")))
         }
     };
+    let (verdict, rest) = match (&diagnosis.change, worst) {
+        (None, _) => (verdict, rest),
+        (Some(change), Some(Severity::Error)) => ("Do not", format!(" {change} yet.{incomplete}")),
+        (Some(change), _) if tally.incomplete > 0 => {
+            ("Unknown", format!(" whether it is safe to {change}.{incomplete}"))
+        }
+        (Some(change), Some(Severity::Warning)) => ("Read the warnings", format!(" before you {change}.")),
+        (Some(change), _) => ("Safe", format!(" to {change}.")),
+    };
     Headline { style, symbol, verdict, rest }
 }

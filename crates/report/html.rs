@@ -4,6 +4,7 @@
 mod layout;
 mod picture;
 mod sections;
+mod services;
 mod timeline;
 
 use super::headline::{Headline, headline};
@@ -65,6 +66,7 @@ impl Format for Html {
         facts(diagnosis, self.age, out)?;
         sections::index(diagnosis, out)?;
         writeln!(out, "</header>\n<main>")?;
+        services::write(diagnosis, out)?;
         swarm(diagnosis, out)?;
         sections::findings(diagnosis, out)?;
         sections::next(diagnosis, out)?;

@@ -1,7 +1,8 @@
-//! The report for people, in the order of reading: where and when, the verdict, the findings, the other nodes, what
-//! could not be checked, and last, where a terminal ends, what to do.
+//! The report for people. By default it is one screen; with `-v`, and for a stack file, it has every finding in full.
 
 use super::headline::{Headline, headline};
+use super::screen::{self, Room};
+use super::service_map;
 use super::{Detail, Format, Page, finding, grouping, ignored, names, peers, summary, verdicts};
 use diagnosis::judge::{Cause, Diagnosis};
 use facts::Need;
@@ -38,6 +39,9 @@ impl Format for Human {
         if is_clean && !page.verbose {
             return healthy(&mut writer, diagnosis, page);
         }
+        if !page.verbose && !diagnosis.collected.contains_key(&Need::Stack) {
+            return out.write_all(&one_screen(diagnosis, page)?);
+        }
         writer.blank()?;
         verdict(&mut writer, diagnosis, None)?;
         let mut rest = Vec::new();
@@ -50,6 +54,34 @@ impl Format for Human {
         }
         out.write_all(&rest)
     }
+}
+
+/// As much as fits below the head. Where a long remedy pushes its cause off the screen, the cause follows it again.
+fn one_screen(diagnosis: &Diagnosis, page: &Page) -> io::Result<Vec<u8>> {
+    const HEAD: usize = 2;
+    let written = |page: &Page, room| {
+        let mut text = Vec::new();
+        let mut writer = ReportWriter::new(&mut text, page.terminal);
+        verdict(&mut writer, diagnosis, None)?;
+        writer.blank()?;
+        screen::write(&mut writer, diagnosis, page, room)?;
+        go_on(&mut writer, diagnosis).map(|()| text)
+    };
+    let plain =
+        Page { terminal: terminal::Terminal { color: false, links: false, ..page.terminal }, ..*page };
+    let height = |room| written(&plain, room).map_or(usize::MAX, |text| rows(&text, page));
+    let room = [Room::Plenty, Room::Some]
+        .into_iter()
+        .find(|room| height(*room) <= SCREEN - HEAD)
+        .unwrap_or(Room::Little);
+    let mut text = written(page, room)?;
+    if height(room) > SCREEN + HEAD {
+        screen::line(
+            &mut ReportWriter::new(&mut text, page.terminal),
+            diagnosis.findings.get(..1).unwrap_or_default(),
+        )?;
+    }
+    Ok(text)
 }
 
 /// How many rows of the terminal a text takes: commands are not wrapped, and the terminal breaks them.
@@ -82,6 +114,11 @@ fn body(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io
             .into_iter()
             .try_for_each(|others| writer.flow(Indent(2, 4), &[Span::plain(others)]))?;
     }
+    if verbose && diagnosis.services.is_some() {
+        writer.blank()?;
+        service_map::inventory(writer, diagnosis)?;
+        service_map::write(writer, diagnosis, 500)?;
+    }
     if !diagnosis.header.peers.is_empty() {
         writer.blank()?;
     }
@@ -99,7 +136,13 @@ fn body(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io
 /// The rest of a report without findings or gaps.
 fn healthy(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, page: &Page) -> io::Result<()> {
     verdict(writer, diagnosis, page.elapsed_ms)?;
-    peers::write(writer, &diagnosis.header, false)?;
+    if diagnosis.next.is_empty() {
+        service_map::inventory(writer, diagnosis)?;
+        service_map::write(writer, diagnosis, SCREEN / 2)?;
+    }
+    if diagnosis.change.is_none() {
+        peers::write(writer, &diagnosis.header, false)?;
+    }
     summary::other_nodes(writer, diagnosis)?;
     ignored::write(writer, diagnosis)?;
     super::timeline::mention(writer, diagnosis.timeline.as_ref())?;

@@ -28,6 +28,8 @@ mod remedy;
 #[cfg(test)]
 mod sample;
 mod sarif;
+mod screen;
+mod service_map;
 mod short;
 mod show;
 mod stats;

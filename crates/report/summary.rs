@@ -45,7 +45,7 @@ pub(super) fn write(
 }
 
 /// The next step where nothing was found, and root would see more.
-fn as_root(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
+pub(super) fn as_root(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
     if super::incomplete::denied(diagnosis).is_none() {
         return Ok(());
     }
@@ -54,7 +54,7 @@ fn as_root(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<(
 }
 
 /// The summary, behind its subject unless it names that itself.
-fn sentence(finding: &Finding) -> String {
+pub(super) fn sentence(finding: &Finding) -> String {
     let subject = finding.subject.to_string();
     let names = |name: &str| finding.summary.split([' ', ',', ':', '\'']).any(|word| word == name);
     let is_named = match &finding.subject {

@@ -1,11 +1,13 @@
 //! The command line: its options, and nothing that acts on them.
 
+mod help;
 mod order;
 mod plugin;
 
 use clap::{Parser, Subcommand, ValueEnum};
 use std::path::{Path, PathBuf};
 
+pub use help::{OVERVIEW, suggestion};
 pub use options::*;
 pub use order::ordered;
 pub use plugin::{Invocation, invocation};
@@ -54,6 +56,7 @@ Environment:
   SWARM_DOCTOR_OUTPUT, _COLOR                               output options
   SWARM_DOCTOR_FAIL_ON, _ALLOW_UNKNOWN, _BASELINE, _CONFIG  gate options
   SWARM_DOCTOR_STATE_DIR                                    receipts of fixes
+  SWARM_DOCTOR_NOTIFY                                       notifications
   NO_COLOR, CLICOLOR_FORCE, FORCE_COLOR, COLUMNS, PAGER"
 );
 
@@ -124,7 +127,15 @@ pub enum Command {
     /// Each path is ok, broken, or unknown with the reason. Without --listen it captures gossip for at most 30 s.
     Matrix(Matrix),
     /// Report on a bundle of a broken swarm; needs no engine
-    Demo(Output),
+    Demo {
+        /// Try this command on a recorded web site instead
+        command: Option<Demonstrated>,
+        /// What to ask about
+        name: Option<String>,
+        /// How the report is written.
+        #[command(flatten)]
+        output: Output,
+    },
     /// Save what a run would collect as a bundle
     ///
     /// Known secrets are removed. The output of applications can have others; --anonymize keeps only its known words.
@@ -135,7 +146,7 @@ pub enum Command {
     Merge(Merge),
     /// Serve reports and metrics over HTTP
     ///
-    /// /report, /metrics and /healthz. The checks run on request only.
+    /// /report, /metrics, /health/SERVICE and /healthz. Without --notify the checks run on request only.
     Serve(Serve),
     /// List the checks
     List {
@@ -217,7 +228,7 @@ impl Command {
             Self::Fix(fix) => Some(&fix.output),
             Self::Preflight(preflight) => Some(&preflight.output),
             Self::Merge(merge) => Some(&merge.output),
-            Self::Demo(output) => Some(output),
+            Self::Demo { output, .. } => Some(output),
             _ => None,
         }
     }
@@ -245,6 +256,15 @@ impl Command {
         };
         source.root == Path::new("/")
     }
+}
+
+/// The commands that `demo` can try.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Demonstrated {
+    /// Follow a request that fails
+    Why,
+    /// Show the service at which it fails
+    Show,
 }
 
 /// What is done with rules.
@@ -306,7 +326,8 @@ pub fn help_pages() -> String {
     let mut cli = Cli::command().term_width(100);
     cli.build();
     let names: Vec<String> = cli.get_subcommands().map(|command| command.get_name().to_owned()).collect();
-    let mut pages = format!("$ swarm-doctor --help\n{}", cli.render_long_help());
+    let mut pages =
+        format!("$ swarm-doctor --help\n{OVERVIEW}\n$ swarm-doctor help\n{}", cli.render_long_help());
     for name in names.iter().filter(|name| *name != "help") {
         if let Some(command) = cli.find_subcommand_mut(name).filter(|command| !command.is_hide_set()) {
             let page = command.clone().term_width(100).render_long_help();

@@ -2,6 +2,7 @@
 
 mod bundles;
 mod complete;
+mod demo;
 mod explain;
 mod info;
 pub mod output;
@@ -47,7 +48,10 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
         Command::Restore(restore) => to_the_end(fix::backup::restore(&restore, &console())),
         Command::History(receipts) => report::history(&receipts),
         Command::Preflight(preflight) => report::preflight(&preflight, began),
-        Command::Demo(output) => report::demo(&output, began),
+        Command::Demo { command: Some(command), name, output } => {
+            demo::demonstrate(command, name.as_deref(), output.color)
+        }
+        Command::Demo { output, .. } => report::demo(&output, began),
         Command::Merge(merge) => interruptible(async { report::merge(&merge, began) }),
         Command::Serve(serve) => report::serve(&serve),
         Command::Matrix(matrix) => bundles::matrix(&matrix),

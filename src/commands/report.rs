@@ -10,8 +10,9 @@ use diagnosis::judge::Diagnosis;
 use diagnosis::policy::Policy;
 use examine::request::Asked;
 use fix::{self as fixes, Level, Plan};
+use notify::Notifier;
 use rules::check_id;
-use std::io;
+use std::io::{self, IsTerminal as _};
 use std::time::{Duration, Instant};
 use terminal::error::{ExpectedError, notice};
 use terminal::exit::ExitCode;
@@ -32,6 +33,9 @@ pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCo
         }
         _ => error,
     })?;
+    if run.watch.is_none() && !run.notify.urls.is_empty() {
+        return Err(ExpectedError::usage("--notify needs --watch, such as --watch 30s"));
+    }
     if run.fleet.all_nodes {
         let plans_only = run.fixing.dry_run || run.fixing.emit_script.is_some();
         if let (Via::Ssh, Some(Some(level)), false) = (run.fleet.via, run.fix, plans_only) {
@@ -54,6 +58,10 @@ pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCo
 }
 
 async fn examine_and_report(run: &Run, policy: &Policy, began: Instant) -> Result<ExitCode, ExpectedError> {
+    let notifier = run
+        .watch
+        .map(|_| Notifier::start(&run.notify, policy.fail_on, &run.fixing.receipts.state_dir))
+        .transpose()?;
     let examine = async || {
         // Of several nodes each one has its progress.
         let one = run.output.wants_progress() && !run.fleet.all_nodes;
@@ -65,6 +73,7 @@ async fn examine_and_report(run: &Run, policy: &Policy, began: Instant) -> Resul
         };
         drop(progress);
         let (snapshot, diagnosis) = examined?;
+        notifier.iter().for_each(|notifier| notifier.observe(&diagnosis));
         // The report does not wait while the facts of thousands of nodes are freed.
         drop(std::thread::Builder::new().spawn(move || drop(snapshot)));
         Ok(diagnosis)
@@ -85,7 +94,7 @@ fn stats(diagnosis: &Diagnosis, output: &Output) {
     report::stats(diagnosis, &Console::new(Terminal::stdout(output.color), Stream::Error));
 }
 
-/// Examines at an interval: prints the changes for people, and the whole report for programs.
+/// Examines at an interval: redraws a terminal, prints the changes into a log, and the whole report for programs.
 async fn report_changes(
     examine: impl AsyncFn() -> Result<Diagnosis, ExpectedError>,
     first: Diagnosis,
@@ -95,7 +104,16 @@ async fn report_changes(
 ) -> Result<ExitCode, ExpectedError> {
     let console = console(output);
     watch::watch(examine, first, every, |diagnosis, changes| {
-        if output.format.is_prose() {
+        if output.format == crate::cli::Format::Human
+            && !output.verbose
+            && !output.quiet
+            && io::stdout().is_terminal()
+        {
+            const CLEAR_SCREEN: &[u8] = b"\x1b[H\x1b[J";
+            super::print(|out| out.write_all(CLEAR_SCREEN))?;
+            let began = Instant::now().checked_sub(Duration::from_millis(diagnosis.header.took_ms));
+            show(diagnosis, policy, output, false, began.unwrap_or_else(Instant::now)).map(drop)
+        } else if output.format.is_prose() {
             changes.iter().for_each(|(kind, change)| console.say(*kind, change));
             output::save(output, diagnosis, policy).map_err(ExpectedError::usage)
         } else {
@@ -169,9 +187,7 @@ fn report_fix(
         return Ok(output::exit_code(&run.output, &diagnosis, policy));
     }
     let code = show(&diagnosis, policy, &run.output, examine::is_live(run), began)?;
-    if !summary.is_empty() {
-        console(&run.output).say(MessageKind::Plain, &summary);
-    }
+    summary.lines().for_each(|line| console(&run.output).say(MessageKind::Plain, line));
     // A fix that failed differs from a finding that was not touched.
     Ok(exit.unwrap_or(code))
 }

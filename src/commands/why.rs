@@ -2,18 +2,34 @@
 
 use super::{interruptible, print};
 use crate::cli::{Layout, Why};
-use crate::report;
-use terminal::Terminal;
+use crate::report::{self, Format as _, Human, Json, Page};
 use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
+use terminal::exit::{ExitCode, FailOn};
+use terminal::{Console, Stream, Terminal};
 
 pub(super) fn why(question: &Why) -> Result<ExitCode, ExpectedError> {
+    let terminal = Terminal::stdout(question.output.color);
     interruptible(async {
-        let answer = crate::why::why(question, &question.subject).await?;
+        let answer = match (&question.subject, question.wait) {
+            (Some(stack), Some(limit)) => {
+                crate::why::deployed(question, stack, limit, &Console::new(terminal, Stream::Error)).await?
+            }
+            (Some(subject), None) => crate::why::why(question, subject).await?,
+            (None, _) => return what_is_broken(question, terminal).await,
+        };
         print(|out| match question.output.format {
             Layout::Json => report::why_json(&answer, out),
-            Layout::Table => report::why(&answer, Terminal::stdout(question.output.color), out),
+            Layout::Table => report::why(&answer, terminal, out),
         })?;
         Ok(answer.exit_code())
     })
+}
+
+async fn what_is_broken(question: &Why, terminal: Terminal) -> Result<ExitCode, ExpectedError> {
+    let diagnosis = examine::examination(&question.scope, question.save.as_deref()).await?.diagnosis;
+    print(|out| match question.output.format {
+        Layout::Json => Json.render(&diagnosis, out),
+        Layout::Table => Human { page: Page { terminal, ..Page::PLAIN } }.render(&diagnosis, out),
+    })?;
+    Ok(diagnosis.exit_code(FailOn::Error, false))
 }

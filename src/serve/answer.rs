@@ -11,6 +11,7 @@ use std::future::Future;
 use std::time::Duration;
 
 const PATHS: &str = "/healthz      ok while this server runs
+/health/NAME  200 while that service works, else 503
 /metrics      Prometheus metrics
 /report       HTML or JSON, by the Accept header
 /report.html
@@ -54,6 +55,13 @@ where
         response.headers_mut().insert(header::ALLOW, HeaderValue::from_static("GET, HEAD"));
         return response;
     }
+    if let Some(service) = request.uri().path().strip_prefix("/health/") {
+        let (status, text) = cache.diagnosis().await.map_or_else(
+            |why| (StatusCode::SERVICE_UNAVAILABLE, why),
+            |(diagnosis, _)| health(&diagnosis, service),
+        );
+        return said(status, &format!("{}\n", terminal::Printable::line(&text)));
+    }
     let shape = match request.uri().path() {
         "/" => {
             if !matches!(preferred(request.headers()), Some(Shape::Html)) {
@@ -76,10 +84,30 @@ where
     match cache.diagnosis().await {
         Ok((diagnosis, age)) => {
             let mut response = shown(&diagnosis, shape, age);
+            if matches!(shape, Shape::Html) {
+                response
+                    .headers_mut()
+                    .insert(header::REFRESH, HeaderValue::from(cache.fresh.as_secs().max(5)));
+            }
             response.headers_mut().insert(header::AGE, HeaderValue::from(age.as_secs()));
             response
         }
         Err(why) => said(StatusCode::SERVICE_UNAVAILABLE, &format!("{why}\n")),
+    }
+}
+
+/// A service is up while it has a task and no error. So a rolling update is no outage.
+fn health(diagnosis: &Diagnosis, name: &str) -> (StatusCode, String) {
+    let Some(map) = &diagnosis.services else {
+        return (StatusCode::SERVICE_UNAVAILABLE, "unknown: no manager lists the services".to_owned());
+    };
+    let Some(service) = map.services.iter().find(|service| service.name == name) else {
+        return (StatusCode::NOT_FOUND, "there is no such service".to_owned());
+    };
+    let tasks = format!("{} of {} tasks run", service.tasks.len(), service.wanted);
+    match &service.error {
+        None if !service.tasks.is_empty() => (StatusCode::OK, format!("ok: {tasks}")),
+        error => (StatusCode::SERVICE_UNAVAILABLE, format!("down: {}", error.as_ref().unwrap_or(&tasks))),
     }
 }
 

@@ -8,7 +8,7 @@ use tokio::sync::Mutex;
 
 /// The last diagnosis, and how to make the next.
 pub(super) struct Cache<L> {
-    fresh: Duration,
+    pub(super) fresh: Duration,
     look: L,
     last: Mutex<Option<(Instant, Rc<Diagnosis>)>>,
 }

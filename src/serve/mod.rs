@@ -1,4 +1,4 @@
-//! Reports and metrics over HTTP. It is read-only, and the checks run on request only.
+//! Reports and metrics over HTTP. It is read-only, and without notifications the checks run on request only.
 
 mod answer;
 mod cache;
@@ -41,6 +41,7 @@ pub async fn serve(serve: &Serve, ready: impl FnOnce(SocketAddr)) -> Result<Infa
         request::options(&serve.source, Asked::default())?;
     }
     let policy = Policy::of(&serve.gate, &[])?;
+    let notifier = notify::Notifier::start(&serve.notify, policy.fail_on, &serve.receipts.state_dir)?;
     ready(bound);
     let shared = Rc::new((serve.clone(), policy));
     let look = move || {
@@ -48,7 +49,20 @@ pub async fn serve(serve: &Serve, ready: impl FnOnce(SocketAddr)) -> Result<Infa
         async move { diagnose(&shared.0, &shared.1).await.map_err(|error| error.to_string()) }
     };
     let access = if bound.ip().is_loopback() { Access::Here } else { Access::Anywhere };
-    Ok(listen(listener, access, Cache::new(serve.fresh, look)).await)
+    let cache = Rc::new(Cache::new(serve.fresh, look));
+    let watch = async {
+        loop {
+            match cache.diagnosis().await {
+                Ok((diagnosis, _)) => notifier.observe(&diagnosis),
+                Err(why) => terminal::error::notice(&why),
+            }
+            tokio::time::sleep(serve.fresh.max(Duration::from_secs(1))).await;
+        }
+    };
+    Ok(tokio::select! {
+        never = listen(listener, access, Rc::clone(&cache)) => never,
+        never = watch, if notifier.is_active() => never,
+    })
 }
 
 async fn diagnose(serve: &Serve, policy: &Policy) -> Result<Diagnosis, ExpectedError> {
@@ -67,12 +81,11 @@ async fn diagnose(serve: &Serve, policy: &Policy) -> Result<Diagnosis, ExpectedE
     Ok(diagnosis)
 }
 
-async fn listen<L, F>(listener: TcpListener, access: Access, cache: Cache<L>) -> Infallible
+async fn listen<L, F>(listener: TcpListener, access: Access, cache: Rc<Cache<L>>) -> Infallible
 where
     L: Fn() -> F + 'static,
     F: Future<Output = Result<Diagnosis, String>>,
 {
-    let cache = Rc::new(cache);
     let places = Arc::new(Semaphore::new(CONNECTIONS));
     let local = LocalSet::new();
     let accept = async {

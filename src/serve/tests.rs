@@ -26,7 +26,7 @@ async fn with_server<T, F: Future<Output = T>>(
         }
     };
     tokio::select! {
-        never = listen(listener, Access::Here, Cache::new(fresh, look)) => match never {},
+        never = listen(listener, Access::Here, Rc::new(Cache::new(fresh, look))) => match never {},
         outcome = test(address, looks) => outcome,
     }
 }

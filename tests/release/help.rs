@@ -8,7 +8,11 @@ pub(crate) fn interface(doctor: Doctor<'_>) -> Result<Interface> {
     let mut lines = Interface::new();
     let mut commands = vec![Vec::<String>::new()];
     while let Some(command) = commands.pop() {
-        let words: Vec<&str> = command.iter().map(String::as_str).chain(["--help"]).collect();
+        let words: Vec<&str> = command
+            .iter()
+            .map(String::as_str)
+            .chain([if command.is_empty() { "help" } else { "--help" }])
+            .collect();
         let help = doctor(&words)?;
         ensure!(help.success(), "{words:?} failed: {}", help.stderr);
         for name in subcommands(&help.stdout) {

@@ -7,6 +7,12 @@ inputs:
   stack:
     description: The files of one stack, one on each line. With them the action runs `preflight --offline` instead of `run`.
     default: ""
+  deployed:
+    description: The name of a stack that was just deployed. With it the action runs `why STACK --wait`, and fails unless the new version runs.
+    default: ""
+  wait:
+    description: How long that deployment may take.
+    default: 5m
   arguments:
     description: Further checks and options, separated by blanks or line breaks, such as `--all-nodes --wait 5m`.
     default: ""
@@ -22,7 +28,19 @@ runs:
         COMMAND: ${{ inputs.command }}
         ARGUMENTS: ${{ inputs.arguments }}
         STACK_FILES: ${{ inputs.stack }}
+        DEPLOYED: ${{ inputs.deployed }}
+        WAIT: ${{ inputs.wait }}
       run: |
+        if [ -n "${DEPLOYED:-}" ]; then
+          read -r -d '' -a words <<<"${COMMAND:-sudo swarm-doctor} why $ARGUMENTS" || true
+          # The answer quotes logs, which must not become commands of the workflow.
+          token=$(head -c 16 /dev/urandom | od -An -tx1 | tr -d ' ')
+          echo "::stop-commands::$token"
+          code=0
+          "${words[@]}" --wait "$WAIT" -- "$DEPLOYED" 2>&1 || code=$?
+          echo "::$token::"
+          exit "$code"
+        fi
         if [ -z "$STACK_FILES" ]; then
           read -r -d '' -a words <<<"${COMMAND:-sudo swarm-doctor} run $ARGUMENTS" || true
         else

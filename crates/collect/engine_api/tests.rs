@@ -23,6 +23,8 @@ fn session(host: &str, deadline_ms: u64) -> Session {
         join: None,
         connections: Vec::new(),
         request: None,
+        request_at: None,
+        focus: None,
         stack: None,
         programs: Vec::new(),
         endpoint: Endpoint::resolve(Some(host), None, &|_| None).unwrap(),

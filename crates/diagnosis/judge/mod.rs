@@ -6,6 +6,7 @@ mod header;
 mod map;
 mod requested;
 mod scattered;
+mod service_map;
 mod swarm;
 
 use crate::policy::{Excuse, Policy};
@@ -26,6 +27,7 @@ pub use gather::{Member, Profile, names};
 pub use header::{Header, PeerAnswers};
 pub use map::{Link, Map, Role, Spot};
 pub use model::conditions::Cause;
+pub use service_map::{Branch, Mapped, ServiceMap};
 pub use swarm::{judge_each, judge_swarm};
 
 /// The id under which reports list the nodes that were to be examined and were not.
@@ -38,6 +40,10 @@ pub struct Diagnosis {
     pub header: Header,
     /// The swarm, as far as it is known.
     pub map: Map,
+    /// Its services, where a manager lists them.
+    pub services: Option<ServiceMap>,
+    /// The change that a preflight predicts, such as `drain node2`.
+    pub change: Option<String>,
     /// What is wrong: causes, worst first, each with what follows from it.
     pub findings: Vec<Cause>,
     /// What facts and probes show about the conditions, and what checks left unknown.
@@ -283,6 +289,8 @@ fn concluded(
     Diagnosis {
         header,
         map,
+        services: ServiceMap::of(view, &Vec::from_iter(findings.iter().flat_map(Cause::findings))),
+        change: None,
         findings,
         observed,
         verdicts,

@@ -61,7 +61,10 @@ pub fn explain(
     let (sent, note) = requests(&question, snapshot);
     let Answer { mut hops, found: mut own, related, elsewhere, suspect, mut leads } =
         crate::why::answer(&question, &view, model, &sent).map_err(|unknown| {
-            let hint = hint(&unknown.name, unknown.known.iter().map(String::as_str));
+            let hint = match unknown.name.parse::<u16>() {
+                Ok(port) => format!("; for a port, write :{port}"),
+                Err(_) => hint(&unknown.name, unknown.known.iter().map(String::as_str)),
+            };
             ExpectedError::usage(format!(
                 "there is no service, stack, container or node {:?}{hint}",
                 unknown.name

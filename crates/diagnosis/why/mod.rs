@@ -5,6 +5,7 @@ mod balancer;
 mod blame;
 mod connection;
 mod data;
+mod deployment;
 mod entrance;
 mod explanation;
 mod leads;
@@ -14,6 +15,7 @@ mod request;
 mod route;
 mod service;
 
+pub use deployment::Deployment;
 pub use explanation::{Explanation, explain};
 pub use model::conditions::State;
 pub use question::Question;

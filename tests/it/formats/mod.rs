@@ -24,7 +24,7 @@ use swarm_doctor::report::Page;
 fn output(flags: &[&str]) -> Output {
     let words = ["swarm-doctor", "demo"].iter().chain(flags);
     match Cli::try_parse_from(words).unwrap().command {
-        Command::Demo(output) => output,
+        Command::Demo { output, .. } => output,
         other => panic!("{other:?}"),
     }
 }

@@ -314,6 +314,8 @@ fn collected(machine: &Machine) -> Ruleset {
             apps: BTreeMap::new(),
             connections: Vec::new(),
             request: None,
+            request_at: None,
+            focus: None,
             stack: None,
             programs: Vec::new(),
             listen: Duration::ZERO,

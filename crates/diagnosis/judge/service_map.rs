@@ -1,0 +1,173 @@
+//! The services, what each connects to, and the state of those connections.
+
+use facts::{NodeName, TaskState};
+use model::conditions::State;
+use model::paths::{Caller, Trace};
+use model::tasks::task_slots::is_on_down_node;
+use model::{Finding, Severity, Subject, View};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// With more services than this, connections are not drawn.
+const MOST_CONNECTED: usize = 300;
+
+/// What a manager knows of the services.
+#[derive(Clone, Debug, Default)]
+pub struct ServiceMap {
+    /// In the order of their names.
+    pub services: Vec<Mapped>,
+    /// The number of overlay networks.
+    pub networks: usize,
+}
+
+/// One service.
+#[derive(Clone, Debug)]
+pub struct Mapped {
+    /// Its name.
+    pub name: String,
+    /// The node of each running task.
+    pub tasks: Vec<NodeName>,
+    /// How many should run.
+    pub wanted: usize,
+    /// Its published ports.
+    pub ports: Vec<u16>,
+    /// The first error about it.
+    pub error: Option<String>,
+    /// The services that it connects to, by their position, with the state of the connection.
+    pub calls: BTreeMap<usize, State>,
+}
+
+impl Mapped {
+    /// Broken with an error; unknown while tasks are missing without one.
+    pub fn state(&self) -> State {
+        match self.error {
+            Some(_) => State::Broken,
+            None if self.tasks.len() < self.wanted => State::Unknown,
+            None => State::Holds,
+        }
+    }
+}
+
+/// A service in a tree that begins where requests enter.
+pub struct Branch<'a> {
+    /// The service.
+    pub service: &'a Mapped,
+    /// The state of the connection to it; `None` at a root.
+    pub hop: Option<State>,
+    /// What it connects to; empty where that was shown before.
+    pub below: Vec<Self>,
+}
+
+impl Branch<'_> {
+    /// Whether it, or anything below it, is broken.
+    pub fn has_fault(&self) -> bool {
+        self.hop == Some(State::Broken)
+            || self.service.error.is_some()
+            || self.below.iter().any(Self::has_fault)
+    }
+}
+
+impl ServiceMap {
+    /// `None` without the lists of a manager.
+    pub(super) fn of(view: &View<'_>, found: &[&Finding]) -> Option<Self> {
+        let (listed, nodes) =
+            (view.snapshot.tasks.peek().and(view.snapshot.services.peek())?, view.snapshot.nodes.peek()?);
+        let node_names: BTreeMap<_, _> = nodes.iter().map(|node| (&node.id, &node.name)).collect();
+        let errors = found.iter().rev().filter(|finding| finding.severity == Severity::Error);
+        let errors: BTreeMap<&Subject, &String> =
+            errors.map(|finding| (&finding.subject, &finding.summary)).collect();
+        let mut services = Vec::new();
+        for service in listed {
+            let current = view
+                .tasks_of(service)
+                .filter(|task| matches!(task.desired, TaskState::Running | TaskState::Ready));
+            let running = current
+                .clone()
+                .filter(|task| task.state == TaskState::Running && !is_on_down_node(task, nodes));
+            let mut calls = BTreeMap::new();
+            for caller in
+                (listed.len() <= MOST_CONNECTED).then(|| Caller::of_service(service, view)).flatten().iter()
+            {
+                for trace in caller.dependencies.iter().map(|dependency| Trace::of(caller, dependency, view))
+                {
+                    let server = trace.server.as_ref().filter(|server| server.name != service.name);
+                    let Some(at) =
+                        server.and_then(|server| listed.iter().position(|other| other.name == server.name))
+                    else {
+                        continue;
+                    };
+                    let ends = [Subject::from(service), Subject::from(&listed[at])];
+                    let state = match trace.fault {
+                        Some(_)
+                            if found.iter().any(|finding| {
+                                finding.severity > Severity::Info && ends.contains(&finding.subject)
+                            }) =>
+                        {
+                            State::Broken
+                        }
+                        None if trace.has_connected() => State::Holds,
+                        _ => State::Unknown,
+                    };
+                    // Several settings may name one server, and only some of them have a port to probe.
+                    let known = calls.entry(at).or_insert(state);
+                    if state == State::Broken || *known == State::Unknown {
+                        *known = state;
+                    }
+                }
+            }
+            services.push(Mapped {
+                name: service.name.clone(),
+                tasks: running
+                    .filter_map(|task| node_names.get(task.node.as_ref()?).copied().cloned())
+                    .collect(),
+                wanted: service
+                    .replicas
+                    .filter(|_| !service.job)
+                    .map_or(current.count(), |replicas| replicas as usize),
+                ports: BTreeSet::from_iter(service.ports.iter().map(|port| port.published))
+                    .into_iter()
+                    .collect(),
+                error: errors.get(&Subject::from(service)).copied().cloned(),
+                calls,
+            });
+        }
+        let networks = view
+            .snapshot
+            .hosts
+            .first()?
+            .networks
+            .items()
+            .iter()
+            .filter(|network| network.driver == "overlay")
+            .count();
+        Some(Self { services, networks })
+    }
+
+    /// All services as trees: first those with a fault, then those with a published port.
+    pub fn trees(&self) -> Vec<Branch<'_>> {
+        let called: BTreeSet<usize> =
+            self.services.iter().flat_map(|service| service.calls.keys().copied()).collect();
+        let mut roots: Vec<usize> = (0..self.services.len()).collect();
+        facts::Order::order_by_key(roots.as_mut_slice(), |at| {
+            let service = &self.services[*at];
+            (service.ports.is_empty(), called.contains(at), service.calls.is_empty())
+        });
+        let (mut shown, mut trees) = (BTreeSet::new(), Vec::new());
+        for root in roots {
+            if !shown.contains(&root) {
+                trees.push(self.branch(root, None, &mut shown));
+            }
+        }
+        facts::Order::order_by_key(trees.as_mut_slice(), |tree| !tree.has_fault());
+        trees
+    }
+
+    fn branch(&self, at: usize, hop: Option<State>, shown: &mut BTreeSet<usize>) -> Branch<'_> {
+        let (service, is_new) = (&self.services[at], shown.insert(at));
+        let below = service
+            .calls
+            .iter()
+            .filter(|_| is_new)
+            .map(|(server, state)| self.branch(*server, Some(*state), shown));
+        Branch { service, hop, below: below.collect() }
+    }
+}

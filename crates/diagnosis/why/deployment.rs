@@ -1,0 +1,251 @@
+//! The verdict on a deployment, with one hop for each service. It is unknown while the outcome is open.
+
+use super::{Explanation, Hop, State, is_about};
+use crate::Examination;
+use facts::connection::sockets;
+use facts::host::Protocol;
+use facts::service::{RestartCondition, Service, Task};
+use facts::{ServiceId, SignedDuration, TaskState, Timestamp};
+use model::paths::Server;
+use model::tasks::task_slots::seconds_since;
+use model::{Condition, Finding, Severity, Subject, View};
+use std::collections::BTreeMap;
+use terminal::error::ExpectedError;
+use terminal::spelling::hint;
+
+/// For how many seconds a state has to last. Swarm watches a new task as long.
+const SETTLED: i64 = 5;
+/// A program may exit once or twice until its database is up.
+const EXITS: usize = 3;
+/// A service that was last changed so long before the others is no longer in the stack file.
+const LEFT_OVER: SignedDuration = SignedDuration::from_mins(15);
+
+/// The services that were just deployed.
+pub struct Deployment {
+    name: String,
+    /// When each was changed. What ended before that does not count.
+    began: BTreeMap<ServiceId, Option<Timestamp>>,
+    left_over: Vec<String>,
+}
+
+/// How far one service is.
+enum Stage {
+    Running(String),
+    Starting(String),
+    /// Its tasks exit, possibly because another service is still starting.
+    Exiting(String),
+    Failed(String),
+}
+
+impl Deployment {
+    /// The stack or the service with this name.
+    ///
+    /// # Errors
+    /// If there is none, or no manager answers.
+    pub fn find(name: &str, seen: &Examination) -> Result<Self, ExpectedError> {
+        let all = seen.snapshot.services.get().map_err(|gap| {
+            ExpectedError::usage(format!("--wait needs a manager's list of services: {}", gap.why))
+        })?;
+        let mut own: Vec<&Service> = all.iter().filter(|service| service.stack() == Some(name)).collect();
+        own.extend(View::of(&seen.snapshot).service_meant(name).filter(|_| own.is_empty()));
+        let began =
+            |service: &Service| service.update.as_ref().and_then(|update| update.started).or(service.updated);
+        let Some(newest) = own.iter().map(|service| began(service)).max() else {
+            let hint = hint(
+                name,
+                all.iter().flat_map(|service| service.stack().into_iter().chain([service.name.as_str()])),
+            );
+            return Err(ExpectedError::usage(format!("there is no stack or service {name:?}{hint}")));
+        };
+        let is_old = |service: &&Service| {
+            newest.zip(service.updated).is_some_and(|(newest, own)| newest.duration_since(own) > LEFT_OVER)
+        };
+        let (old, new): (Vec<&Service>, Vec<&Service>) = own.into_iter().partition(is_old);
+        Ok(Self {
+            name: name.to_owned(),
+            began: new.into_iter().map(|service| (service.id.clone(), began(service))).collect(),
+            left_over: old.into_iter().map(|service| service.name.clone()).collect(),
+        })
+    }
+
+    /// Where it stands now.
+    pub fn verdict(&self, seen: &Examination) -> Explanation {
+        let view = View::of(&seen.snapshot);
+        let listed = seen.snapshot.services.items().iter().filter(|_| seen.snapshot.tasks.peek().is_some());
+        let stages: Vec<(&Service, Stage)> = listed
+            .filter_map(|service| Some((service, stage(service, *self.began.get(&service.id)?, &view))))
+            .collect();
+        let is_any_starting = stages.iter().any(|(_, stage)| matches!(stage, Stage::Starting(_)));
+        let are_all_running = stages.iter().all(|(_, stage)| matches!(stage, Stage::Running(_)));
+        let withheld = facts::hidden::withheld_on(&[&seen.snapshot]);
+        let mut hops = Vec::new();
+        for (service, stage) in stages {
+            let (state, detail) = match stage {
+                Stage::Running(detail) => match seen
+                    .diagnosis
+                    .all_findings()
+                    .find(|finding| keeps_from_answering(finding, service))
+                {
+                    // The server that it needs may still open its port.
+                    Some(finding)
+                        if !are_all_running
+                            || finding.needs.as_ref().is_some_and(|needed| *needed != finding.subject) =>
+                    {
+                        (State::Unknown, finding.summary.clone())
+                    }
+                    Some(finding) => (State::Broken, finding.summary.clone()),
+                    None => (State::Holds, detail),
+                },
+                Stage::Exiting(detail) if is_any_starting => (State::Unknown, detail),
+                Stage::Starting(detail) => (State::Unknown, detail),
+                Stage::Exiting(detail) | Stage::Failed(detail) => (State::Broken, detail),
+            };
+            hops.push(Hop {
+                state,
+                what: service.name.clone(),
+                detail: withheld.mask(&detail),
+                observations: Vec::new(),
+            });
+        }
+        if hops.len() < self.began.len() {
+            let detail = "the managers do not list all of its services".to_owned();
+            hops.push(Hop {
+                state: State::Unknown,
+                what: self.name.clone(),
+                detail,
+                observations: Vec::new(),
+            });
+        }
+        let worst = hops.iter().map(|hop| hop.state).max().filter(|worst| *worst != State::Holds);
+        let is_about_worst = |finding: &Finding| {
+            hops.iter().any(|hop| Some(hop.state) == worst && is_about(finding, &hop.what))
+        };
+        let causes = seen
+            .diagnosis
+            .findings
+            .iter()
+            .filter(|cause| cause.findings().any(is_about_worst))
+            .cloned()
+            .collect();
+        let mut notes = Vec::from_iter(
+            (!self.left_over.is_empty())
+                .then(|| format!("Not part of this deployment: {}.", self.left_over.join(", "))),
+        );
+        if worst.is_none() && seen.diagnosis.header.other_task_nodes > 0 {
+            notes.push(
+                "The ports of tasks on other nodes were not examined; --all-nodes does that.".to_owned(),
+            );
+        }
+        let note = notes.into_iter().reduce(|all, next| format!("{all} {next}"));
+        Explanation {
+            question: self.name.clone(),
+            hops,
+            causes,
+            elsewhere: Vec::new(),
+            suspect: None,
+            leads: Vec::new(),
+            note,
+        }
+    }
+}
+
+fn keeps_from_answering(finding: &Finding, service: &Service) -> bool {
+    use Condition::{Listening, Name, Proxy, Published, Reach, Serving, Working};
+    finding.severity == Severity::Error
+        && finding.subject == Subject::from(service)
+        && finding.broken().any(|condition| {
+            matches!(condition, Listening | Name | Proxy | Published | Reach | Serving | Working)
+        })
+}
+
+fn stage<'a>(service: &'a Service, began: Option<Timestamp>, view: &View<'a>) -> Stage {
+    use TaskState::{Complete, Failed, Pending, Ready, Rejected, Running};
+    let has_lasted = |since| seconds_since(since, view) >= SETTLED;
+    let failed = view.tasks_of(service).filter(|task| matches!(task.state, Failed | Rejected));
+    let error =
+        failed.max_by_key(|task| task.since).map(|task| format!(": {}", task.error)).unwrap_or_default();
+    // Each deployment clears this status, so it is never that of an earlier one.
+    let update = service.update.as_ref().map_or("", |update| update.state.as_str());
+    if update == "paused" || update.starts_with("rollback") {
+        return Stage::Failed(format!(
+            "swarm {} the update{error}",
+            if update == "paused" { "paused" } else { "rolled back" }
+        ));
+    }
+    let (new, old): (Vec<&Task>, Vec<&Task>) =
+        view.tasks_of(service).partition(|task| task.template == service.template);
+    let current: Vec<&Task> = new
+        .iter()
+        .copied()
+        .filter(|task| {
+            matches!(task.desired, Ready | Running)
+                || service.job && !matches!(task.state, Complete | Failed | Rejected)
+        })
+        .collect();
+    let is_stopping =
+        view.tasks_of(service).any(|task| task.state == Running && task.desired != Running && !service.job);
+    // A new task also waits while the old one still has its port or its place.
+    if let Some(stuck) = current.iter().find(|task| {
+        task.state == Pending && !task.error.is_empty() && has_lasted(task.since.max(began)) && !is_stopping
+    }) {
+        return Stage::Failed(format!("it cannot be scheduled: {}", stuck.error));
+    }
+    let may_end =
+        service.job || service.restart != RestartCondition::Any || service.restart_delay >= Some(60);
+    let done = new
+        .iter()
+        .filter(|task| may_end && task.state == Complete && (!service.job || task.since >= began))
+        .count();
+    let running: Vec<&&Task> = current.iter().filter(|task| task.state == Running && !service.job).collect();
+    let wanted = service.replicas.map_or(current.len().max(1), |replicas| replicas as usize);
+    let ended = |task: &&&Task| {
+        task.since >= began && (matches!(task.state, Failed | Rejected) || task.state == Complete && !may_end)
+    };
+    let exits: Vec<&&Task> = new.iter().filter(ended).collect();
+    // A task has to outlive those that exited before it.
+    let longest_life = exits
+        .iter()
+        .map(|task| seconds_since(task.created, view) - seconds_since(task.since, view))
+        .max()
+        .unwrap_or(0);
+    let steady =
+        running.iter().filter(|task| seconds_since(task.since, view) >= SETTLED.max(longest_life)).count();
+    let progress = format!(
+        "{} of {wanted} tasks {} the new version",
+        (running.len() + done).min(wanted),
+        if done > 0 { "have run" } else { "run" }
+    );
+
+    if steady + done < wanted {
+        let of_slot = |task: &&&Task| {
+            exits
+                .iter()
+                .filter(|other| other.slot == task.slot && (task.slot > 0 || other.node == task.node))
+                .count()
+        };
+        let is_given_up = current.len() + done < wanted
+            && update != "updating"
+            && has_lasted(began)
+            && new.iter().all(|task| has_lasted(task.since));
+        return match exits.iter().map(of_slot).max() {
+            Some(EXITS..) if running.len() < wanted => {
+                Stage::Exiting(format!("its tasks keep failing{error}"))
+            }
+            _ if is_given_up => Stage::Failed(format!("{progress}, and swarm starts no other{error}")),
+            _ => Stage::Starting(progress),
+        };
+    }
+    if update == "updating"
+        || !has_lasted(began)
+        || old.iter().any(|task| task.state == Running && task.desired == Running)
+    {
+        return Stage::Starting(progress);
+    }
+    let is_server = service.traefik_port().is_some()
+        || service.ports.iter().any(|port| port.protocol == Some(Protocol::Tcp));
+    let mut examined = Server::of(service, &[], view).instances.into_iter().filter_map(|task| task.netns);
+    if is_server && examined.any(|netns| sockets(&netns.listeners).next().is_none()) {
+        return Stage::Starting("it runs, and does not listen yet".to_owned());
+    }
+    Stage::Running(progress)
+}

@@ -1,0 +1,150 @@
+//! The services that take messages, each with its format and its limits. A URL is a secret, and is never printed.
+
+use crate::tracker::Event;
+use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
+use reqwest::{Client, Url};
+use serde_json::json;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+use terminal::Printable;
+use terminal::text::utc;
+use tokio_rustls::rustls;
+
+/// Discord takes 2,000 characters, Slack 4,000, and ntfy 4,096 bytes.
+const LONGEST: usize = 1_900;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Service {
+    Ntfy,
+    Slack,
+    Discord,
+    Webhook,
+}
+
+pub(crate) struct Channel {
+    service: Service,
+    url: Url,
+    client: Client,
+}
+
+/// Why a message was not delivered.
+pub(crate) struct Refusal {
+    pub(crate) reason: String,
+    pub(crate) retry_after: Duration,
+}
+
+impl Channel {
+    pub(crate) fn new(text: &str) -> Result<Self, String> {
+        const WRONG: &str = "the URL has to begin with http:// or https://, with ntfy+, slack+, discord+ or nothing before that";
+        let (named, text) =
+            text.trim().split_once('+').filter(|(name, _)| !name.contains(':')).unwrap_or(("", text));
+        let mut url =
+            Url::parse(text).ok().filter(|url| ["http", "https"].contains(&url.scheme())).ok_or(WRONG)?;
+        let service = match (named, url.host_str().unwrap_or_default()) {
+            ("ntfy", _) | ("", "ntfy.sh") => Service::Ntfy,
+            ("slack", _) | ("", "hooks.slack.com") => Service::Slack,
+            ("discord", _) | ("", "discord.com" | "discordapp.com") => Service::Discord,
+            ("", _) => Service::Webhook,
+            _ => return Err(WRONG.to_owned()),
+        };
+        if service == Service::Discord {
+            // Without this, Discord answers before it knows whether the message is stored.
+            url.query_pairs_mut().append_pair("wait", "true");
+        }
+        Ok(Self { service, url, client: client().map_err(|error| error.to_string())? })
+    }
+
+    /// The shortest time between two messages that the service allows in the long run.
+    pub(crate) fn interval(&self) -> Duration {
+        Duration::from_secs(match self.service {
+            Service::Ntfy => 5,
+            Service::Discord => 2,
+            Service::Slack | Service::Webhook => 1,
+        })
+    }
+
+    /// How many of the first events fit into one message, and its body. Their text may come from a log, so it stays plain.
+    pub(crate) fn message(&self, events: &[Event]) -> (usize, String) {
+        let (mut count, mut text) = (0, String::new());
+        for event in events {
+            let next = self.plain(&paragraph(event));
+            if count > 0 && text.len() + next.len() > LONGEST {
+                break;
+            }
+            text.extend(next.char_indices().take_while(|(at, _)| *at < LONGEST).map(|(_, char)| char));
+            count += 1;
+        }
+        let text = text.trim_end();
+        let body = match self.service {
+            Service::Ntfy => return (count, text.to_owned()),
+            Service::Slack => json!({"text": text, "mrkdwn": false, "parse": "none", "unfurl_links": false}),
+            Service::Discord => {
+                json!({"content": format!("```\n{text}\n```"), "allowed_mentions": {"parse": []}})
+            }
+            Service::Webhook => json!({"schema": "swarm-doctor.notification/v1", "events": events[..count]}),
+        };
+        (count, body.to_string())
+    }
+
+    fn plain(&self, text: &str) -> String {
+        match self.service {
+            Service::Slack => text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;"),
+            Service::Discord => text.replace('`', "'"),
+            Service::Ntfy | Service::Webhook => text.to_owned(),
+        }
+    }
+
+    pub(crate) async fn send(&self, body: String) -> Result<(), Refusal> {
+        let request = self.client.post(self.url.clone()).body(body);
+        let request = match self.service {
+            Service::Ntfy => request.header("Title", "swarm-doctor"),
+            Service::Discord | Service::Slack | Service::Webhook => {
+                request.header(CONTENT_TYPE, "application/json")
+            }
+        };
+        let response = request.send().await.map_err(|error| {
+            let error: &dyn std::error::Error = &error.without_url();
+            let root = std::iter::successors(Some(error), |cause| (*cause).source()).last().unwrap_or(error);
+            Refusal { reason: root.to_string(), retry_after: Duration::ZERO }
+        })?;
+        if response.status().is_success() {
+            return Ok(());
+        }
+        let seconds =
+            response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse::<f64>().ok());
+        let retry_after = seconds
+            .and_then(|seconds| Duration::try_from_secs_f64(seconds.min(3600.0)).ok())
+            .unwrap_or_default();
+        Err(Refusal { reason: format!("it answers {}", response.status()), retry_after })
+    }
+}
+
+impl fmt::Display for Channel {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(["ntfy", "Slack", "Discord", "the webhook"][self.service as usize])
+    }
+}
+
+fn paragraph(event: &Event) -> String {
+    let [subject, summary, next] =
+        [&event.subject, &event.summary, &event.next].map(|text| Printable::line(text));
+    match event.resolved {
+        true => format!("Resolved at {} ({subject}): {summary}\n\n", utc(event.at)),
+        false => format!("Broken since {} ({subject}): {summary}\nNext: {next}\n\n", utc(event.at)),
+    }
+}
+
+fn client() -> Result<Client, Box<dyn std::error::Error>> {
+    let mut roots = rustls::RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    let tls = rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+    let tls = tls.with_safe_default_protocol_versions()?.with_root_certificates(roots).with_no_client_auth();
+    let client = Client::builder().tls_backend_preconfigured(tls).redirect(reqwest::redirect::Policy::none());
+    // Its runtime runs only while it sends, so an idle connection would go stale.
+    Ok(client
+        .pool_max_idle_per_host(0)
+        .timeout(Duration::from_secs(10))
+        .user_agent(concat!("swarm-doctor/", env!("CARGO_PKG_VERSION")))
+        .build()?)
+}

@@ -1,0 +1,166 @@
+//! Decides when a root cause has appeared and when it is gone, so that a brief or flapping one floods no channel.
+
+use diagnosis::judge::Diagnosis;
+use facts::Timestamp;
+use model::{Finding, Risk, Severity, shell_quote};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// For how many seconds a resolved cause is remembered, in case it returns.
+const REMEMBERED: i64 = 6 * 3600;
+
+#[derive(Clone, Copy)]
+pub(crate) struct Rules {
+    pub(crate) lowest: Severity,
+    /// How long a cause has to last, and to stay away.
+    pub(crate) seconds: i64,
+}
+
+/// A change, as a webhook gets it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Event {
+    pub(crate) resolved: bool,
+    pub(crate) at: Timestamp,
+    pub(crate) host: String,
+    pub(crate) check: String,
+    pub(crate) subject: String,
+    pub(crate) summary: String,
+    pub(crate) next: String,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Tracked {
+    /// As it was first seen.
+    event: Event,
+    last_seen: Timestamp,
+    absent_since: Option<Timestamp>,
+    is_announced: bool,
+    /// How often it was announced as gone. Each time doubles how long it has to stay away.
+    resolutions: u32,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Tracker(BTreeMap<String, Tracked>);
+
+fn key(finding: &Finding) -> String {
+    format!("{} {}", finding.check, finding.subject)
+}
+
+impl Tracker {
+    pub(crate) fn observe(&mut self, diagnosis: &Diagnosis, rules: Rules) -> Vec<Event> {
+        let now = diagnosis.header.taken;
+        let age = |since: Timestamp| now.duration_since(since).as_secs();
+        let mut events = Vec::new();
+        for cause in diagnosis.findings.iter().filter(|cause| cause.severity() >= rules.lowest) {
+            let event = event(&cause.finding, diagnosis);
+            let new = || Tracked {
+                event: event.clone(),
+                last_seen: now,
+                absent_since: None,
+                is_announced: false,
+                resolutions: 0,
+            };
+            let tracked = self.0.entry(key(&cause.finding)).or_insert_with(new);
+            // A crash loop is not seen in every run, so only a longer gap starts the count again.
+            if tracked.absent_since.is_some_and(|since| age(since) * 2 > rules.seconds)
+                && !tracked.is_announced
+            {
+                tracked.event = event.clone();
+            }
+            if !tracked.is_announced && age(tracked.event.at) >= rules.seconds {
+                tracked.is_announced = true;
+                events.push(Event { at: tracked.event.at, ..event });
+            }
+        }
+        // What has become the consequence of another cause is not gone, and neither is what could not be checked.
+        let present: BTreeSet<String> = diagnosis.all_findings().map(key).collect();
+        for (key, tracked) in &mut self.0 {
+            if present.contains(key)
+                || tracked.is_announced
+                    && diagnosis.open().any(|verdict| verdict.check == tracked.event.check)
+            {
+                (tracked.last_seen, tracked.absent_since) = (now, None);
+                continue;
+            }
+            let since = *tracked.absent_since.get_or_insert(now);
+            if tracked.is_announced && age(since) >= rules.seconds << tracked.resolutions.min(6) {
+                (tracked.is_announced, tracked.resolutions) = (false, tracked.resolutions + 1);
+                events.push(Event {
+                    resolved: true,
+                    at: since,
+                    next: String::new(),
+                    ..tracked.event.clone()
+                });
+            }
+        }
+        self.0.retain(|_, tracked| tracked.is_announced || age(tracked.last_seen) < REMEMBERED);
+        events
+    }
+}
+
+fn event(finding: &Finding, diagnosis: &Diagnosis) -> Event {
+    let host = diagnosis.header.host.to_string();
+    // A message may be cut or read late, so the commands are left to a new run.
+    let remedy = finding.remedy.as_ref().map(|remedy| {
+        format!(
+            "{}{}. ",
+            remedy.title,
+            if remedy.risk() == Risk::Destructive { " (destructive)" } else { "" }
+        )
+    });
+    let nodes = if diagnosis.header.members.is_empty() { "" } else { " --all-nodes" };
+    let next = format!(
+        "{}For the commands, run on {}: sudo swarm-doctor run{nodes}",
+        remedy.unwrap_or_default(),
+        shell_quote(&host)
+    );
+    let summary = terminal::text::cut_end(&finding.summary, 400, false).into_owned();
+    Event {
+        resolved: false,
+        at: diagnosis.header.taken,
+        host,
+        check: finding.check.to_string(),
+        subject: finding.subject.to_string(),
+        summary,
+        next,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The messages for runs half a minute apart, of which `x` finds the cause, `.` does not, and `?` cannot check.
+    fn messages(runs: &str) -> String {
+        let (broken, mut tracker) = (diagnosis::demo::diagnosis().unwrap(), Tracker::default());
+        let mut sent = String::new();
+        for (number, run) in (0..).zip(runs.chars()) {
+            let mut diagnosis = broken.clone();
+            diagnosis.header.taken += facts::SignedDuration::from_secs(30 * number);
+            diagnosis.findings.retain(|_| run == 'x');
+            for verdict in diagnosis.verdicts.iter_mut().filter(|_| run == '?') {
+                let source = facts::Source {
+                    need: facts::Need::Firewall,
+                    artifact: String::new(),
+                    origin: String::new(),
+                };
+                verdict.unknown.push((
+                    model::Subject::Cluster,
+                    facts::Gap { source, why: facts::Why::TimedOut { after_ms: 1 } },
+                ));
+            }
+            let events = tracker.observe(&diagnosis, Rules { lowest: Severity::Error, seconds: 60 });
+            sent.extend(events.iter().map(|event| if event.resolved { '-' } else { '+' }));
+        }
+        sent
+    }
+
+    #[test]
+    fn only_lasting_changes_are_sent() {
+        assert_eq!(messages("xx....x....xx..."), "");
+        assert_eq!(messages("xxxxxx......"), "+-");
+        assert_eq!(messages("xxx?????????"), "+");
+        assert_eq!(messages(&"x.".repeat(50)), "+");
+        assert_eq!(messages(&"xxxx....".repeat(20)), "+-+");
+    }
+}

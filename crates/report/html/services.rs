@@ -1,0 +1,78 @@
+//! The services as trees, and their tasks on the nodes.
+
+use diagnosis::judge::{Branch, Diagnosis, Mapped};
+use model::conditions::State;
+use std::collections::BTreeMap;
+use std::io::{self, Write};
+use terminal::text::markup;
+
+/// The most trees, single services, nodes, and services on a node that are drawn.
+const MOST: usize = 120;
+
+pub(super) fn write(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
+    let Some(map) = diagnosis.services.as_ref().filter(|map| !map.services.is_empty()) else { return Ok(()) };
+    writeln!(out, "<section id=\"services\">\n<h2>Services</h2>")?;
+    writeln!(out, r#"<p class="about">✓ a probe connects · ✗ broken · ? not tested</p><div class="cards">"#)?;
+    let (single, trees): (Vec<_>, Vec<_>) = map.trees().into_iter().partition(|tree| tree.below.is_empty());
+    for tree in trees.iter().take(MOST) {
+        writeln!(out, r#"<ul class="tree">{}</ul>"#, item(tree))?;
+    }
+    let chips: String = single.iter().take(MOST).map(|tree| whole(tree.service)).collect();
+    writeln!(out, "</div>{}<p>{chips}{}</p>", more(trees.len()), more(single.len()))?;
+
+    let mut nodes = BTreeMap::<_, BTreeMap<usize, usize>>::new();
+    for (at, service) in map.services.iter().enumerate() {
+        service.tasks.iter().for_each(|node| *nodes.entry(node).or_default().entry(at).or_default() += 1);
+    }
+    writeln!(out, r#"<h2>Tasks on each node</h2><div class="cards">"#)?;
+    for (node, tasks) in nodes.iter().take(MOST) {
+        let chips = tasks.iter().take(MOST).map(|(at, count)| {
+            chip(&map.services[*at], &if *count > 1 { format!("×{count}") } else { String::new() })
+        });
+        writeln!(
+            out,
+            "<div><h3><bdi>{}</bdi></h3>{}{}</div>",
+            markup(node.as_str()),
+            chips.collect::<String>(),
+            more(tasks.len())
+        )?;
+    }
+    writeln!(out, "</div>{}</section>", more(nodes.len()))
+}
+
+fn more(all: usize) -> String {
+    if all > MOST { format!("and {} more", all - MOST) } else { String::new() }
+}
+
+fn look(state: State) -> (&'static str, &'static str) {
+    match state {
+        State::Holds => ("well", "✓"),
+        State::Unknown => ("open", "?"),
+        State::Broken => ("ill", "✗"),
+    }
+}
+
+fn item(branch: &Branch<'_>) -> String {
+    let (tone, symbol) = branch.hop.map_or(("open", ""), look);
+    let below: String = branch.below.iter().map(item).collect();
+    let below = if below.is_empty() { below } else { format!("<ul>{below}</ul>") };
+    format!(r#"<li class="{tone}"><b>{symbol}</b> {}{below}</li>"#, whole(branch.service))
+}
+
+fn whole(service: &Mapped) -> String {
+    let ports: String = service.ports.iter().take(6).map(|port| format!(" <b>:{port}</b>")).collect();
+    chip(service, &format!("{}/{}{ports}", service.tasks.len(), service.wanted))
+}
+
+fn chip(service: &Mapped, after: &str) -> String {
+    let (title, mark) = service
+        .error
+        .as_ref()
+        .map(|error| (format!(r#" title="{}""#, markup(error)), " ✗"))
+        .unwrap_or_default();
+    format!(
+        r#"<span class="chip {}"{title}><bdi>{}</bdi> {after}{mark}</span> "#,
+        look(service.state()).0,
+        markup(&service.name)
+    )
+}

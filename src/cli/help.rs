@@ -1,0 +1,92 @@
+//! The first page of help, and suggestions for what people guess.
+
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use terminal::spelling::nearest;
+
+/// What `--help` prints.
+pub const OVERVIEW: &str = "\
+Finds out why a Docker Swarm is broken, and what to do about it.
+
+Usage: sudo swarm-doctor COMMAND [OPTIONS]
+
+Start here:
+  run        Name the root causes        run --all-nodes
+  why        Follow one URL or service   why https://shop.example/cart
+  show       Show all facts about one    show web
+  explain    Explain an error or a log   explain 'no suitable node'
+  preflight  Check a change beforehand   preflight --drain node2
+
+Look closer:  timeline, matrix, diff
+Repair:       fix, undo, history, backup, restore
+Share:        collect, merge, mcp
+Automate:     serve, rules, list, init, schema
+Other:        demo, completions, man, version
+
+No swarm at hand? Try `demo`, `demo why` and `demo show`.
+`COMMAND --help` has its options. `help` has all commands and exit codes.
+";
+
+/// Words from other tools, each with what does that here.
+const GUESSES: [(&[&str], &str); 9] = [
+    (&["status", "health", "diagnose", "doctor", "analyze", "scan"], "run"),
+    (&["inspect", "describe", "logs", "log", "ps", "ls", "info", "get"], "show"),
+    (&["drain"], "preflight --drain"),
+    (&["deploy", "wait"], "why STACK --wait 5m"),
+    (&["lint", "validate"], "preflight --stack FILE --offline"),
+    (&["repair"], "run --fix"),
+    (&["watch", "monitor"], "run --watch 30s"),
+    (&["--json"], "-o json"),
+    (&["--all", "-a", "-A"], "--all-nodes"),
+];
+
+/// A better message for a command or an option that does not exist.
+pub fn suggestion(error: &clap::Error) -> Option<String> {
+    let is_command = error.kind() == ErrorKind::InvalidSubcommand;
+    let wrong = error.get(if is_command { ContextKind::InvalidSubcommand } else { ContextKind::InvalidArg });
+    let ContextValue::String(typed) =
+        wrong.filter(|_| is_command || error.kind() == ErrorKind::UnknownArgument)?
+    else {
+        return None;
+    };
+    let commands = if is_command { super::command_names() } else { Vec::new() };
+    let guessed = GUESSES
+        .iter()
+        .find(|(words, _)| words.contains(&typed.as_str()) && is_command != typed.starts_with('-'));
+    let meant = guessed
+        .map(|(_, meant)| *meant)
+        .or_else(|| nearest(typed, commands.iter().map(String::as_str)).filter(|near| near != typed))?;
+    Some(format!(
+        "there is no {} {typed:?}; did you mean `{meant}`?",
+        if is_command { "command" } else { "option" }
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::Parser as _;
+
+    #[test]
+    fn the_overview_has_every_command_on_one_screen() {
+        assert!(OVERVIEW.lines().count() < 24 && OVERVIEW.lines().all(|line| line.len() <= 80));
+        for command in crate::cli::command_names() {
+            assert!(OVERVIEW.split([' ', ',', '\n']).any(|word| word == command), "{command}");
+        }
+    }
+
+    #[test]
+    fn a_guess_or_a_typo_gets_a_suggestion() {
+        for (typed, meant) in [
+            ("rnu", "run"),
+            ("wyh", "why"),
+            ("status", "run"),
+            ("drain node2", "preflight --drain"),
+            ("run --json", "-o json"),
+            ("run --all", "--all-nodes"),
+        ] {
+            let error = crate::cli::Cli::try_parse_from(["swarm-doctor"].into_iter().chain(typed.split(' ')))
+                .unwrap_err();
+            assert!(suggestion(&error).unwrap().ends_with(&format!("`{meant}`?")), "{typed}");
+        }
+    }
+}
