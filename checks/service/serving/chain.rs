@@ -39,8 +39,12 @@ pub fn chain<'a, 'c>(
             .into_iter()
             .filter_map(|server| callers.iter().find(|caller| caller.name == server.name));
         let mut new = behind.filter(|server| chain.iter().all(|passed| passed.name != server.name));
-        let Some(next) = new.find(|server| has_error(server.name) || is_failing(server, symptom, view))
-        else {
+        // A proxy in front of this service only repeats its failures.
+        let calls_back =
+            |server: &Caller<'a>| servers(server, view).iter().any(|called| called.name == last.name);
+        let Some(next) = new.find(|server| {
+            !calls_back(server) && (has_error(server.name) || is_failing(server, symptom, view))
+        }) else {
             break;
         };
         chain.push(next);

@@ -2,12 +2,14 @@
 
 mod chain;
 mod limits;
+mod pointer;
 mod route;
 mod setting;
 
 pub use chain::{chain, servers};
 pub use limits::{describe as describe_gauge, usage_of};
 pub(super) use limits::{raise, state};
+pub use pointer::point;
 pub use route::unrouted;
 
 use super::reasons::reason;

@@ -1,6 +1,6 @@
 //! The setting that an error quotes. The error is only a claim, so nothing from it goes into a command.
 
-use facts::connection::quoted;
+use facts::connection::{FileLine, quoted};
 use facts::service::{Changed, Service};
 use model::View;
 use model::paths::Caller;
@@ -22,10 +22,7 @@ pub(super) fn quoted_by(error: &str, caller: &Caller<'_>) -> Option<Suspect> {
     if let Some((name, _)) = service.env.iter().find(|(_, value)| *value == word || is_below(value)) {
         suspects.push((name.clone(), format!("that value comes from {name}")));
     } else if let Some(at) = caller.read.and_then(|(client, _)| client.quoted_setting.as_ref()) {
-        suspects.push((
-            at.path.clone(),
-            format!("that value comes from {} in line {} of {}", at.written, at.line, at.path),
-        ));
+        suspects.push((at.path.clone(), source(at)));
     }
     if let Some(mount) = service.mounts.iter().find(|mount| is_below(&mount.target)) {
         let access = if mount.read_only { "read-only " } else { "" };
@@ -47,4 +44,8 @@ pub(super) fn was_edited(error: &str, suspect: Option<&Suspect>, service: &Servi
         .iter()
         .any(|changed| matches!(changed, Changed::Variable(name) | Changed::File(name) if is_named(name)))
         || quoted(error).first().is_some_and(|word| lines.any(|line| line.contains(word)))
+}
+
+pub(super) fn source(at: &FileLine) -> String {
+    format!("that value comes from {} in line {} of {}", at.written, at.line, at.path)
 }

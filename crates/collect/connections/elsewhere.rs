@@ -109,12 +109,17 @@ async fn client(
         announced: announced(Line::all(&output)),
         ..Client::default()
     };
+    let (repeated, logged) = errors(Line::all(&output), session.taken);
+    let mut last_error = None;
     if task.state == TaskState::Running {
-        (client.repeated, client.errors) = errors(Line::all(&output), session.taken);
+        (client.repeated, client.errors) = (repeated, logged);
         note_requests(&mut client, &output, session);
+    } else {
+        last_error = logged.into_iter().chain(repeated).next_back();
     }
     let local = loopback_ports(&client.announced);
-    let fails = failures(&output, session.taken).next().is_some() || client.present_errors().next().is_some();
+    let fails = failures(&output, session.taken).next().is_some()
+        || client.present_errors().chain(&last_error).next().is_some();
     let is_wanted =
         |path: &str| fails || !local.is_empty() || Proxy::of_path(path).is_some() || path.contains("traefik");
     let configs = service.configs.iter().filter(|it| is_wanted(&it.path)).take(MAX_CONFIGS);
@@ -132,7 +137,7 @@ async fn client(
     if !paths.is_empty() {
         texts.extend(apart(move || Ok(paths.into_iter().filter_map(bound).collect::<Vec<_>>())).await.ok()?);
     }
-    client.quoted_setting = connection::quoted_setting(client.present_errors(), &texts);
+    client.quoted_setting = connection::quoted_setting(client.present_errors().chain(&last_error), &texts);
     let read = |path: &str| texts.iter().find(|(own, _)| own == path).map(|(_, text)| text.clone());
     client.traefik =
         files::traefik(&service.image, &service.args, |name| service.env.get(name).cloned(), read);

@@ -89,7 +89,9 @@ impl<'a> Asking<'a, '_> {
         let is_known = !self.answer.found.is_empty()
             || self.answer.related.iter().any(|finding| finding.severity == Severity::Error);
         let mut is_settled = is_known && !may_lose_packets;
-        if !is_known {
+        if is_known {
+            self.answer.blamed = Some(name.to_owned()).filter(|_| !may_lose_packets);
+        } else {
             let lead = self.lead(sent, caller, &involved, may_lose_packets);
             is_settled = lead.is_reason;
             self.report(sent, name, symptom, lead);

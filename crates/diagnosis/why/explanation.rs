@@ -2,8 +2,10 @@
 
 use crate::judge::{Cause, Diagnosis};
 use crate::why::{Answer, Hop, Question, Sent, State};
+use facts::connection::request::Reply;
 use facts::{NodeName, Snapshot};
 use model::conditions::Model;
+use model::paths::callers;
 use model::{Finding, View};
 use terminal::error::ExpectedError;
 use terminal::exit::ExitCode;
@@ -59,7 +61,7 @@ pub fn explain(
     let view = View::of(snapshot);
     let model = Model { view: &view, observed: &diagnosis.observed, found: &found };
     let (sent, note) = requests(&question, snapshot);
-    let Answer { mut hops, found: mut own, related, elsewhere, suspect, mut leads } =
+    let Answer { mut hops, found: mut own, related, blamed, elsewhere, suspect, mut leads } =
         crate::why::answer(&question, &view, model, &sent).map_err(|unknown| {
             let hint = match unknown.name.parse::<u16>() {
                 Ok(port) => format!("; for a port, write :{port}"),
@@ -79,7 +81,11 @@ pub fn explain(
     for observation in hops.iter_mut().flat_map(|hop| &mut hop.observations) {
         observation.evidence = withheld.mask(&observation.evidence);
     }
-    let causes = model.causes_behind(&diagnosis.findings, related, own);
+    let mut causes = model.causes_behind(&diagnosis.findings, related, own);
+    if let Some((first, service)) = causes.first_mut().zip(blamed) {
+        name_setting(&mut first.finding, &service, &sent, &view);
+        first.finding.withhold(&withheld, snapshot);
+    }
     // A URL is repeated without its password.
     let subject = match question {
         Question::Url(url) if subject.contains('@') => &url.to_string(),
@@ -122,4 +128,15 @@ fn requests<'a>(question: &Question, snapshot: &'a Snapshot) -> (Vec<Sent<'a>>, 
         .is_empty()
         .then(|| format!("No request was sent{reason}, so an HTTP or TLS error would not show."));
     (sent, note)
+}
+
+/// Adds the setting of the service at which the request fails, if the cause is about that service.
+fn name_setting(cause: &mut Finding, service: &str, sent: &[Sent<'_>], view: &View<'_>) {
+    let mut asked_tasks =
+        sent.iter().flat_map(|sent| &sent.request.backends).flat_map(|backend| &backend.tasks);
+    let is_refused = asked_tasks.any(|task| task.reply == Reply::Refused);
+    let caller = callers(view, |_, _| ()).into_iter().find(|caller| caller.name == service);
+    if let Some(caller) = caller.filter(|_| is_refused || super::is_about(cause, service)) {
+        checks::service::serving::point(cause, &caller, is_refused, view);
+    }
 }

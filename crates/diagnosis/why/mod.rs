@@ -49,6 +49,8 @@ pub struct Answer {
     pub found: Vec<Finding>,
     /// The findings of the run that are about the hops.
     pub related: Vec<Finding>,
+    /// The service at which a request fails, where the reason is the finding of a check.
+    pub blamed: Option<String>,
     /// The service to look at next, where no reason was found.
     pub suspect: Option<String>,
     /// What is unusual about it, or about those that it connects to.

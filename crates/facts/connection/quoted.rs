@@ -5,6 +5,8 @@ use super::FileLine;
 /// The words in quotes and the absolute paths of a line, the last one first: the reason follows what was tried.
 pub fn quoted(line: &str) -> Vec<&str> {
     const QUOTES: [char; 3] = ['"', '\'', '`'];
+    // What follows this in a line of nginx describes the request, not the error.
+    let line = line.split(", client: ").next().unwrap_or(line);
     let words =
         line.rsplit([' ', '(', ')', '[', ']', ',', '=']).map(|word| word.trim_end_matches([':', '.', ';']));
     let marked =

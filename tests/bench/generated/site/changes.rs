@@ -177,7 +177,7 @@ const PATHS: [Way; 11] = [
 /// Finds the processes, namespaces and interfaces of the task of the service `$1`.
 pub(super) const TASK: &str = r#"
 id=$(docker ps -q -f name=shop_$1 | head -n 1); pid=$(docker inspect -f '{{.State.Pid}}' $id)
-all="$pid $(ps -o pid= --ppid $pid | xargs)"; last=$(echo $all | awk '{print $NF}')
+all="$pid $(ps -o pid=,etimes= --ppid $pid | awk '$2 > 3 {print $1}' | xargs)"; last=$(echo $all | awk '{print $NF}')
 task="nsenter -t $pid -n"
 overlay="nsenter --net=$(ls /run/docker/netns/*-$(docker network ls -q -f name=shop_default | cut -c1-9)*)"
 address() { $task ip -o -4 addr show to $1 | awk '{sub("/.*", "", $4); print $'$2'}'; }

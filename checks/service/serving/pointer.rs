@@ -1,0 +1,52 @@
+//! Adds to the finding of another check which setting is behind it, once a failed request has led to its service.
+
+use super::{answering, setting};
+use facts::connection::sockets;
+use model::paths::Caller;
+use model::remedies::roll_back::or_roll_back;
+use model::tasks::last_update::edits;
+use model::tasks::last_words::is_error;
+use model::{Finding, View, shell_quote};
+
+/// Names the setting or the server that the error of the service points to, and the values that its last update changed.
+/// `is_refused` says that it refused the connection.
+pub fn point<'a>(finding: &mut Finding, caller: &Caller<'a>, is_refused: bool, view: &View<'a>) {
+    let port_setting = is_refused.then(|| port_setting(caller)).flatten();
+    if let Some((name, text)) = port_setting.or_else(|| of_error(caller, view))
+        && !finding.summary.contains(&name)
+    {
+        finding.summary += &format!(" ({text})");
+    }
+
+    let Some(service) = caller.service.filter(|service| service.was_just_updated(view.snapshot.taken)) else {
+        return;
+    };
+    let edits = edits(service, view);
+    let Some(remedy) = finding.remedy.take_if(|_| !edits.is_empty()) else { return };
+    let remedy = finding.remedy.insert(or_roll_back(remedy, service, view));
+    let rollback = format!("docker service rollback {}", shell_quote(&service.name));
+    for step in remedy.steps.iter_mut().filter(|step| step.commands().contains(&rollback)) {
+        step.text += &format!(". The update {}", edits[..edits.len().min(2)].join(" and "));
+    }
+}
+
+/// The variable whose value is a port that the program listens on.
+fn port_setting(caller: &Caller<'_>) -> Option<(String, String)> {
+    let (client, _) = caller.container?;
+    let is_open = |value: &str| sockets(&client.listeners).any(|socket| socket.port.to_string() == value);
+    let (name, value) = caller.service?.env.iter().find(|(_, value)| is_open(value))?;
+    Some((name.clone(), format!("it has {name}={value}")))
+}
+
+fn of_error<'a>(caller: &Caller<'a>, view: &View<'a>) -> Option<(String, String)> {
+    let (client, _) = caller.read?;
+    let Some(error) = client.present_errors().find(|line| is_error(line)) else {
+        // Of a task that has exited, only the place of the value in its last error is kept.
+        return client.quoted_setting.as_ref().map(|at| (at.written.clone(), setting::source(at)));
+    };
+    if let Some(suspect) = setting::quoted_by(error, caller) {
+        return Some((suspect.name, suspect.text));
+    }
+    let server = &answering(error, caller, view)?.name;
+    Some((server.clone(), format!("the server is {server}")))
+}
