@@ -110,7 +110,24 @@ fn target(join: &cli::Join) -> Result<Option<Target>, ExpectedError> {
         }
         (None, None) => std::env::var("SWARM_JOIN_TOKEN").ok(),
     };
-    Ok(Some(Target { manager, token: token.map(Secret) }))
+    Ok(Some(Target { manager, token: token.as_deref().map(bare_token).map(Secret) }))
+}
+
+/// The token in a text that may be the whole output of `docker swarm join-token`, and may be wrapped.
+fn bare_token(text: &str) -> String {
+    /// The length of a whole token of version 1.
+    const WHOLE: usize = 85;
+    let Some(start) = text.find("SWMTKN-") else { return text.to_owned() };
+    let mut token = String::new();
+    for line in text[start..].lines() {
+        let line = line.trim();
+        let end = line.find([' ', '\t', '"', '\'']);
+        token += &line[..end.unwrap_or(line.len())];
+        if end.is_some() || token.len() >= WHOLE {
+            break;
+        }
+    }
+    token
 }
 
 /// The stack to deploy, read from its files.

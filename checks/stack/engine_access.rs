@@ -53,6 +53,14 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                     .severity(Severity::Warning)
                     .confidence(Confidence::Medium)
                     .remedy(constrain(stack, name));
+            } else if access.manager && constraints.iter().all(|text| text.starts_with("node.labels.")) {
+                let summary = format!(
+                    "{name} runs {}, which works only if every node with its label is a manager",
+                    access.title
+                );
+                out.report(subject(service), summary, line(stack, service.name.line))
+                    .severity(Severity::Info)
+                    .remedy(constrain(stack, name));
             }
             continue;
         };

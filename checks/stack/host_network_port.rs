@@ -2,7 +2,7 @@ use super::{compose, file_and_line, is_on_host, line, subject};
 use model::{Findings, Judged, View};
 
 check! {
-    /// A service on the network `host` publishes a port through the routing mesh.
+    /// A service on the network `host` publishes a port through the routing mesh, or is on another network too.
     ///
     /// ## Why it matters
     /// The routing mesh needs the ingress network, and a container on the network `host` can be on no other one. Every node
@@ -24,12 +24,18 @@ check! {
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let stack = view.snapshot.stack.get()?;
     let compose = compose(stack)?;
-    for service in &compose.services {
-        let port = service.ports.iter().find(|port| port.value.ingress);
-        let Some(port) = port.filter(|_| is_on_host(service, compose)) else {
+    for service in compose.services.iter().filter(|service| is_on_host(service, compose)) {
+        let name = &service.name.value;
+        let Some(port) = service.ports.iter().find(|port| port.value.ingress) else {
+            if service.networks().count() > 1 {
+                let summary =
+                    format!("{name} cannot start because it is on both the host network and another network");
+                let remedy =
+                    edit!("stack/leave-host-network", &file_and_line(stack, service.name.line), name);
+                out.report(subject(service), summary, line(stack, service.name.line)).remedy(remedy);
+            }
             continue;
         };
-        let name = &service.name.value;
         let target = port.value.target;
         let summary = format!(
             "{name} is on the host network and publishes port {target} through the routing mesh: every node rejects its tasks"

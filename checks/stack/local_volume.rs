@@ -1,10 +1,12 @@
 use super::{compose, files, line, subject};
-use facts::stack::{Compose, Kind, StackMount, StackResource};
+use facts::Seen;
+use facts::stack::{Compose, Kind, Stack, StackMount, StackResource, StackService};
 use facts::swarm::Node;
 use model::apps::workload::is_stateful;
 use model::phrase::joined;
 use model::placement::{is_open, satisfies};
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{Confidence, Evidence, Findings, Judged, Severity, View};
+use std::collections::BTreeMap;
 
 check! {
     /// A service has its data in a volume of one node, and its tasks may run on other nodes.
@@ -12,7 +14,8 @@ check! {
     /// ## Why it matters
     /// A volume of the local driver is on one node. When the task moves, swarm creates an empty volume of the same name on
     /// the other node: the service starts without its data. The same holds for an `external` volume, also one on NFS:
-    /// `docker volume create` defines it on one node only, and the deployment does not check that it exists.
+    /// `docker volume create` defines it on one node only, and the deployment does not check that it exists. Two services that
+    /// mount one local volume and whose constraints exclude each other are a warning.
     ///
     /// ## How to fix it
     /// Constrain the service to one node, for example by a node label, or use a volume on shared storage.
@@ -32,6 +35,7 @@ check! {
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let stack = view.snapshot.stack.get()?;
     let compose = compose(stack)?;
+    never_shared(stack, compose, out);
     let nodes = view.snapshot.nodes.get()?;
     for service in &compose.services {
         let image = service.image.as_ref().map_or("", |image| image.value.as_str());
@@ -74,6 +78,45 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         ));
     }
     Ok(())
+}
+
+/// Reports two programs that mount the same local volume and can never run on the same node.
+fn never_shared(stack: &Seen<Stack>, compose: &Compose, out: &mut Findings<'_>) {
+    let mut first_users: BTreeMap<&str, &StackService> = BTreeMap::new();
+    for service in &compose.services {
+        for mount in service.mounts.iter().filter(|mount| is_local(&mount.value, compose)) {
+            let volume = &mount.value.source;
+            let first = *first_users.entry(volume).or_insert(service);
+            // The members of a cluster often have one volume each, under the same name.
+            let is_same_program = first
+                .image
+                .iter()
+                .map(|image| &image.value)
+                .eq(service.image.iter().map(|image| &image.value));
+            if !is_same_program && are_apart(first, service) {
+                let (name, other) = (&service.name.value, &first.name.value);
+                let summary = format!(
+                    "{name} and {other} cannot share the local volume {volume} because they run on different nodes"
+                );
+                out.report(subject(service), summary, line(stack, mount.line))
+                    .severity(Severity::Warning)
+                    .remedy(edit!("stack/share-volume", &files(stack), name, other, volume));
+            }
+        }
+    }
+}
+
+/// Whether no node satisfies the constraints of both.
+fn are_apart(one: &StackService, other: &StackService) -> bool {
+    let all = one.constraints.iter().chain(&other.constraints);
+    let all: Vec<String> = all.map(|text| text.value.replace(' ', "").to_lowercase()).collect();
+    let equal = || all.iter().filter_map(|text| text.split_once("=="));
+    let required: BTreeMap<&str, &str> = equal().collect();
+    equal().any(|(key, value)| required.get(key) != Some(&value))
+        || all
+            .iter()
+            .filter_map(|text| text.split_once("!="))
+            .any(|(key, value)| required.get(key) == Some(&value))
 }
 
 /// The definition of the named volume of a mount.

@@ -5,6 +5,7 @@ mod app_address;
 mod bind_source_missing;
 mod caddy_route;
 mod client_address_hidden;
+mod command_exits;
 mod config_changed;
 mod data_folder_unmounted;
 mod database_replicas;
@@ -83,6 +84,7 @@ pub const CHECKS: &[&BuiltIn] = &[
     &secret_readable::CHECK,
     &health_check_deadlock::CHECK,
     &health_check_program::CHECK,
+    &command_exits::CHECK,
     &loopback_listener::CHECK,
     &log_driver_localhost::CHECK,
     &port_mismatch::CHECK,

@@ -45,6 +45,7 @@ fn instead_of(option: &Ignored) -> Option<&'static str> {
             "write NAME:ADDRESS, which each version of docker takes"
         }
         Ignored::Before { .. } => "upgrade docker to 20.10, which passes them on",
+        Ignored::BareHost(_) => "write NAME:ADDRESS, or add the key that the entry belongs under",
         Ignored::Label => return None,
     })
 }

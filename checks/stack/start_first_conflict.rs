@@ -36,9 +36,16 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             (None, Some(mount)) => (mount.line, format!("the data in {}", mount.value.source)),
             (None, None) => continue,
         };
-        let summary = format!(
-            "an update of {name} starts the new task first (order: start-first), and both need {what}"
-        );
+        // The two tasks then never share a node, and so neither a port nor a local volume.
+        let summary = if service.max_replicas.value == 1 {
+            format!(
+                "an update of {name} stalls unless another node is free, because of start-first with max_replicas_per_node: 1"
+            )
+        } else {
+            format!(
+                "an update of {name} starts the new task first (order: start-first), and both need {what}"
+            )
+        };
         out.report(subject(service), summary, line(stack, order.line))
             .with(line(stack, number))
             .remedy(edit!("stack/stop-first", &file_and_line(stack, order.line), name));

@@ -2,7 +2,7 @@ use super::{compose, edit_of, files, line, subject};
 use facts::stack::{At, Compose, Kind, Stack, StackService};
 use model::apps::traefik::{Flaw, Proxy, flaw, flaw_without_swarm, network_flaw, provider, proxy_flaw};
 use model::networks::network_names::{names_are_known, network_name};
-use model::{Confidence, Findings, Judged, View};
+use model::{Confidence, Findings, Judged, Severity, View};
 use std::collections::BTreeMap;
 
 check! {
@@ -79,6 +79,10 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         // Without a proxy with the swarm provider, another one may serve the route.
         if proxies.is_empty() || matches!(found, Flaw::NoNetwork(..)) {
             finding.confidence(Confidence::Medium);
+        }
+        if proxies.is_empty() && matches!(found, Flaw::OnContainers(_)) {
+            finding.severity(Severity::Warning).summary +=
+                "; this is fine if your Traefik uses the Docker provider";
         }
         let text = match (&found, found.advice(), found.label()) {
             (_, Some(advice), _) => advice.to_owned(),

@@ -14,7 +14,8 @@ check! {
     /// `=` separates the two. Swarm replaces templates such as `{{.Task.Slot}}` in the environment, the hostname and mounts,
     /// and passes them as text in a command. In a global service `{{.Task.Slot}}` is the ID of the node and no number. The
     /// program starts with its defaults, or looks for members that do not exist. Quotes around a value belong to it in a list and
-    /// in an `env_file`, and there blanks at its end as well. Docker takes what follows a single `$` in a password or hash
+    /// in an `env_file`, and there so do trailing spaces, a comment and `${NAME}`.
+    /// Docker takes what follows a single `$` in a password or hash
     /// for a variable, and drops it. A health check that is a list has to begin with `CMD` or `CMD-SHELL`, or the engine runs
     /// none. An official image reads a secret only through a variable that ends with `_FILE`: without that ending the path itself
     /// is the password.
@@ -46,6 +47,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         slot_of_global(stack, service, out);
         quotes(stack, service, out);
         blanks(stack, service, out);
+        literal(stack, service, out);
         health_check(stack, service, out);
         path_as_value(stack, service, out);
         blank_in_name(stack, service, out);
@@ -94,6 +96,18 @@ fn blanks(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
     // Many programs remove them.
     finding.severity(Severity::Warning).confidence(Confidence::Medium);
     finding.remedy(edit!("stack/trailing-spaces", &file_and_line(stack, first.line), name, file));
+}
+
+/// Values of an `env_file` with a comment or a reference.
+fn literal(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
+    let Some(first) = service.literal.first() else { return };
+    let name = &service.name.value;
+    let names = joined(service.literal.iter().map(|variable| variable.value.as_str()));
+    let summary = format!("{name} gets {names} literally from its env_file, including comments and ${{...}}");
+    out.report(subject(service), summary, line(stack, first.line))
+        .severity(Severity::Warning)
+        .confidence(Confidence::Medium)
+        .remedy(edit!("stack/plain-values", &file_and_line(stack, first.line), name));
 }
 
 /// A health check of which the engine runs nothing.

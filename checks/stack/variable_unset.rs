@@ -1,5 +1,6 @@
 use super::{compose, line, manual, place, surroundings, unset_variables};
 use facts::Seen;
+use facts::dotenv::DotenvFlaw;
 use facts::stack::{Compose, Kind, Stack, Variable};
 use model::remedy::shell_quote;
 use model::{Effect, Evidence, Finding, Findings, Judged, Severity, Step, Subject, Target, View};
@@ -104,16 +105,23 @@ fn report(
     let absent = format!("no value for {} in the environment", names.join(", "));
     let absent = Evidence::absent(stack.surroundings.get()?, absent);
     let known = surroundings(stack)?;
-    let (text, commands) = match known.in_dotenv.iter().any(|name| names.contains(&name.as_str())) {
-        true => {
-            let file = shell_quote(&format!("{}/.env", known.directory));
-            (
-                "load the .env file, which docker stack deploy does not read",
-                vec![format!("set -a; . {file}; set +a")],
-            )
+    let is_in_dotenv = known.in_dotenv.iter().any(|name| names.contains(&name.as_str()));
+    let file = shell_quote(&format!("{}/.env", known.directory));
+    let text = match known.dotenv_flaw {
+        _ if !is_in_dotenv => {
+            "export each variable, or give it a default in the file: ${NAME:-value}".to_owned()
         }
-        false => ("export each variable, or give it a default in the file: ${NAME:-value}", Vec::new()),
+        None => "load the .env file, which docker stack deploy does not read".to_owned(),
+        Some(DotenvFlaw::FromWindows) => format!(
+            "save {file} as plain UTF-8 with LF instead of CRLF, so that a shell can load it; docker stack deploy does not read it"
+        ),
+        Some(DotenvFlaw::Command(line)) => format!(
+            "write line {line} of {file} as NAME='value', or a shell that loads the file will run it as a command; docker stack deploy does not read it"
+        ),
     };
+    let commands = Vec::from_iter(
+        (is_in_dotenv && known.dotenv_flaw.is_none()).then(|| format!("set -a; . {file}; set +a")),
+    );
     let step = Step::manual(Target::Described("this host"), Effect::Configures, text, commands);
     let finding = lines.chain([absent]).fold(out.report(Subject::Cluster, summary, first), Finding::with);
     finding.severity(severity).remedy(manual(format!("Set {listed} in the shell that deploys"), step));

@@ -23,6 +23,7 @@ pub struct Programs {
     pub udp_ports: BTreeMap<String, u16>,
     pub bind_settings: BTreeMap<String, String>,
     pub traefik_removed: BTreeMap<String, String>,
+    pub removed_options: Vec<RemovedOption>,
     pub lacking: Vec<Lacking>,
     pub api_clients: Vec<ApiClient>,
     pub caching_proxies: Vec<CachingProxy>,
@@ -55,6 +56,14 @@ impl RefusedKey {
         };
         self.paths.iter().any(ends_with)
     }
+}
+
+#[derive(Deserialize)]
+pub struct RemovedOption {
+    pub image: String,
+    pub since: (u32, u32),
+    pub option: String,
+    pub instead: String,
 }
 
 #[derive(Deserialize)]

@@ -2,6 +2,8 @@
 
 use super::{Artifact, Place, Session, apart, engine_api};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use facts::dotenv;
+use facts::encoding::{Encoding, decode, unix_lines};
 use facts::parse::{compose_files, redact_compose_in_shell};
 use facts::stack::{
     Compose, IN_FOLDERS, Kind, MOUNTED_FILES, OVERRIDES, STANDARD_INPUT, SURROUNDINGS, StackResource,
@@ -50,20 +52,15 @@ impl StackFile {
 /// The text of a file as docker's YAML parser reads it: UTF-8, or UTF-16 behind its byte order mark, with any kind of line end.
 /// `Err` has the text of a file that is neither.
 fn decoded(content: &[u8]) -> Result<String, String> {
-    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        Ok(String::from_utf16_lossy(&rest.chunks_exact(2).map(|it| unit([it[0], it[1]])).collect::<Vec<_>>()))
-    };
-    let text = match content {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        // UTF-16 without the mark. Its secrets are found only without the zero bytes.
-        _ if content.contains(&0) => {
-            Err(String::from_utf8_lossy(content).replacen('\0', "\u{fffd}", 1).replace('\0', ""))
-        }
-        _ => String::from_utf8(content.to_vec()).map_err(|_| String::from_utf8_lossy(content).into_owned()),
-    };
-    let plain = |text: String| text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
-    text.map(plain).map_err(plain)
+    let (text, encoding) = decode(content);
+    let text = unix_lines(&text);
+    match encoding {
+        // The replacement character marks the place for the check. Secrets are found only without the zero bytes.
+        _ if text.contains('\0') => Err(text.replacen('\0', "\u{fffd}", 1).replace('\0', "")),
+        Encoding::UnmarkedUtf16 => Err(format!("\u{fffd}{text}")),
+        Encoding::Other => Err(text),
+        Encoding::Unicode => Ok(text),
+    }
 }
 
 pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
@@ -125,7 +122,9 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
     let mounted = apart(move || Ok(look(paths, configs, env_files, &secrets))).await.unwrap_or_default();
     surroundings.paths = mounted.there;
     let dotenv = format!("{}/.env", surroundings.directory);
-    let defined = apart(move || Ok(names_in(&dotenv))).await.unwrap_or_default();
+    let dotenv = apart(move || Ok(content(&dotenv))).await.ok().flatten().unwrap_or_default();
+    let defined = dotenv::names(&dotenv);
+    surroundings.dotenv_flaw = dotenv::flaw(&dotenv);
     let unset =
         surroundings.variables.iter().filter(|(name, value)| value.is_none() && defined.contains(*name));
     surroundings.in_dotenv = unset.map(|(name, _)| name.clone()).collect();
@@ -148,13 +147,6 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
     surroundings.configs = configs.map(|configs| configs.into_keys().collect());
     artifacts.push(around.kept_as_json(&surroundings));
     artifacts
-}
-
-/// The names of the variables in a `.env` file. Its values are not kept.
-fn names_in(path: &str) -> BTreeSet<String> {
-    let content = content(path).unwrap_or_default();
-    let name = |line: &str| Some(line.split_once('=')?.0.trim_start_matches("export ").trim().to_owned());
-    decoded(&content).unwrap_or_else(|lossy| lossy).lines().filter_map(name).collect()
 }
 
 /// The configs that exist in the swarm with other content than their files have.

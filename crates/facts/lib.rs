@@ -9,6 +9,8 @@ pub mod bundle;
 pub mod connection;
 pub mod container;
 pub mod detail;
+pub mod dotenv;
+pub mod encoding;
 pub mod engine;
 pub mod errno;
 pub mod events;

@@ -70,8 +70,7 @@ pub fn edit_text(content: &mut Vec<u8>, edit: impl FnOnce(&str) -> String) {
     let is_big_endian = content.starts_with(&[0xfe, 0xff]);
     if is_big_endian || content.starts_with(&[0xff, 0xfe]) {
         let ordered = |unit: u16| if is_big_endian { unit.swap_bytes() } else { unit };
-        let units = content.chunks_exact(2).map(|pair| ordered(u16::from_le_bytes([pair[0], pair[1]])));
-        let text = String::from_utf16_lossy(&units.skip(1).collect::<Vec<_>>());
+        let (text, _) = crate::encoding::decode(content);
         let new = edit(&text);
         if new != text {
             content.splice(2.., new.encode_utf16().flat_map(|unit| ordered(unit).to_le_bytes()));

@@ -140,6 +140,9 @@ pub struct Surroundings {
     /// The variables that this shell lacks and a `.env` file beside the stack has; docker does not read that file.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub in_dotenv: Vec<String>,
+    /// Why a shell cannot load that file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dotenv_flaw: Option<crate::dotenv::DotenvFlaw>,
     /// Whether the files are checked alone, away from the host that deploys them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub offline: bool,
@@ -184,6 +187,8 @@ pub enum Ignored {
     Key(String),
     /// A `network_mode` with the interfaces of another container or service.
     SharedNetworkMode,
+    /// An entry of `extra_hosts` without an address.
+    BareHost(String),
     /// An `ipv4_address` or `ipv6_address`.
     FixedAddress(String),
     /// The address before a published port.
@@ -209,6 +214,7 @@ impl fmt::Display for Ignored {
         match self {
             Self::Key(key) => f.write_str(key),
             Self::SharedNetworkMode => f.write_str("the shared network_mode"),
+            Self::BareHost(entry) => write!(f, "the extra_hosts entry {entry}, which has no address,"),
             Self::FixedAddress(address) => write!(f, "the address {address}"),
             Self::HostAddress { address, port } => write!(f, "the host address {address} of port {port}"),
             Self::Label => f.write_str("SELinux labels (:z, :Z)"),
@@ -347,6 +353,10 @@ pub struct StackService {
     pub health_kind: Option<At<String>>,
     /// The variables whose value ends with blanks, which an `env_file` keeps.
     pub blank_ends: Vec<At<String>>,
+    /// The variables of an `env_file` whose value has a comment or a reference, which only Compose interprets.
+    pub literal: Vec<At<String>>,
+    /// Whether swarm starts a task again that has ended without an error.
+    pub always_restarts: bool,
     /// The server that its log driver sends to, where an option names one.
     pub log_server: Option<At<LogServer>>,
     /// The variables whose value keeps its quotes: in a list and in an `env_file` they belong to the value.

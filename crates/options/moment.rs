@@ -32,6 +32,8 @@ pub enum Day {
     Last,
     /// So many days before today.
     Before(i64),
+    /// The last one with this month and day, as syslog writes it.
+    OfYear(i8, i8),
     /// This one.
     On(Date),
 }
@@ -44,9 +46,12 @@ impl FromStr for Moment {
         if text == "now" {
             return Ok(Self::Ago(SignedDuration::ZERO));
         }
-        if let Ok(at) = text.parse() {
+        if let Some(at) = exact(&text) {
             return Ok(Self::Exact(at));
         }
+        // systemctl starts with the weekday, and nginx writes dates with slashes.
+        let weekdays = ["mon ", "tue ", "wed ", "thu ", "fri ", "sat ", "sun "];
+        let text = weekdays.iter().find_map(|day| text.strip_prefix(day)).unwrap_or(&text).replace('/', "-");
         let span = text.trim_start_matches('-').trim_end_matches(" ago").parse::<jiff::Span>();
         if let Ok(ago) = span.and_then(|span| span.to_duration(jiff::SpanRelativeTo::days_are_24_hours())) {
             // To the parser of spans, 03:00:00 is three hours.
@@ -56,6 +61,11 @@ impl FromStr for Moment {
         }
         let local = text.strip_suffix("utc").or(text.strip_suffix('z')).map(str::trim_end);
         let (text, utc) = (local.unwrap_or(&text), local.is_some());
+        if let Ok(logged) = jiff::fmt::strtime::parse("%b %e %H:%M:%S", text)
+            && let (Some(month), Some(day), Ok(time)) = (logged.month(), logged.day(), logged.to_time())
+        {
+            return Ok(Self::Clock { day: Day::OfYear(month, day), time, utc });
+        }
         let (day, time) = match text.split_once(' ').unwrap_or((text, "0:00")) {
             ("today", time) => (Day::Before(0), clock(time)),
             ("yesterday", time) => (Day::Before(1), clock(time)),
@@ -71,8 +81,24 @@ impl FromStr for Moment {
     }
 }
 
-/// `3:00` or `03:00:15`.
+/// RFC 3339, `@SECONDS`, or a time as Go prints it.
+fn exact(text: &str) -> Option<Timestamp> {
+    if let Some(seconds) = text.strip_prefix('@') {
+        return Timestamp::from_second(seconds.parse().ok()?).ok();
+    }
+    match text.split(' ').collect::<Vec<_>>()[..] {
+        [date, time, offset, ..] if offset.starts_with(['+', '-']) => {
+            format!("{date}T{time}{offset}").parse().ok()
+        }
+        _ => text.parse().ok(),
+    }
+}
+
+/// `3:00`, `03:00:15` or `3:00pm`.
 fn clock(text: &str) -> Option<Time> {
+    if let Ok(time) = Time::strptime("%I:%M %p", text) {
+        return Some(time);
+    }
     match text.trim().split(':').map(|part| part.parse().ok()).collect::<Option<Vec<i8>>>()?[..] {
         [hour, minute] => Time::new(hour, minute, 0, 0).ok(),
         [hour, minute, second] => Time::new(hour, minute, second, 0).ok(),
@@ -94,8 +120,18 @@ impl Moment {
         };
         match (day, since) {
             (Day::On(date), _) => on(date),
+            (Day::OfYear(month, day), _) => {
+                let year = zone.to_datetime(now).year();
+                let dates = [year, year - 1].into_iter().filter_map(|year| Date::new(year, month, day).ok());
+                dates.filter(|date| *date <= zone.to_datetime(now).date()).find_map(on)
+            }
             (Day::Before(days), _) => near(now, -days),
-            (Day::Last, Some(since)) => near(since, 0).filter(|at| *at > since).or_else(|| near(since, 1)),
+            (Day::Last, Some(since)) => {
+                let next_day =
+                    near(since, 1).filter(|_| zone.to_datetime(since).date() < zone.to_datetime(now).date());
+                // An end that would be tomorrow stays before the start, and is refused: the two were probably swapped.
+                near(since, 0).filter(|at| *at > since || next_day.is_none()).or(next_day)
+            }
             (Day::Last, None) => near(now, 0).filter(|at| *at <= now).or_else(|| near(now, -1)),
         }
     }

@@ -2,6 +2,7 @@
 
 #![expect(missing_docs, reason = "docs/limits.md describes each limit")]
 
+use facts::encoding::{Encoding, decode, undecoded_line, unix_lines};
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
@@ -42,8 +43,14 @@ impl Limit {
         }
     }
 
-    /// The same as text.
+    /// The same as text, from UTF-8 or UTF-16 with any line endings.
     pub fn text(self, path: &Path) -> io::Result<String> {
-        io::read_to_string(self.bytes(path)?.as_slice())
+        match decode(&self.bytes(path)?) {
+            (text, Encoding::Other) => Err(io::Error::other(format!(
+                "line {} is not UTF-8; save the file as UTF-8",
+                undecoded_line(&text)
+            ))),
+            (text, _) => Ok(unix_lines(&text)),
+        }
     }
 }

@@ -44,6 +44,12 @@ impl Catalogue {
                 Err(error) if *folder == default && error.kind() == ErrorKind::NotFound => continue,
                 Err(error) => return Err(ExpectedError::file("read", folder, &error)),
             };
+            if files.is_empty() && *folder != default {
+                terminal::error::notice(&format!(
+                    "{} has no rule files; their names must end in .toml",
+                    folder.display()
+                ));
+            }
             for path in files {
                 if read.insert(path.canonicalize().unwrap_or_else(|_| path.clone())) {
                     catalogue.add(&path);

@@ -51,7 +51,7 @@ pub(super) fn read(
         let (line, column) = place(text, at);
         Fault { file: file.to_owned(), line, column, what, id: None }
     };
-    let written: Written = toml::from_str(text).map_err(|error| vec![fault(wrong(&error))])?;
+    let written: Written = toml::from_str(text).map_err(|error| vec![fault(wrong(text, &error))])?;
     let (starts, rows): (Vec<_>, Vec<_>) = written
         .error
         .into_iter()

@@ -155,7 +155,7 @@ fn checked<W: DeserializeOwned, T>(
     let made = match toml::from_str(text) {
         Ok(written) => make(&mut reading, written),
         Err(error) => {
-            let (at, what) = wrong(&error);
+            let (at, what) = wrong(text, &error);
             reading.fault(at, what);
             None
         }

@@ -11,13 +11,31 @@ pub fn place(text: &str, at: usize) -> (u32, u32) {
 }
 
 /// The byte at which a file is wrong, and how; with the key that was probably meant.
-pub fn wrong(error: &toml::de::Error) -> (usize, String) {
+pub fn wrong(text: &str, error: &toml::de::Error) -> (usize, String) {
     let what = error.message().trim().replace('\n', "; ");
+    let at = error.span().map_or(0, |span| span.start);
+    let line = text.lines().nth(place(text, at).0 as usize - 1).unwrap_or_default().trim();
+    if let Some(advice) = common_mistake(line, &what) {
+        return (at, advice);
+    }
     // "unknown field `chekcs`, expected one of `checks`, ..."
     let mut names = what.split('`').skip(1).step_by(2);
     let hint = match names.next().filter(|_| what.starts_with("unknown field")) {
         Some(unknown) => hint(unknown, names),
         None => String::new(),
     };
-    (error.span().map_or(0, |span| span.start), format!("{what}{hint}"))
+    (at, format!("{what}{hint}"))
+}
+
+fn common_mistake(line: &str, complaint: &str) -> Option<String> {
+    let value = line.split_once('=').map_or("", |(_, value)| value.trim_start_matches([' ', '[']));
+    if value.starts_with(['“', '”', '„', '‘', '’']) {
+        Some("the value has typographic quotes; use straight ones (\")".to_owned())
+    } else if complaint.ends_with("expected a TOML datetime") {
+        Some("write the day without quotes, such as 2027-01-31".to_owned())
+    } else if complaint.ends_with("expected a sequence") && line.starts_with('[') && line.ends_with(']') {
+        Some(format!("write [{line}] with double brackets, because there can be several"))
+    } else {
+        None
+    }
 }

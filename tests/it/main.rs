@@ -13,6 +13,7 @@ mod field;
 mod formats;
 mod harm;
 mod imports;
+mod inputs;
 mod isolated;
 mod limits;
 #[path = "../live/mod.rs"]

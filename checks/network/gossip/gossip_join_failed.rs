@@ -210,6 +210,10 @@ fn failed(log: &Seen<Log>, is_peer: impl Fn(IpAddr) -> bool) -> BTreeMap<IpAddr,
                 failure.left = line.at;
             }
         }
+        // A ping that waits for its answer has a connection: the port is open, and the peer is slow.
+        if line.message.contains(" ping: ") && line.message.contains("read tcp") {
+            continue;
+        }
         let texts = std::iter::once(&line.message).chain(line.fields.values());
         // Hosts of another swarm send what no key decrypts, too: `swarm/foreign-gossip` reports them.
         let other_keys = undecrypted(&line.message).filter(|addr| is_peer(*addr));

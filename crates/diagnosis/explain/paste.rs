@@ -24,6 +24,16 @@ const INNER: (usize, usize) = (4, 8);
 /// What the docker command writes before an error of the engine.
 const ANSWER: &str = "Error response from daemon: ";
 
+const HTML_ESCAPES: [(&str, &str); 7] = [
+    ("&quot;", "\""),
+    ("&#34;", "\""),
+    ("&#39;", "'"),
+    ("&#x27;", "'"),
+    ("&lt;", "<"),
+    ("&gt;", ">"),
+    ("&amp;", "&"),
+];
+
 /// The lines of a paste.
 pub(super) struct Paste {
     /// The lines in the forms that the reader of logs knows, without the unread ones.
@@ -141,7 +151,7 @@ impl Shapes {
         Ok(Self {
             colour: Regex::new(r"\x1b\[[0-9;]*[A-Za-z]")?,
             prompt: Regex::new(
-                r"^(?:\[?[\w.-]+@[\w.-]+[^$#|]*[$#]|PS [^>]+>|[A-Z]:\\[^>]*>|[~/]?[\w/.-]* ?[$#%❯➜]) *(?:sudo +)?((?:dockerd?|journalctl|systemctl|service|cat|tail|grep|dmesg|curl|ping|telnet|nc)\b.*)?$",
+                r"^(?:\[?[\w.-]+@[\w.-]+[^$#|]*[$#]|PS [^>]+>|[A-Z]:\\[^>]*>|[~/]?[\w/.-]* ?[$#%❯➜]) *(?:sudo +)?((?:dockerd?|journalctl|systemctl|service|cat|tail|grep|dmesg|curl|ping|telnet|nc|mysql)\b.*)?$",
             )?,
             typed: Regex::new(
                 r"^(?:\+ |sudo )?(docker (?:swarm (?:init|join|leave) -|stack deploy -|service (?:create|update) -)[^:]*(?::\S[^:]*)*)$",
@@ -180,6 +190,14 @@ impl Shapes {
         let line = line.trim_start_matches(['>', ' ', '\x1e', '\u{feff}']).trim_matches('`');
         let line =
             line.strip_prefix("data: ").unwrap_or(line).replace(['“', '”'], "\"").replace('\u{a0}', " ");
+        let line = HTML_ESCAPES.iter().fold(line, |line, (escape, char)| line.replace(escape, char));
+        // `docker service logs --timestamps`
+        if let Some((time, rest)) = line.split_once(' ')
+            && self.lead.is_match(&line)
+            && time.parse::<Timestamp>().is_ok()
+        {
+            return rest.to_owned();
+        }
         let cells = line.trim_end().strip_prefix("| ").and_then(|row| row.strip_suffix(" |"));
         let line = cells.map_or_else(|| line.clone(), |cells| cells.replace(" | ", "  "));
         // The ellipsis of a cut column, read in another encoding.
@@ -236,7 +254,7 @@ impl Paste {
     pub(super) fn read(bytes: &[u8]) -> Result<Self, &'static regex::Error> {
         static SHAPES: LazyLock<Result<Shapes, regex::Error>> = LazyLock::new(Shapes::new);
         let shapes = SHAPES.as_ref()?;
-        let text = decoded(bytes).replace("\r\n", "\n");
+        let text = facts::encoding::decode(bytes).0.replace("\r\n", "\n");
         let start = text.rmatch_indices(['\n', '\r']).nth(MAX_LINES).map_or(0, |(at, _)| at + 1);
         let unread_lines = text[..start].matches(['\n', '\r']).count();
         let first_number = u32::try_from(unread_lines + 1).unwrap_or(1);
@@ -246,7 +264,7 @@ impl Paste {
         join_wrapped(&mut lines, shapes);
         let (mut entries, mut end) = (Vec::<Entry>::new(), None);
         let mut positions: HashMap<String, usize> = HashMap::new();
-        let (mut command, mut is_foreign) = (String::new(), false);
+        let (mut command, mut is_foreign, mut is_note) = (String::new(), false, false);
         for (line, number) in lines.iter_mut().zip(first_number..) {
             if let Some(prompt) = shapes.prompt.captures(line.trim_end()) {
                 command = prompt.get(1).map_or("", |it| it.as_str()).into();
@@ -255,7 +273,10 @@ impl Paste {
                 command = typed[1].into();
                 line.clear();
             }
-            if line.trim().is_empty() || line.starts_with("-- ") || line.contains("  CURRENT STATE  ") {
+            // A note of journalctl begins with a capital, unlike a command that was wrapped before its `--`.
+            is_note =
+                line.strip_prefix("-- ").is_some_and(|rest| is_note || !rest.starts_with(char::is_lowercase));
+            if line.trim().is_empty() || is_note || line.contains("  CURRENT STATE  ") {
                 continue;
             }
             let context = format!("$ {command}\n{line}");
@@ -363,10 +384,17 @@ fn join_wrapped(lines: &mut [String], shapes: &Shapes) {
                 || parsed(line).is_some_and(|it| it.pid.is_some())
         };
         let is_field = || line.starts_with("error=\"") || line.starts_with("msg=\"");
+        // nginx ends each error about a request with its client.
+        let ends_nginx = |before: &str| {
+            before.contains(": *")
+                && !before.contains(", client: ")
+                && line.contains(", client: ")
+                && !line.contains(": *")
+        };
         let joins = |first: &usize| {
             !line.is_empty()
                 && lines[*first].len() < LONGEST
-                && (is_field() || is_open(&lines[*first]) && !begins())
+                && (is_field() || ends_nginx(&lines[*first]) || is_open(&lines[*first]) && !begins())
         };
         match open.filter(joins) {
             Some(first) => {
@@ -377,14 +405,4 @@ fn join_wrapped(lines: &mut [String], shapes: &Shapes) {
             None => open = Some(at),
         }
     }
-}
-
-/// The text of UTF-8, or of the UTF-16 that PowerShell writes, with or without a byte order mark.
-fn decoded(bytes: &[u8]) -> String {
-    let unit: fn([u8; 2]) -> u16 = match bytes {
-        [0xff, 0xfe, ..] | [1..=255, 0, 1..=255, 0, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] | [0, 1..=255, 0, 1..=255, ..] => u16::from_be_bytes,
-        _ => return String::from_utf8_lossy(bytes).into_owned(),
-    };
-    String::from_utf16_lossy(&bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]])).collect::<Vec<_>>())
 }

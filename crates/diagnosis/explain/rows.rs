@@ -58,6 +58,11 @@ pub(super) fn of_cut(entry: &Entry, errors: KnownErrors) -> Option<Answer> {
     if has_words(found.row) && found.row.place()?.rows().iter().filter(|row| has_words(row)).count() > 1 {
         return None;
     }
+    // The details at the end of the cause are in the part that is cut off.
+    let cause = [" ({", ": {"]
+        .iter()
+        .fold(&*found.row.cause, |cause, detail| cause.split(detail).next().unwrap_or(cause));
+    let summary = format!("if the cut message goes on as usual: {}", found.filled(cause));
     let mut answer = answer(found, entry);
     let service = entry.service.as_deref().unwrap_or("SERVICE");
     let whole = match is_logged {
@@ -69,7 +74,7 @@ pub(super) fn of_cut(entry: &Entry, errors: KnownErrors) -> Option<Answer> {
         0,
         Advice::new("Read the whole error before you change anything.".into(), Effect::Reads, whole),
     );
-    Some(Answer { summary: format!("if the cut message goes on as usual: {}", answer.summary), ..answer })
+    Some(Answer { summary, ..answer })
 }
 
 /// What a message probably means of which only some words were copied.

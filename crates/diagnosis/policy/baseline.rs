@@ -64,7 +64,7 @@ impl Baseline {
     /// Reads a report that `-o json` wrote.
     pub fn read(path: &Path) -> Result<Self, ExpectedError> {
         let text = input::BASELINE
-            .bytes(path)
+            .text(path)
             .map_err(|error| ExpectedError::file("read the baseline", path, &error))?;
         let refused = |why: String| {
             let file = path.display();
@@ -73,7 +73,7 @@ impl Baseline {
             ))
         };
         let report: Report =
-            serde_json::from_slice(&text).map_err(|error| refused(format!("not a report: {error}")))?;
+            serde_json::from_str(&text).map_err(|error| refused(format!("not a report: {error}")))?;
         if report.schema != "swarm-doctor.report/v1" {
             return Err(refused(format!("unknown schema {:?}", report.schema)));
         }

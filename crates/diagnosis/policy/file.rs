@@ -80,7 +80,7 @@ impl File {
     }
 
     pub(super) fn parse(text: &str, path: &Path, catalogue: &Catalogue) -> Result<Self, Wrong> {
-        let written: Written = toml::from_str(text).map_err(|error| wrong(&error))?;
+        let written: Written = toml::from_str(text).map_err(|error| wrong(text, &error))?;
         let line_ends: Vec<usize> = text.match_indices('\n').map(|(at, _)| at).collect();
         let at_line =
             |at: usize| format!("{}:{}", path.display(), line_ends.partition_point(|end| *end < at) + 1);

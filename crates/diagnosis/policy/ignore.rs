@@ -66,6 +66,19 @@ impl Ignore {
         self.excuse.clone()
     }
 
+    /// A note for a rule that covers nothing although its subject seems to mean one of the findings.
+    pub(super) fn near_miss(&self, found: &[Finding]) -> Option<String> {
+        let written = self.subject.as_ref().filter(|_| !found.iter().any(|finding| self.covers(finding)))?;
+        let may_be_meant = |finding: &&Finding| {
+            written.contains(['*', ',']) || is_named(&finding.subject, written.trim().to_lowercase().as_str())
+        };
+        let meant = &found.iter().filter(|finding| finding.check == self.check).find(may_be_meant)?.subject;
+        Some(format!(
+            "{}: the subject {written:?} matches no finding; write one exact name, such as \"{meant}\"",
+            self.excuse.by
+        ))
+    }
+
     /// The note that it expired.
     pub(super) fn expired(&self, finding: &Finding) -> String {
         let Excuse { reason, until, by } = &self.excuse;

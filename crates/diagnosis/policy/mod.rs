@@ -159,6 +159,7 @@ impl Policy {
                 notes.push(ignore.expired(finding));
             }
         }
+        notes.extend(self.ignores.iter().filter_map(|ignore| ignore.near_miss(found)));
         notes.extend(stale);
         (excuses, notes)
     }

@@ -59,6 +59,16 @@ impl Plan {
             if plan.targets.len() == MOST_NODES {
                 return Err(failed(&std::io::Error::other(format!("more than {MOST_NODES} hosts"))));
             }
+            let host = host.trim_start_matches("ssh://");
+            if let Some(port) = host.split_once(':').and_then(|(_, port)| port.parse::<u16>().ok()) {
+                let advice =
+                    format!("remove it and use --ssh '-p {port} {{addr}}', or set Port in ~/.ssh/config");
+                return Err(ExpectedError::usage(format!(
+                    "{}:{}: {host:?} has a port; {advice}",
+                    path.display(),
+                    at + 1
+                )));
+            }
             if !is_host(host) {
                 let what = format!("{}:{}: {host:?} is not a host", path.display(), at + 1);
                 return Err(ExpectedError::usage(what));

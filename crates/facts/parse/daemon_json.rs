@@ -1,6 +1,7 @@
 //! `daemon.json`.
 
 use super::Stored;
+use crate::encoding::{Encoding, decode, undecoded_line};
 use crate::engine::{DaemonJson, Fault};
 use crate::{Fact, Gap, Seen, Text, Why};
 use serde_json::Value;
@@ -14,8 +15,17 @@ pub(crate) fn daemon_json(file: Stored<'_>) -> Fact<Option<DaemonJson>> {
     let written = entry.and_then(|entry| entry.written);
     let fact = file.content().map(|bytes| {
         bytes.map(|bytes| {
-            let text = decoded(bytes);
-            DaemonJson { path, written, parsed: read(&text), text: Text(text) }
+            // Since 23.0 dockerd accepts UTF-16 with a byte order mark.
+            let (text, encoding) = decode(bytes);
+            let parsed = match encoding {
+                Encoding::Unicode => read(&text),
+                _ => Err(Fault {
+                    line: undecoded_line(&text),
+                    column: 1,
+                    what: "the text is not UTF-8".to_owned(),
+                }),
+            };
+            DaemonJson { path, written, parsed, text: Text(text) }
         })
     });
     match fact {
@@ -33,19 +43,6 @@ pub(crate) fn daemon_json(file: Stored<'_>) -> Fact<Option<DaemonJson>> {
 
 fn keys(options: &serde_json::Map<String, Value>) -> usize {
     options.len() + options.values().filter_map(Value::as_object).map(serde_json::Map::len).sum::<usize>()
-}
-
-/// Decodes the text by its byte order mark: dockerd accepts UTF-8 and, since 23.0, UTF-16 in both byte orders.
-fn decoded(bytes: &[u8]) -> String {
-    let units = |word: fn([u8; 2]) -> u16| -> String {
-        let units = bytes.chunks_exact(2).skip(1).map(|pair| word([pair[0], pair[1]]));
-        char::decode_utf16(units).map(|char| char.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
-    };
-    match bytes {
-        [0xff, 0xfe, ..] => units(u16::from_le_bytes),
-        [0xfe, 0xff, ..] => units(u16::from_be_bytes),
-        _ => String::from_utf8_lossy(bytes).into_owned(),
-    }
 }
 
 /// Parses as dockerd does: one JSON object and nothing after it. An empty file and `null` set no option; engines before
@@ -113,8 +110,8 @@ mod tests {
         let text = "\u{feff}{\"debug\": true}";
         let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
         let big: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
-        assert_eq!(read(&decoded(&little)).unwrap().len(), 1);
-        assert_eq!(read(&decoded(&big)).unwrap().len(), 1);
+        assert_eq!(read(&decode(&little).0).unwrap().len(), 1);
+        assert_eq!(read(&decode(&big).0).unwrap().len(), 1);
     }
 
     #[test]

@@ -65,6 +65,9 @@ pub(super) fn interpolate(
 ) -> Result<String, String> {
     let pieces = pieces(text);
     if is_refused(&pieces) {
+        if text.rsplit_once("${").is_some_and(|(_, rest)| !rest.contains('}')) {
+            return Err(format!("{text:?} lacks the }} that closes its variable"));
+        }
         return Err(format!("{text:?} has a $ that starts no variable; write $$ for a dollar sign"));
     }
     let mut out = String::with_capacity(text.len());

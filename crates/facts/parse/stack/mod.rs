@@ -15,6 +15,7 @@ mod yaml;
 
 use super::{Stored, source};
 use crate::Order as _;
+use crate::encoding::undecoded_line;
 use crate::engine::Fault;
 use crate::stack::{
     At, Compose, Kind, MOUNTED_FILES, MountedFile, OVERRIDES, Refused, SURROUNDINGS, Stack, StackResource,
@@ -100,6 +101,14 @@ fn add_env_files(compose: &mut Compose, directory: &str, files: &[Seen<MountedFi
         for env_file in service.env_files.clone().iter().rev() {
             let path = resolved(directory, &env_file.value);
             if let Some(file) = files.iter().find(|file| file.path == path) {
+                if file.text.0.contains('\u{fffd}') {
+                    let what = format!(
+                        "line {} of {} is not UTF-8; save that file as UTF-8",
+                        undecoded_line(&file.text.0),
+                        env_file.value
+                    );
+                    compose.faults.push(Refused { line: env_file.line, path: Vec::new(), what });
+                }
                 service::add_env_file(service, env_file, &file.text.0);
             }
         }

@@ -42,6 +42,9 @@ pub(super) fn of_service(name: &str, line: u32, yaml: &Yaml) -> Vec<Refused> {
         let lower = image.value.to_lowercase();
         let problem = match lower != image.value && is_image_reference(&lower) {
             true => format!("is {:?}, but docker takes an image in lower case only: {lower}", image.value),
+            false if image.value.contains('\r') => {
+                "has a carriage return; a variable was probably loaded from a file with CRLF".to_owned()
+            }
             false => format!("is {:?}, which is not a valid image reference", image.value),
         };
         faults.push(refused_at(image.line, path(&["image"]), &problem));
@@ -299,6 +302,17 @@ fn of_deploy(name: &str, yaml: &Yaml) -> Vec<Refused> {
             let problem = format!("is {} bytes, below the minimum of 4 MiB{unit}", asked.memory_bytes);
             let line = found.get("memory").map_or(found.line, |memory| memory.line);
             refuse(line, &["resources", kind, "memory"], &problem);
+        }
+        // The client also takes a fraction, such as 1/2.
+        let is_number = |text: &str| {
+            text.is_empty() || text.contains("***") || text.split('/').all(|part| part.parse::<f64>().is_ok())
+        };
+        if let Some(cpus) = found.get("cpus").and_then(at_text).filter(|cpus| !is_number(&cpus.value)) {
+            refuse(
+                cpus.line,
+                &["resources", kind, "cpus"],
+                &format!("is {:?}, which is not a number such as 0.5", cpus.value),
+            );
         }
         if (1..LEAST_CPU).contains(&asked.nano_cpus) {
             let line = found.get("cpus").map_or(found.line, |cpus| cpus.line);

@@ -366,6 +366,7 @@ fn check(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judg
         TextOrList if is_list => list(value, line, &Text, path, out),
         TextOrList => check(value, line, &Text, path, out),
         ListOrMap if is_list => check(value, line, &Unique(&List(&Text)), path, out),
+        ListOrMap if value.is_null() => refuse(line, path, "is empty; add an entry or remove the key", out),
         ListOrMap => named(value, line, &Maybe(&TextOrNumber), path, out),
         External if is_map => match path.first().map(String::as_str) {
             Some("secrets" | "configs") => check(value, line, &OpenMap(EXTERNAL), path, out),

@@ -65,6 +65,8 @@ pub(super) fn service(name: &str, line: u32, yaml: &Yaml) -> StackService {
         }),
         health_kind: yaml.get("healthcheck").and_then(|health| at_text(health.get("test")?.items().first()?)),
         blank_ends: Vec::new(),
+        literal: Vec::new(),
+        always_restarts: always_restarts(yaml),
         log_server: log_server(yaml),
         quoted: yaml
             .get("environment")
@@ -125,6 +127,12 @@ pub(super) fn add_env_file(service: &mut StackService, file: &At<String>, text: 
         }
         if value.ends_with([' ', '\t']) && !value.trim().is_empty() && !service.env.contains_key(name) {
             service.blank_ends.push(At { line: file.line, value: name.to_owned() });
+        }
+        if (value.contains(" #") || value.contains("${"))
+            && !has_quotes(value)
+            && !service.env.contains_key(name)
+        {
+            service.literal.push(At { line: file.line, value: name.to_owned() });
         }
         let value = At { line: file.line, value: value.to_owned() };
         service.env.entry(name.to_owned()).or_insert(value);
@@ -428,12 +436,25 @@ fn ignored(yaml: &Yaml, mounts: &[(At<StackMount>, String)]) -> Vec<At<Ignored>>
     ignored.extend(fixed.map(|At { line, value }| At { line, value: Ignored::FixedAddress(value) }));
     ignored.extend(host_addresses(yaml));
     ignored.extend(ignored_before(yaml));
+    let hosts = yaml.get("extra_hosts").map(Yaml::items).unwrap_or_default().iter().filter_map(at_text);
+    let bare = hosts.filter(|entry| !entry.value.is_empty() && !entry.value.contains([':', '=', '*']));
+    ignored.extend(bare.map(|At { line, value }| At { line, value: Ignored::BareHost(value) }));
     for (mount, options) in mounts {
         if options.split(',').any(|option| matches!(option, "z" | "Z")) {
             ignored.push(At { line: mount.line, value: Ignored::Label });
         }
     }
     ignored
+}
+
+fn always_restarts(yaml: &Yaml) -> bool {
+    let deploy = |key: &str| yaml.get("deploy")?.get(key);
+    if deploy("mode").and_then(Yaml::text).is_some_and(|mode| mode.ends_with("-job")) {
+        return false;
+    }
+    // A policy of any kind shows that the author has thought about it: one with a delay is a common way to repeat a job.
+    deploy("restart_policy").is_none()
+        && yaml.get("restart").and_then(Yaml::text).is_none_or(|policy| !policy.starts_with("on-failure"))
 }
 
 #[cfg(test)]

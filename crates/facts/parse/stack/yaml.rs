@@ -18,6 +18,9 @@ const MOST_MOVED: usize = 256;
 /// How the parser refuses a line of a list or mapping in brackets that stands too far left.
 const TOO_FAR_LEFT: [&str; 2] = ["invalid indentation", "invalid indentation in flow construct"];
 
+/// How it refuses a tab after a colon, which docker accepts.
+const TAB_AFTER_COLON: &str = "':' must be followed by a valid YAML whitespace";
+
 /// A value and the line it begins on.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Yaml {
@@ -138,10 +141,19 @@ pub(super) fn indented(text: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(text);
     for _ in 0..MOST_MOVED {
         let error = Parser::new_from_str(&text).find_map(Result::err);
-        let Some(error) = error.filter(|error| TOO_FAR_LEFT.contains(&error.info())) else { break };
+        let Some(error) =
+            error.filter(|error| TOO_FAR_LEFT.contains(&error.info()) || error.info() == TAB_AFTER_COLON)
+        else {
+            break;
+        };
         let before = error.marker().line().saturating_sub(1);
         let start: usize = text.split_inclusive('\n').take(before).map(str::len).sum();
-        text.to_mut().insert_str(start, "    ");
+        if error.info() == TAB_AFTER_COLON {
+            let Some(colon) = text[start..].find(":\t").map(|at| start + at) else { break };
+            text.to_mut().replace_range(colon..colon + 2, ": ");
+        } else {
+            text.to_mut().insert_str(start, "    ");
+        }
     }
     text
 }
@@ -155,16 +167,35 @@ pub(super) fn parse(text: &str) -> Result<Yaml, Fault> {
 pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, Fault> {
     let mut open: Vec<Open> = Vec::new();
     let mut anchors: BTreeMap<usize, Yaml> = BTreeMap::new();
-    let mut size = Size::default();
+    let (mut size, mut last_plain_line) = (Size::default(), 0);
     let text = indented(text);
+    let lines: Vec<&str> = text.lines().collect();
     for event in Parser::new_from_str(&text) {
         let (event, span) = event.map_err(|error| {
             let mark = error.marker();
-            fault(number(mark.line()), number(mark.col()).saturating_add(1), error.info())
+            let mut what = error.info().to_owned();
+            if let Some(line) =
+                lines.get(mark.line().saturating_sub(1)).filter(|_| what.ends_with("unknown anchor"))
+            {
+                let name: String =
+                    line.chars().skip(mark.col() + 1).take_while(|char| !" ,]}".contains(*char)).collect();
+                what = format!("the anchor &{name} is not defined earlier in this file");
+            }
+            fault(number(mark.line()), number(mark.col()).saturating_add(1), &what)
         })?;
         let line = number(span.start.line());
         let (done, anchor) = match event {
             Event::Scalar(text, style, anchor, tag) => {
+                if style == ScalarStyle::Plain
+                    && !is_null(&text)
+                    && line > last_plain_line
+                    && lines
+                        .get(span.start.line().saturating_sub(1))
+                        .is_some_and(|own| own.trim_end().ends_with(&*text))
+                {
+                    last_plain_line = line;
+                    notes.faults.extend(tab_after(line, &lines));
+                }
                 let is_text = tag.is_some_and(|tag| tag.is_yaml_core_schema() && tag.suffix == "str");
                 let style =
                     if style == ScalarStyle::Plain && !is_text { Style::Plain } else { Style::Quoted };
@@ -210,6 +241,17 @@ pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, Fault>
         }
     }
     Ok(Yaml { line: 1, kind: Kind::Scalar(String::new(), Style::Plain) })
+}
+
+/// Docker reads on after a line that ends with an unquoted value, and refuses a tab there, even on an empty line or before a comment.
+fn tab_after(line: u32, lines: &[&str]) -> Option<Refused> {
+    let mut following = (line + 1..).zip(lines.get(line as usize..)?);
+    let (line, next) = following.find(|(_, next)| !next.trim_matches(' ').is_empty())?;
+    next.starts_with('\t').then(|| Refused {
+        line,
+        path: Vec::new(),
+        what: "the line starts with a tab; use spaces".to_owned(),
+    })
 }
 
 /// Keys and values by turns, as a mapping; what `<<` names is merged in and never replaces a key that is there.

@@ -1,0 +1,73 @@
+use super::{compose, files, line, subject};
+use catalogue::programs::{PROGRAMS, RemovedOption};
+use facts::app::version;
+use facts::stack::StackService;
+use model::apps::workload::base_name;
+use model::{Confidence, Findings, Judged, View};
+
+check! {
+    /// The command of a service exits at once, so swarm starts it again and again.
+    ///
+    /// ## Why it matters
+    /// Unlike Compose, swarm also restarts a task that has ended without an error. A script that only prepares files then runs
+    /// every five seconds, and its service never shows 1/1. A server exits in the same way when it gets an option that its
+    /// version has removed.
+    ///
+    /// ## How to fix it
+    /// Give a script the restart condition `on-failure`. Remove the option from a server.
+    ///
+    /// ## When it is wrong
+    /// The entry point of the image does more than run the command, or the tag `latest` is an old image on your nodes.
+    ///
+    /// Source: Docker docs, "Compose Deploy Specification", `restart_policy`; release notes of MySQL 8.4.
+    "stack/command-exits": Warning, "the command of a service exits at once and is restarted forever";
+    healthy "no command of the stack is known to exit at once";
+    needs Stack;
+    for each Cluster: run
+}
+
+/// Programs that do their work and end.
+const SHORT_LIVED: [&str; 11] =
+    ["chmod", "chown", "cp", "echo", "exit", "ln", "mkdir", "mv", "rm", "set", "touch"];
+
+fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let stack = view.snapshot.stack.get()?;
+    for service in compose(stack)?.services.iter().filter(|service| service.replicas.value > 0) {
+        let name = &service.name.value;
+        let (summary, remedy) = if let Some(RemovedOption { option, instead, .. }) = removed_option(service) {
+            let summary = format!("{name} will not start because its version no longer has {option}");
+            (summary, edit!("stack/remove-option", &files(stack), name, option, instead))
+        } else if service.always_restarts && ends_at_once(&service.command) {
+            let summary = format!("swarm will restart {name} forever because its command ends at once");
+            (summary, edit!("stack/run-once", &files(stack), name))
+        } else {
+            continue;
+        };
+        out.report(subject(service), summary, line(stack, service.name.line))
+            .confidence(Confidence::Medium)
+            .remedy(remedy);
+    }
+    Ok(())
+}
+
+fn removed_option(service: &StackService) -> Option<&'static RemovedOption> {
+    let image = &service.image.as_ref()?.value;
+    PROGRAMS.removed_options.iter().find(|removed| {
+        base_name(image) == removed.image
+            && version(image).is_none_or(|version| version >= removed.since)
+            && service.command.iter().any(|word| word.replace('_', "-").starts_with(&removed.option))
+    })
+}
+
+fn ends_at_once(command: &[String]) -> bool {
+    let script = match command {
+        [shell, flag, script] if shell.ends_with("sh") && flag.ends_with('c') => script,
+        [program, ..] => program,
+        [] => return false,
+    };
+    let mut programs = script
+        .split([';', '&', '|', '\n', '(', '`'])
+        .filter_map(|part| part.split_whitespace().next())
+        .peekable();
+    programs.peek().is_some() && programs.all(|program| SHORT_LIVED.contains(&program))
+}
