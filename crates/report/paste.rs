@@ -25,9 +25,10 @@ pub fn paste(explained: &Explained, terminal: Terminal, out: &mut dyn Write) -> 
                 "Healthy nodes log this, too. It is no sign of a problem, unless it repeats for minutes.",
             )?;
         }
-        None => {
-            say(writer, "The doctor knows no problem in this text. That does not show that there is none.")?
-        }
+        None => say(
+            writer,
+            "No known error found in this text. To check the node itself, run `swarm-doctor run`.",
+        )?,
     }
     for (follows, title) in [(true, "Possible consequences:"), (false, "Also in the text:")] {
         let others = answers.iter().skip(1).filter(|answer| answer.follows == follows);

@@ -59,13 +59,16 @@ const fn on_manager(name: &'static str, script: &'static str) -> Change {
     Change { name, node: "node1", act: Act::Shell(script) }
 }
 
+/// Nothing listens on that port of the node, so each message stays in the file of its channel. The lab's kernel lacks IPVS.
+const WATCH: &str = "setsid swarm-doctor run '!host/ipvs-missing' --watch 10s --notify http://127.0.0.1:9/ --state-dir /notify \
+    < /dev/null > /watch.log 2>&1 & echo $! > /watch.pid";
 /// Pause between two changes.
 const PAUSE: Duration = Duration::from_secs(2);
 /// Time limit for the swarm to settle after the last change.
 const SETTLED: Duration = Duration::from_secs(120);
 
 /// Changes a healthy swarm for `time` while the doctor runs on its nodes in turn. Returns the number of runs, and each
-/// warning or error that is absent after the swarm has settled.
+/// warning or error that is absent after the swarm has settled, and each notification.
 ///
 /// # Errors
 ///
@@ -73,6 +76,7 @@ const SETTLED: Duration = Duration::from_secs(120);
 pub fn churn(bench: &Bench, time: Duration, progress: impl Fn(&str)) -> Result<(usize, Vec<String>)> {
     let scene = Scene::up(Swarm { managers: 1, workers: 2, nodes: 0 }, bench)?;
     let lab = &scene.lab;
+    lab.node("node1").shell(WATCH, &[])?;
     let end = Instant::now() + time;
     let now = AtomicUsize::new(0);
     let (runs, reported) = thread::scope(|scope| {
@@ -120,7 +124,14 @@ pub fn churn(bench: &Bench, time: Duration, progress: impl Fn(&str)) -> Result<(
         Ok(settled.is_empty())
     });
     let unconfirmed = reported.into_iter().filter(|(key, _)| !settled.contains(key));
-    Ok((runs, unconfirmed.map(|(_, line)| line).collect()))
+    let outbox: Value =
+        serde_json::from_str(&lab.node("node1").shell("kill $(cat /watch.pid); cat /notify/*.json", &[])?)?;
+    let messages = outbox["waiting"]
+        .as_array()
+        .context("no list of messages")?
+        .iter()
+        .map(|event| format!("notified: {event}"));
+    Ok((runs, unconfirmed.map(|(_, line)| line).chain(messages).collect()))
 }
 
 impl Change {

@@ -18,6 +18,7 @@ mod isolated;
 mod limits;
 #[path = "../live/mod.rs"]
 mod live;
+mod mcp;
 mod merged;
 mod no_engine;
 mod policy;
@@ -27,7 +28,9 @@ mod remedies;
 mod rollback;
 mod rules;
 mod scale;
+mod screen;
 mod scripts;
+mod show;
 mod side_effects;
 mod support;
 mod timeline;

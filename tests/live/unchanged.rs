@@ -6,7 +6,7 @@ use lab::Lab;
 
 /// Prints everything that a run could change: files with size and time, namespaces, firewall rules, containers, networks,
 /// sysctls, links. Files that the engine writes continuously (raft, logs) are left out.
-const SNAPSHOT: &str = r#"
+pub(super) const SNAPSHOT: &str = r#"
     find / -xdev \( -path /proc -o -path /sys -o -path /run/lab -o -path '/var/log' \) -prune -o \
         -printf '%p %y %m %U:%G %s %T@\n' 2>/dev/null | sort
     find /var/lib/docker /etc/docker /root /tmp \( -path '*/raft' -o -path '*/worker' -o -path '*/rootfs' \) -prune -o \
@@ -105,7 +105,7 @@ fn a_script_from_bundles_fixes_only_the_nodes_on_which_it_runs() {
     assert_eq!(run(worker).causes(), Vec::<&str>::new());
 }
 
-fn same(before: &str, after: &str) {
+pub(super) fn same(before: &str, after: &str) {
     let gone: Vec<_> = before.lines().filter(|line| !after.contains(line)).collect();
     let come: Vec<_> = after.lines().filter(|line| !before.contains(line)).collect();
     assert!(before == after, "gone: {gone:#?}\ncome: {come:#?}");

@@ -1,6 +1,6 @@
 //! Installs programs and schemas that the tests need, most of them consumers of our reports and scripts.
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -22,6 +22,30 @@ const PACKAGES: [(&str, &str); 2] = [
 ];
 const HEAVY_PACKAGES: [(&str, &str); 2] =
     [("vnu-jar", "vnu-jar@26.9.27"), ("sarif-multitool-linux", "@microsoft/sarif-multitool-linux@5.7.0")];
+
+/// The official MCP client, and the linter of our Python files.
+const PYTHON_PACKAGES: [&str; 2] = ["mcp==2.4.1", "ruff==0.17.8"];
+
+/// Installs the Python packages, and lints the Python files of the tests.
+pub(crate) fn python() -> anyhow::Result<()> {
+    let folder = crate::target_directory().join("debug/consumers/python");
+    if !folder.is_dir() {
+        let partial = folder.with_extension("partial");
+        let install = ["-m", "pip", "install", "--quiet", "--upgrade", "--only-binary=:all:", "--target"];
+        let status = Command::new("python3").args(install).arg(&partial).args(PYTHON_PACKAGES).status();
+        ensure!(
+            status.context("failed to start python3")?.success(),
+            "pip failed to install {PYTHON_PACKAGES:?}"
+        );
+        std::fs::rename(partial, &folder)?;
+    }
+    let lint = ["check", "--no-cache", "tests/mcp", "tests/bench"];
+    ensure!(
+        Command::new(folder.join("bin/ruff")).args(lint).current_dir(crate::root()).status()?.success(),
+        "ruff failed"
+    );
+    Ok(())
+}
 
 /// The Debian packages of missing programs.
 pub(crate) fn missing(all: bool) -> Vec<&'static str> {

@@ -5,6 +5,7 @@ use anyhow::{Context, bail};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use swarm_doctor::report::{Format, Human, Page};
+use swarm_doctor::{demo, report, why};
 
 /// Writes the pages; with `check`, only lists those that differ.
 pub(crate) fn generate(check: bool) -> anyhow::Result<()> {
@@ -61,19 +62,27 @@ fn pages() -> anyhow::Result<BTreeMap<PathBuf, String>> {
     pages.insert("docs/facts.schema.json".into(), format!("{:#}\n", facts::schema()));
     pages.insert("docs/timeline.schema.json".into(), swarm_doctor::report::timeline_schema());
     pages.insert("docs/matrix.schema.json".into(), swarm_doctor::report::MATRIX_SCHEMA.to_owned());
+    pages.insert("docs/show.schema.json".into(), swarm_doctor::report::SHOW_SCHEMA.to_owned());
     Ok(pages)
 }
 
-/// The README, with the end of the report of `demo` and the summary of the measurements between their markers.
+/// The README, with the map and the answer of `demo why` and the summary of the measurements between their markers.
 fn readme() -> anyhow::Result<String> {
     let text = std::fs::read_to_string(crate::root().join("README.md"))?;
     let measurements = std::fs::read_to_string(crate::root().join("docs/measurements.md"))?;
-    let diagnosis = swarm_doctor::demo::diagnosis().map_err(anyhow::Error::msg)?;
-    let mut report = Vec::new();
-    Human { page: Page::PLAIN }.render(&diagnosis, &mut report)?;
-    let report = String::from_utf8(report)?;
-    let end = report.rsplit("\n\n").next().unwrap_or_default();
-    let text = with_part(&text, "demo", &format!("```\n{end}```\n"))?;
+    let site = demo::site()?;
+    let (mut map, mut answer) = (Vec::new(), Vec::new());
+    Human { page: Page::PLAIN }.render(&site.diagnosis, &mut map)?;
+    let map = String::from_utf8(map)?;
+    let map =
+        map.split("\n\n").find(|part| part.contains(":443")).context("the report of the site has no map")?;
+    report::why(
+        &why::explain(demo::URL, None, &site.snapshot, &site.diagnosis)?,
+        Page::PLAIN.terminal,
+        &mut answer,
+    )?;
+    let text = with_part(&text, "map", &format!("```\n{map}\n```\n"))?;
+    let text = with_part(&text, "why", &format!("```\n{}```\n", String::from_utf8(answer)?))?;
     with_part(&text, "figures", &figures(&measurements)?)
 }
 

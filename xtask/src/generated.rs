@@ -23,6 +23,9 @@ pub(crate) struct Generated {
     /// Drain a node of generated swarms instead, and compare with `preflight --drain`
     #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "baseline"])]
     drains: bool,
+    /// Deploy working and broken stacks instead, and check the verdict of `why --wait`
+    #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "baseline", "drains", "site"])]
+    deployments: bool,
     /// Change a site with a proxy, an API and databases instead, and compare `why URL` with curl
     #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "drains"])]
     site: bool,
@@ -50,10 +53,11 @@ impl Generated {
             return Ok(Some(if alarms.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
         }
         let Some(count) = self.generate else { return Ok(None) };
-        if self.drains {
-            let wrong = bench::generated::drains(bench, count, self.seed, |line| eprintln!("{line}"))?;
+        if self.drains || self.deployments {
+            let run = if self.drains { bench::generated::drains } else { bench::generated::deployments };
+            let wrong = run(bench, count, self.seed, |line: &str| eprintln!("{line}"))?;
             wrong.iter().for_each(|line| println!("wrong: {line}"));
-            println!("{} of {count} predictions were wrong", wrong.len());
+            println!("{} of {count} answers were wrong", wrong.len());
             return Ok(Some(if wrong.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
         }
         let (faults, hold) = (1 + usize::from(self.pairs), Duration::from_secs(self.hold));

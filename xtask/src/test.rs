@@ -15,6 +15,7 @@ pub(crate) fn test(all: bool, quick: bool) -> anyhow::Result<()> {
     if !quick {
         install(all)?;
         consumers::fetch(all);
+        consumers::python()?;
         deny::check()?;
     }
     let mut steps: Vec<(&str, &[&str])> =

@@ -100,6 +100,18 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             None => {
                 let proof = Evidence::value(overlays, first.describe());
                 let finding = report(host, first, (extent, path), proof, out);
+                // A rule of a node that was examined has its own finding, which comes first. What remains is the network.
+                let is_examined = |name: &NodeName| {
+                    view.snapshot
+                        .hosts
+                        .iter()
+                        .any(|other| other.name == *name && other.firewall.peek().is_some())
+                };
+                if path == Some(EchoPath::Lost) && names.iter().all(is_examined) {
+                    finding.remedy(
+                        open_on_the_way(&host.name, first.port()).then(reserved_port(first, is_vmware(host))),
+                    );
+                }
                 // A single silent endpoint may be at fault itself; two overlays or two nodes are not.
                 let certain = names.len() > 1 || node.echoes.len() > 1;
                 finding.confidence(if certain { Confidence::High } else { Confidence::Medium });

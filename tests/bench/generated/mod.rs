@@ -1,5 +1,6 @@
 //! Faults that no one wrote: parts of a working request, broken at random and judged by an oracle that knows nothing of the doctor.
 
+mod deployments;
 mod drains;
 mod grade;
 mod oracle;
@@ -8,6 +9,7 @@ pub mod restores;
 pub mod site;
 mod workloads;
 
+pub use deployments::deployments;
 pub use drains::drains;
 pub use grade::{Grade, LayersOf};
 pub use parts::Layer;

@@ -1,0 +1,41 @@
+//! `show` for each kind of object of the recorded site.
+
+#![expect(clippy::unwrap_used, reason = "a failed command has to stop the test")]
+
+use crate::isolated::doctor;
+use crate::support::fixtures;
+
+fn show(arguments: &[&str]) -> (Option<i32>, String) {
+    let output = doctor()
+        .args(["show", "--bundle"])
+        .arg(fixtures().join("site.tar.zst"))
+        .args(arguments)
+        .output()
+        .unwrap();
+    (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+}
+
+#[test]
+fn each_kind_has_its_facts_in_each_format() {
+    let schema =
+        jsonschema::validator_for(&serde_json::from_str(swarm_doctor::report::SHOW_SCHEMA).unwrap()).unwrap();
+    for (name, fact) in [
+        ("api", "DB_NAME=store to DB_NAME=shop"),
+        ("shop", "shop_cache"),
+        ("node1", "docker_gwbridge"),
+        ("shop_default", "10.0.1.0/24"),
+        ("shop_spool", "/spool"),
+    ] {
+        for format in ["human", "markdown", "json"] {
+            let (exit, text) = show(&[name, "-o", format]);
+            assert!(exit == Some(0) && text.contains(fact), "{name}: {text}");
+            assert!(format != "json" || schema.is_valid(&serde_json::from_str(&text).unwrap()), "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_wrong_name_gets_the_right_one() {
+    let (exit, text) = show(&["shop_apj"]);
+    assert!(exit == Some(2) && text.contains("shop_api"), "{text}");
+}
