@@ -43,10 +43,10 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             (_, Some((_, listener))) => super::at(&listener.addr.to_string(), endpoint.port),
         };
         let summary = format!(
-            "{} in {} listens as its {} only at {at} ({})",
+            "the {} of {} in {} listens only on {at} ({})",
+            endpoint.what,
             member.program.title,
             member.name(),
-            endpoint.what,
             host_setting.setting
         );
         let host_settings: Vec<&HostSetting> =

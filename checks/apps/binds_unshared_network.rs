@@ -81,7 +81,7 @@ fn unshared(member: &Member<'_>, app: &App, host: &Host) -> Result<Option<(Strin
         };
         let at = super::at(&socket.addr.to_string(), *port);
         let summary = format!(
-            "{} in {} listens as its {what} only at {at}, on {network}",
+            "the {what} of {} in {} listens only at {at} on {network}",
             member.program.title, app.name
         );
         return Ok(Some((

@@ -2,6 +2,7 @@ use catalogue::{Found, Kind, KnownErrors, Place};
 use facts::app::App;
 use model::KnownRemedy as _;
 use model::apps::app_member::{Member, members};
+use model::phrase::because;
 use model::{Effect, Findings, Judged, Remedy, Severity, Step, Target, View, shell_quote};
 
 check! {
@@ -55,7 +56,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             continue;
         };
         let cause = cause.map(|(cause, _)| cause.clone().with("service", member.service));
-        let why = cause.as_ref().map(|cause| format!(": {}", cause.cause())).unwrap_or_default();
+        let why = cause.as_ref().map(|cause| because(&cause.cause())).unwrap_or_default();
         let summary = format!("NiFi in {} {what}{why}", app.name);
         let finding = out.report(member.subject(), summary, member.shown(shown)).known_error(&cause);
         finding.with_all(proofs.map(|(_, shown)| member.shown(shown)));

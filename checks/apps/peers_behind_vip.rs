@@ -83,8 +83,7 @@ fn wrong<'m>(
     match requirement {
         Requirement::EachPeer { setting, host } if member.has_twins() && member.goes_by(host) => {
             let summary = format!(
-                "{title} in {} finds its peers at {host} ({setting}), the VIP of its own service: it reaches one task, which may \
-                 be itself",
+                "{title} in {} finds only one task, possibly itself, because it looks for peers at {host} ({setting}), the VIP of its own service",
                 member.name()
             );
             let value = replace_host(&setting.value, host, &format!("tasks.{host}"));

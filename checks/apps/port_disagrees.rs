@@ -54,11 +54,11 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         reported.push(member.service);
         let (published, target) = (port.published, port.target);
         let summary = format!(
-            "{} publishes {published} to port {target}, and {} in {} listens as its {} on {own}",
+            "{} forwards published port {published} to port {target}, but the {} of {} in {} listens on {own}",
             member.service,
+            endpoint.what,
             member.program.title,
-            member.name(),
-            endpoint.what
+            member.name()
         );
         let first = member.shown(format!("{}: its {} has the port {own}", member.name(), endpoint.what));
         let finding = out.report(member.subject(), summary, first);

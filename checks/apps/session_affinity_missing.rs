@@ -47,7 +47,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         reported.push(member.service);
         let summary = format!(
-            "port {} of {} leads to another NiFi node with each connection, and a login is valid on one of them",
+            "port {} of {} sends each connection to a different NiFi node, but a login is valid on only one node",
             port.published, member.service
         );
         let services = view.snapshot.services.get()?;

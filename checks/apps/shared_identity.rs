@@ -48,7 +48,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                     Some(u64::MAX) | None => "a task on every node".to_owned(),
                     Some(replicas) => format!("{replicas} tasks"),
                 };
-                format!("{title} in {} has the same {setting} in {tasks}", member.service)
+                format!("{title} in {} uses the same {setting} in {tasks}", member.service)
             }
             None => continue,
         };

@@ -45,7 +45,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             Some(hostname) => format!("its hostname {hostname} has no domain"),
             None => "its hostname is the container id, without a domain".to_owned(),
         };
-        let summary = format!("RabbitMQ in {} uses long node names ({setting}), and {own}", member.name());
+        let summary = format!("RabbitMQ in {} uses long node names ({setting}), but {own}", member.name());
         let short = ServiceChange::Environment { name: setting.name.clone(), value: "false".into() };
         let hostname = ServiceChange::Hostname(app_naming::name(member));
         out.report(member.subject(), summary, member.evidence(setting)).remedy(Remedy::restarting_tasks(

@@ -57,7 +57,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         reported.push(subject.clone());
         let summary = format!(
-            "{} in {} fails to connect to a peer at {}, which is on {}: {}",
+            "{} in {} fails to connect to a peer at {} on {} because {}",
             member.program.title, app.name, peer.addr, peer.network, peer.why
         );
         let fix = "the address that it advertises to its peers to a unique hostname of the task, or to the interface of the overlay \

@@ -52,7 +52,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         reported.insert(service);
         let name = &container.name;
-        let summary = format!("container {name}: the embedded DNS server 127.0.0.11 does not answer");
+        let summary = format!("the embedded DNS server 127.0.0.11 does not answer in container {name}");
         let questions = netns.answers.iter().filter_map(|answer| {
             let error = answer.result.as_ref().err()?;
             Some(Evidence::value(netns, format!("DNS {}: {error}", answer.name)))

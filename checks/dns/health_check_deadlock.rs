@@ -230,12 +230,12 @@ fn report(
     let list = listed(&names.iter().collect::<Vec<_>>());
     let summary = if names.len() == 1 {
         format!(
-            "{list} never becomes healthy: its {} contains {}, a name which exists only while a task is healthy",
+            "{list} never becomes healthy because its {} contains {}, which resolves only once a task is healthy",
             mention.place, mention.name
         )
     } else {
         format!(
-            "{list} never become healthy: each waits for the name of the other, which exists only while that one is healthy"
+            "{list} never become healthy because each waits for the other's name, which resolves only for healthy tasks"
         )
     };
     let place = |(waiting, mention): &(&Waiting<'_>, Mention)| {

@@ -124,10 +124,10 @@ fn report(
     let both = format!("{} and {}", first.name, other.name);
     let summary = match &client {
         Some((client, variable)) => format!(
-            "{} is configured with {name} ({variable}), and on {network} both {both} have this name",
+            "{} is configured with {name} ({variable}), but both {both} have this name on {network}",
             client.name
         ),
-        None => format!("on {network} both {both} have the name {name}"),
+        None => format!("both {both} have the name {name} on {network}"),
     };
     let owner = |it: &Service| {
         let stack = it.stack().map(|stack| format!(" of the stack {stack}")).unwrap_or_default();

@@ -40,7 +40,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         let (own, theirs) = (names(service), names(other));
         let summary = format!(
-            "{} is configured with {host} ({variable}), and no network has both: {} is on {own}, {} is on {theirs}",
+            "{} is configured with {host} ({variable}), but they share no network ({} is on {own}, {} is on {theirs})",
             service.name, service.name, other.name
         );
         let networks = |it: &Service| format!("{}: networks {}", it.name, names(it));

@@ -89,7 +89,7 @@ fn report(
         Err(error) => error.clone(),
     };
     let summary = format!(
-        "DNS on {} does not return {} of {all} running tasks for {}: {got}",
+        "DNS on {} is missing {} of {all} running tasks for {} (it returns {got})",
         host.name,
         absent.len(),
         answer.name

@@ -46,7 +46,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let servers = conf.servers.join(", ");
         let mut summary = format!(
-            "{} uses the DNS server {servers} instead of 127.0.0.11, so service names do not resolve",
+            "service names do not resolve in {} because it uses the DNS server {servers} instead of 127.0.0.11",
             container.name
         );
         let ndots = refused_ndots(conf);

@@ -35,8 +35,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Some((domain, option)) = searched_first(conf) else { continue };
         let service = &container.service_name;
         let summary = format!(
-            "containers on {} ask for {service}.{domain} before {service} ({option}): a host or a wildcard record in {domain} hides \
-             the service",
+            "containers on {} look up {service}.{domain} before {service} ({option}), so a host or wildcard record in {domain} hides the service",
             host.name
         );
         let shown = format!("search {}; options {}", conf.search.join(" "), conf.options.join(" "));

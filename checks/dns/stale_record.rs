@@ -76,7 +76,7 @@ fn report(
     let name = format!("tasks.{}", service.name);
 
     let summary = format!(
-        "DNS on {} returns {} for {name}, and no task of {} has this address",
+        "DNS on {} returns {} for {name}, but no task of {} has this address",
         host.name,
         joined(stale),
         service.name

@@ -117,7 +117,7 @@ fn unanswered_probes(host: &Host, out: &mut Findings<'_>) -> Judged {
     let servers: Vec<IpAddr> = first.upstream.iter().map(|server| server.addr).collect();
     let names = joined(servers.iter());
     let summary = format!(
-        "no DNS server of {} answers from inside its containers ({names}): names outside the swarm do not resolve there",
+        "containers on {} cannot resolve external names because no DNS server answers them ({names})",
         host.name
     );
     let asks = |server: &NameServer| {
@@ -157,7 +157,7 @@ fn drops_questions(host: &Host, log: &Seen<Log>, now: Timestamp, out: &mut Findi
         None => "a container".to_owned(),
     };
     let summary = format!(
-        "the embedded DNS server on {} drops queries from {asking}: more than {} wait for an upstream DNS server",
+        "the embedded DNS server on {} drops queries from {asking} because more than {} are waiting for an upstream server",
         host.name,
         waiting.filled("{limit}")
     );
@@ -198,7 +198,7 @@ fn without_egress(
     out: &mut Findings<'_>,
 ) -> Judged {
     let summary = format!(
-        "containers on the internal network {} ask for names outside the swarm, such as {}: no DNS server is reachable from there",
+        "containers on the internal network {} cannot resolve external names such as {} because they can reach no DNS server",
         network.name, failures.name
     );
     out.report(network, summary, Evidence::log(log, failures.last))
@@ -219,7 +219,7 @@ fn asks_itself(host: &Host, log: &Seen<Log>, failures: &Failures<'_>, out: &mut 
         format!("the DNS servers of {}", services.iter().copied().collect::<Vec<_>>().join(", "))
     };
     let summary = format!(
-        "the embedded DNS server forwards queries to itself on {}, such as {}: {EMBEDDED} is in {place}",
+        "the embedded DNS server on {} forwards queries to itself (such as {}) because {EMBEDDED} is in {place}",
         host.name, failures.name
     );
     let commands = services

@@ -201,7 +201,7 @@ fn tasks_elsewhere(host: &Host, containers: &[Container], view: &View<'_>, out: 
         }
         let vips = joined(&vips);
         let summary = format!(
-            "each task of {} resolves {hostname} to its own address, other containers resolve it to the VIP {vips}",
+            "each task of {} resolves {hostname} to its own address, but other containers resolve it to the VIP {vips}",
             service.name
         );
         let configured = format!("hostname {hostname}, VIP {vips}");
@@ -245,7 +245,7 @@ fn uses_hostname(service: &Service) -> bool {
 
 fn disagreement(container: &Container, name: &str, line: &HostsLine, vips: &[IpAddr]) -> String {
     format!(
-        "in container {} the name {name} is {} (/etc/hosts), other containers resolve it to {}",
+        "/etc/hosts in container {} maps {name} to {}, but other containers resolve it to {}",
         container.name,
         line.addr,
         joined(vips)

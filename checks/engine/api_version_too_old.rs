@@ -46,8 +46,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             report(host, services, service, client, requests, out);
         } else if let Some((major, minor)) = pinned(service).filter(|requests| *requests < minimum) {
             let setting = format!("{} sets DOCKER_API_VERSION={major}.{minor}", service.name);
-            let summary =
-                format!("{setting}, and engine {} accepts {} and later", version.engine, version.min_api);
+            let summary = format!(
+                "{setting}, but engine {} accepts only {} and later",
+                version.engine, version.min_api
+            );
             out.report(service, summary, Evidence::value(services, setting))
                 .with(Evidence::value(version, format!("MinAPIVersion {}", version.min_api)))
                 .confidence(Confidence::Medium)
@@ -86,7 +88,7 @@ fn report(
     let Ok(version) = host.version.get() else { return };
     let image = short(&service.image);
     let summary = format!(
-        "{} ({image}) requests API {}.{}, and engine {} accepts {} and later",
+        "{} ({image}) requests API {}.{}, but engine {} accepts only {} and later",
         service.name, requests.0, requests.1, version.engine, version.min_api
     );
     let shown = format!("{}: image {image}, mounts docker.sock", service.name);

@@ -43,7 +43,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if let Some(stopped) = found.iter().find(|process| matches!(process.state, 'T' | 't')) {
         let pid = stopped.pid;
         let summary = format!(
-            "containerd (pid {pid}) is stopped (SIGSTOP), so dockerd (pid {}) cannot start, stop or inspect containers",
+            "dockerd (pid {}) cannot start, stop or inspect containers because containerd (pid {pid}) is stopped (SIGSTOP)",
             dockerd.pid
         );
         let shown = format!("containerd pid {pid}, state {}", stopped.state);
@@ -73,7 +73,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if let Some(exit) = containerd_exit(log).filter(|exit| line.is_some() || recent(exit))
         && let Some(cause) = containerd_cause(&log.lines, exit, host, view)
     {
-        let summary = format!("dockerd (pid {}) cannot start containers: {}", dockerd.pid, cause.cause());
+        let summary =
+            format!("dockerd (pid {}) cannot start containers because {}", dockerd.pid, cause.cause());
         out.report(subject, summary, Evidence::absent(engine, "no process containerd"))
             .with(Evidence::log(log, exit))
             .known_error(&cause)
@@ -86,7 +87,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let Some(line) = line else { return Ok(()) };
     let summary =
-        format!("containerd is not running, so dockerd (pid {}) cannot start containers", dockerd.pid);
+        format!("dockerd (pid {}) cannot start containers because containerd is not running", dockerd.pid);
     out.report(subject, summary, Evidence::absent(engine, "no process containerd"))
         .with(Evidence::log(log, line))
         .confidence(Confidence::Medium)

@@ -70,12 +70,12 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let version = EngineVersion::of_log(log);
     let package = package(&log.lines, reason);
     let summary = if oom {
-        format!("the kernel killed dockerd because memory was exhausted: {times}{at}; it was restarted")
+        format!("dockerd was restarted after the kernel killed it because memory was exhausted ({times}{at})")
     } else if let Some(cause) = &exhausted {
-        format!("dockerd ended {times}{at}, and was restarted: {}", cause.cause())
+        format!("dockerd exited and was restarted ({times}{at}) because {}", cause.cause())
     } else {
         let place = package.map(|package| format!(" in {package}")).unwrap_or_default();
-        format!("dockerd crashed{place}: {times}{at}; it was restarted")
+        format!("dockerd was restarted after it crashed{place} ({times}{at})")
     };
     let finding = out.report(host, summary, Evidence::log(log, reason));
     finding.with(Evidence::log(log, last)).confidence(Confidence::Medium).known_error(&exhausted);

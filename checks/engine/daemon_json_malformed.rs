@@ -29,7 +29,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         Ok(seen) => seen,
         // A directory, a device, a loop of links: dockerd cannot read it either.
         Err(gap) if matches!(gap.why, Why::Malformed { .. }) => {
-            let summary = format!("{} is not a file that dockerd can read: {}", gap.source.origin, gap.why);
+            let summary = format!("dockerd cannot read {}: {}", gap.source.origin, gap.why);
             out.report(host, summary, Evidence::gap(&gap))
                 .remedy(remedy!("engine/replace-daemon-json", host));
             return Ok(());

@@ -30,7 +30,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let (unit, node) = (&service.name, &host.name);
     let summary = format!(
-        "{unit} is not enabled on {node}: after a reboot the node stays Down until dockerd is started"
+        "{node} will stay Down after a reboot until you start dockerd, because {unit} is not enabled"
     );
     let evidence = Evidence::absent(engine, format!("no link to {unit} in a .wants directory of systemd"));
     out.report(Subject::Node(node.clone()), summary, evidence)

@@ -75,7 +75,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let summary = if serves {
         format!("two engines run on this host: dockerd (pid {}) and a second dockerd{pid}", running.pid)
     } else {
-        format!("a second dockerd{pid} tries to start beside dockerd (pid {})", running.pid)
+        format!("a second dockerd{pid} is trying to start while dockerd (pid {}) is running", running.pid)
     };
     let finding = out.report(host, summary, Evidence::log(log, other));
     finding.with(shown(engine, running));

@@ -45,7 +45,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let by = peer.map(|peer| format!(" from the profile {peer}")).unwrap_or_default();
     let node = &host.name;
     let summary = format!(
-        "AppArmor on {node} denied {times}{by} to containers in the last hour: they are not stopped properly"
+        "containers do not stop properly because AppArmor on {node} denied {times}{by} in the last hour"
     );
     let finding = out.report(host, summary, Evidence::log(log, last));
     if denials.is_empty() {

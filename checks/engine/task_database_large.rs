@@ -34,10 +34,10 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let path = format!("{}/{}", disk.path, Disk::TASK_DATABASE);
     let pending = host.info.get().ok().filter(|info| info.swarm.state == LocalState::Pending);
     let effect = match pending {
-        Some(_) => "the swarm component reads it at startup and is still pending",
+        Some(_) => "the swarm component is still pending at startup",
         None => "the node may stay Down after a restart of dockerd",
     };
-    let summary = format!("tasks.db on {} has {size} MiB: {effect}", host.name);
+    let summary = format!("{effect} because tasks.db on {} has grown to {size} MiB", host.name);
     let finding = out.report(host, summary, Evidence::value(disk, format!("{path}: {size} MiB")));
     if let Some(info) = pending {
         finding

@@ -74,7 +74,7 @@ fn report_older_leader(
     out: &mut Findings<'_>,
 ) {
     let summary = format!(
-        "docker service ls fails on {} (engine {new}): the leader {} has engine {old}, which does not know its request",
+        "docker service ls fails on {} (engine {new}) because the leader {} runs engine {old}, which does not support the request",
         newer.name, leader.name
     );
     let shown = format!("{}: leader, engine {old}; {}: engine {new}", leader.name, newer.name);

@@ -44,16 +44,16 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let load = Step::LoadModule { node: node().into(), module: "br_netfilter".into() };
     let set = Step::set_sysctl(host, KEY, 1);
     if !active && let Some(line) = since_start(log).iter().rev().find(|line| contains(line, REFUSED)) {
-        let summary = "dockerd cannot create docker_gwbridge because kernel module br_netfilter is not loaded: tasks on \
-                       overlay networks fail on this node";
+        let summary = "tasks on overlay networks fail on this node because br_netfilter is not loaded and dockerd cannot create docker_gwbridge";
         out.report(host, summary, Evidence::log(log, line))
             .remedy(remedy!("host/load-br-netfilter", host).then([load]));
         return Ok(());
     }
     let (_, info, sysctls) = (modules?, info?, host.sysctls.get()?);
     if sysctls.value(KEY) == Some("0") {
-        let summary =
-            format!("{KEY} is 0: tasks on this node are not isolated from one another on docker_gwbridge");
+        let summary = format!(
+            "tasks on this node are not isolated from one another on docker_gwbridge because {KEY} is 0"
+        );
         let finding = out.report(host, summary, Evidence::value(sysctls, format!("{KEY} = 0")));
         finding.severity(Severity::Warning);
         if let Some(warning) = info.warnings.iter().find(|text| text.contains("bridge-nf-call-iptables")) {

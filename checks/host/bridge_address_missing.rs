@@ -46,7 +46,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let managed = bridge.network_file.as_deref();
     if !has_address && !subnets.is_empty() {
         let summary = format!(
-            "{GATEWAY} on {} has no address in {}: tasks have no outside access, and published ports do not answer",
+            "outgoing task traffic and published ports fail because {GATEWAY} on {} has no address in {}",
             host.name,
             network.subnets.join(", ")
         );
@@ -71,7 +71,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         finding.remedy(remedy!("host/restore-bridge-address", host, gateway = GATEWAY).then(steps));
     } else if let Some(file) = managed {
         let summary = format!(
-            "systemd-networkd on {} manages {GATEWAY} by {file}: a reload can remove its address or disable forwarding",
+            "systemd-networkd on {} manages {GATEWAY} ({file}), so a reload can remove the bridge's address or disable forwarding",
             host.name
         );
         let shown = format!("{GATEWAY}: NETWORK_FILE={file}");

@@ -34,7 +34,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let Some(subnet) = network.subnets.iter().find(|subnet| !subnet.contains(':')) else { return Ok(()) };
     ensure_set_up(network, networks, view)?;
     let summary = format!(
-        "{} has no route to {subnet} on {GATEWAY}: tasks have no outside access, and published ports do not answer",
+        "outgoing task traffic and published ports fail because {} has no route to {subnet} on {GATEWAY}",
         host.name
     );
     out.report(host, summary, Evidence::absent(routes, format!("a route over {GATEWAY}")))

@@ -48,20 +48,20 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     };
     let (summary, first) = match (&sysctls, full_sandbox, logged, &log) {
         (Ok(sysctls), ..) if full => (
-            format!("the conntrack table is full ({used}): packets of new connections are dropped"),
+            format!("new connections are dropped because the conntrack table is full ({used})"),
             Evidence::value(sysctls, format!("nf_conntrack_count, nf_conntrack_max: {used}")),
         ),
         (Ok(sysctls), Some((name, count, limit)), ..) => {
             let used = format!("{count} of {limit} entries used");
             let summary = format!(
-                "the conntrack table of the namespace {name} is full ({used}): new connections through it are dropped"
+                "new connections through the namespace {name} are dropped because its conntrack table is full ({used})"
             );
             (summary, Evidence::value(sysctls, format!("nf_conntrack_count in {name}: {used}")))
         }
         (.., Some(line), Ok(log)) => {
-            let now = if sysctls.is_ok() { format!("; now {used}") } else { String::new() };
+            let now = if sysctls.is_ok() { format!(" (now {used})") } else { String::new() };
             (
-                format!("the conntrack table was full and the kernel dropped packets{now}"),
+                format!("the kernel dropped packets because the conntrack table was full{now}"),
                 Evidence::log(log, line),
             )
         }

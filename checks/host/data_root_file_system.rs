@@ -45,7 +45,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         (false, true) => "this manager and its raft log are lost at reboot",
         (false, false) => "this node loses its swarm membership at reboot",
     };
-    let summary = format!("the data root {} is on {kind}: {effect}", disk.path);
+    let summary = format!("{effect} because the data root {} is on {kind}", disk.path);
     let finding =
         out.report(host, summary, Evidence::value(disk, format!("{}: file system {kind}", disk.path)));
     finding.severity(if network && manager { Severity::Error } else { Severity::Warning }).remedy(remedy!(

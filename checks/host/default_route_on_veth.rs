@@ -34,7 +34,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let is_used = |name: &str| preferred.iter().any(|route| route.interface.as_deref() == Some(name));
     let Some(veth) = ports.find(|port| is_used(&port.name)) else { return Ok(()) };
     let summary = format!(
-        "the default route of {} leads into {}, the interface of a container: the node reaches no other subnet",
+        "{} cannot reach other subnets because its default route points to {}, a container's interface",
         host.name, veth.name
     );
     out.report(host, summary, Evidence::value(routes, format!("default dev {}", veth.name)))

@@ -3,6 +3,7 @@ use catalogue::{Kind, shows};
 use facts::Host;
 use facts::log::Line;
 use model::freshness;
+use model::phrase::counted;
 use model::{Condition, Confidence, Evidence, Findings, Judged, Remedy, Severity, View};
 
 check! {
@@ -52,9 +53,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if let Some(first) = errors.first() {
         let on = device(first).map(|device| format!(" on {device}")).unwrap_or_default();
         let summary = format!(
-            "the kernel of {} logged {} disk errors{on} in the last 24 hours",
+            "the kernel of {} logged {}{on} in the last 24 hours",
             host.name,
-            errors.len()
+            counted(errors.len(), "disk error")
         );
         let finding = out.report(host, summary, Evidence::log(log, first));
         finding.with_all(errors.iter().skip(1).chain(&hung).take(3).map(|line| Evidence::log(log, line)));
@@ -70,11 +71,13 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .nth(1)
             .and_then(|rest| rest.split(' ').next())
             .unwrap_or("a process");
-        let summary = format!(
-            "{process} and {} other processes on {} were blocked for minutes, which is usually a stalled disk",
-            hung.len().saturating_sub(1),
-            host.name
-        );
+        let blocked = match hung.len().saturating_sub(1) {
+            0 => format!("{process} was"),
+            1 => format!("{process} and 1 other process were"),
+            others => format!("{process} and {others} other processes were"),
+        };
+        let summary =
+            format!("{blocked} blocked for minutes on {}, which usually means a stalled disk", host.name);
         let finding = out.report(host, summary, Evidence::log(log, first));
         finding.with_all(hung.iter().skip(1).take(3).map(|line| Evidence::log(log, line)));
         finding.severity(Severity::Warning).confidence(Confidence::Medium).remedy(remedy(host));

@@ -152,7 +152,7 @@ fn by_log(host: &Host, gap: Gap, view: &View<'_>, out: &mut Findings<'_>) -> Jud
         return Err(gap);
     }
     let state = if *read_only { "is on a file system that is mounted read-only" } else { "is full" };
-    let summary = format!("the data root {folder} {state}: dockerd cannot write its files");
+    let summary = format!("dockerd cannot write its files because the data root {folder} {state}");
     out.report(host, summary, Evidence::log(log, last)).remedy(remedy(host, folder, *read_only));
     Ok(())
 }

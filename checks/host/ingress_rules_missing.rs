@@ -83,7 +83,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     } else {
         ("published ports do".to_owned(), Confidence::High)
     };
-    let summary = format!("{what} not work on {}: {}", host.name, missing.join(", "));
+    let summary = format!("{what} not work on {} because {}", host.name, missing.join(" and "));
     let listed = joined(ports.iter());
     out.report(host, summary, Evidence::value(firewall, missing.join("\n")))
         .with(Evidence::value(networks, format!("published through ingress: {listed}")))
@@ -133,7 +133,7 @@ fn order(host: &Host, ports: &BTreeSet<u16>, out: &mut Findings<'_>) -> Judged {
             && location.path.iter().any(|chain| chain.starts_with("DOCKER") && *chain != "DOCKER-USER")
         {
             let summary = format!(
-                "published ports do not work on {}: `{}` drops their packets before {CHAIN}",
+                "published ports do not work on {} because `{}` drops their packets before {CHAIN}",
                 host.name,
                 render(&location)
             );

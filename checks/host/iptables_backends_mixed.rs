@@ -42,7 +42,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     let summary = format!(
-        "the rules of Docker on {} are in both iptables backends: {} chains in legacy, {} in nft",
+        "Docker's rules on {} are in both iptables backends ({} chains in legacy, {} in nft)",
         host.name,
         legacy.len(),
         nft.len()

@@ -44,8 +44,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let by_flag = process.running().and_then(|process| process.flag("iptables"));
     let node = || host.name.clone();
     let summary = format!(
-        "dockerd on {} runs with iptables disabled, and no rule does NAT for {GATEWAY}: published ports and outgoing \
-         traffic of tasks do not work",
+        "published ports and outgoing task traffic fail because dockerd on {} runs with iptables disabled and {GATEWAY} has no NAT rule",
         host.name
     );
     let first = match by_flag {

@@ -41,8 +41,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     let summary = format!(
-        "new connections through VIPs and published ports of {} may wait for 1 s: conn_reuse_mode of IPVS is on, and the kernel \
-         is {}",
+        "new connections through VIPs and published ports of {} may stall for 1 s because IPVS conn_reuse_mode is enabled on kernel {}",
         host.name, os.kernel
     );
     let shown = format!("net.ipv4.vs.conn_reuse_mode is not 0 in {}", on.join(", "));

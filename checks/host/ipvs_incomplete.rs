@@ -70,7 +70,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         (last, "the engine cannot program IPVS".to_owned(), vec![manual(text, vec![load])])
     };
     steps.push(Step::restart_engine(node()));
-    let summary = format!("{what}: VIPs and published ports do not work on {}", host.name);
+    let summary = format!("VIPs and published ports do not work on {} because {what}", host.name);
     let finding = out.report(host, summary, Evidence::log(log, cause));
     if !std::ptr::eq(cause, last) {
         finding.with(Evidence::log(log, last));

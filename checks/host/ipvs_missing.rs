@@ -46,8 +46,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         ModuleState::Missing => {}
     }
-    let summary = "Kernel module ip_vs is not loaded and not installed: service VIPs and published ports do not work on \
-                   this node";
+    let summary = "service VIPs and published ports do not work on this node because kernel module ip_vs is not installed";
     let mut steps = missing_module_steps(host, "ip_vs");
     if steps.iter().any(|step| matches!(step, Step::LoadModule { .. })) {
         steps.push(Step::restart_engine(&host.name));
@@ -67,8 +66,7 @@ fn load_before_dockerd(host: &Host) -> Remedy {
 fn by_the_log(host: &Host, gap: Gap, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let Some(line) = unknown_family(log) else { return Err(gap) };
-    let summary = "dockerd found no IPVS in the kernel (module ip_vs): service VIPs and published ports do not work on this \
-                   node";
+    let summary = "service VIPs and published ports do not work on this node because dockerd found no IPVS in the kernel (module ip_vs)";
     out.report(host, summary, Evidence::log(log, line)).remedy(load_before_dockerd(host));
     Ok(())
 }
@@ -77,8 +75,7 @@ fn by_the_log(host: &Host, gap: Gap, out: &mut Findings<'_>) -> Judged {
 fn not_loaded(host: &Host, modules: &Seen<Modules>, module: &Module, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let Some(line) = unknown_family(log) else { return Ok(()) };
-    let summary = "Kernel module ip_vs is installed but not loaded, and dockerd failed to load it: service VIPs and \
-                   published ports do not work on this node";
+    let summary = "service VIPs and published ports do not work on this node because module ip_vs is installed but dockerd failed to load it";
     out.report(host, summary, Evidence::log(log, line))
         .severity(Severity::Error)
         .with(Evidence::value(modules, &module.source))

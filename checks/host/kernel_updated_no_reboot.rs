@@ -49,9 +49,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     let summary = format!(
-        "kernel {} is running and its modules are no longer installed: {} cannot be loaded until the host reboots",
-        os.kernel,
-        gone.join(", ")
+        "{} cannot be loaded until the host reboots because the modules of the running kernel {} are no longer installed",
+        gone.join(", "),
+        os.kernel
     );
     let first = Evidence::value(os, format!("/lib/modules/{} does not exist", os.kernel));
     let finding = out.report(host, summary, first);

@@ -27,7 +27,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     // A namespace in which nothing is up is that of a sandbox, and not that of a node.
     if interfaces.iter().any(|one| one.name == "lo" && !one.up) && interfaces.iter().any(|one| one.up) {
         let summary =
-            format!("interface lo is down on {}: the node cannot connect to its own addresses", host.name);
+            format!("{} cannot connect to its own addresses because interface lo is down", host.name);
         out.report(host, summary, Evidence::value(interfaces, "lo: state DOWN"))
             .remedy(remedy!("host/set-lo-up", host));
     }

@@ -49,7 +49,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     let names = joined(lines.keys());
-    let summary = format!("{KEY} is {value} on {}, and {names} needs {REQUIRED}", host.name);
+    let summary = format!("{KEY} is {value} on {}, but {names} needs {REQUIRED}", host.name);
     let first = Evidence::value(sysctls, format!("{KEY} = {value}"));
     let finding = out.report(host, summary, first);
     for (container, line) in lines.values() {

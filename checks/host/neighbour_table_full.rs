@@ -63,7 +63,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let finding = match (overflow.or(refused), &log, full, stats) {
         (Some(line), Ok(log), ..) => {
             let summary = format!(
-                "the neighbour table of the kernel overflowed ({size}): connections to nodes and tasks fail"
+                "connections to nodes and tasks fail because the kernel's neighbour table overflowed ({size})"
             );
             let finding = out.report(host, summary, Evidence::log(log, line));
             if let (Some(refused), Some(_)) = (refused, overflow) {
@@ -72,7 +72,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             finding
         }
         (_, _, Some(_), Some(stats)) => {
-            let summary = format!("the neighbour table of the kernel is almost full: {size}");
+            let summary = format!("the kernel's neighbour table is almost full ({size})");
             let finding = out.report(host, summary, Evidence::value(stats, &size));
             finding.severity(Severity::Warning)
         }

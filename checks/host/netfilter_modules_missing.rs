@@ -58,7 +58,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     } else {
         "dockerd exits when it creates its firewall rules"
     };
-    let summary = format!("kernel module {module} is not available: {effect}");
+    let summary = format!("{effect} because kernel module {module} is not available");
     let node = || host.name.clone();
     host.os.get()?;
     let mut steps = missing_module_steps(host, &module);

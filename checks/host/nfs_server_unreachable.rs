@@ -41,8 +41,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     for (server, (line, _)) in last.iter().filter(|(_, (_, answers))| !answers) {
         let node = &host.name;
-        let summary =
-            format!("the NFS server {server} does not answer {node}: processes that use its shares wait");
+        let summary = format!(
+            "processes that use NFS shares hang because the NFS server {server} does not answer {node}"
+        );
         out.report(host, summary, Evidence::log(log, line)).remedy(remedy!(
             "host/restore-nfs-server",
             host,

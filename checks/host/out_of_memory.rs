@@ -74,10 +74,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 format!("the OOM killer killed {} (pid {}) on {}", newest.name, newest.pid, host.name)
             }
             (_, true) => format!(
-                "processes exceeded the memory limit of their container on {} and were killed: {names}",
+                "the OOM killer killed {names} on {} for exceeding a container's memory limit",
                 host.name
             ),
-            _ => format!("{} had no free memory, and the OOM killer killed: {names}", host.name),
+            _ => format!("the OOM killer killed {names} because {} ran out of memory", host.name),
         };
         let finding = out.report(host, summary, Evidence::log(log, first));
         finding.with_all(lines.iter().skip(1).take(3).map(|(line, _)| Evidence::log(log, line)));

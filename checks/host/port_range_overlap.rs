@@ -50,7 +50,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let listed = joined(ports.iter().map(|(port, service)| format!("{port} of {service}")));
     let summary = format!(
-        "{RANGE} of {} is {start} to {end} and contains published port {listed}: an outgoing connection can hold the port",
+        "an outgoing connection can take published port {listed} because {RANGE} on {} is {start} to {end}",
         host.name
     );
     let numbers: Vec<_> = ports.keys().map(u16::to_string).collect();

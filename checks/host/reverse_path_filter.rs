@@ -64,7 +64,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let names = joined(affected);
     let key = format!("net.ipv4.conf.{}.rp_filter", arrival.name);
     let summary = format!(
-        "{} has {own} with a strict reverse path filter, and the route to {names} leaves by {leaves}: their packets are dropped ({drops} since boot)",
+        "the strict reverse path filter on {} ({own}) drops packets from {names} because the route back uses {leaves} ({drops} drops since boot)",
         arrival.name
     );
     let first = Evidence::value(sysctls, format!("effective rp_filter of {} = 1", arrival.name));

@@ -103,10 +103,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let Some((first, _)) = found.values().next() else { return Ok(()) };
     let effects: Vec<String> = found.keys().map(describe).collect();
     let summary = format!(
-        "iptables on {} refuses rules of dockerd ({}): {}",
+        "{} because iptables on {} refuses dockerd's rules ({})",
+        effects.join(" and "),
         host.name,
-        first.words,
-        effects.join("; ")
+        first.words
     );
     let lines = found.values().map(|(_, line)| Evidence::log(log, line));
     let Some(finding) = out.report_all(host, summary, lines) else { return Ok(()) };

@@ -45,7 +45,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let container = host.os.get()?.container.clone();
     let summary = format!(
-        "net.ipv4.ip_forward is 0 in the namespace {} of {}: VIPs and published ports do not work",
+        "VIPs and published ports do not work because net.ipv4.ip_forward is 0 in the namespace {} of {}",
         off.join(", "),
         host.name
     );

@@ -38,7 +38,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let node = &host.name;
     let longest = lines.iter().filter_map(|line| seconds(&line.message)).max().unwrap_or(20);
     let summary = format!(
-        "processors of {node} stalled {} times in the last hour, for up to {longest} s (soft lockup)",
+        "CPUs on {node} stalled {} times in the last hour, for up to {longest} s (soft lockup)",
         lines.len()
     );
     let finding = out.report(host, summary, Evidence::log(log, last)).counts_lines("");

@@ -56,7 +56,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             ("the kernel refuses them with EADDRNOTAVAIL".to_owned(), remedy!("host/find-port-holder", host))
         }
     };
-    let summary = format!("{} has no free source port for new connections: {cause}", host.name);
+    let summary = format!("{} cannot get a source port for new connections because {cause}", host.name);
     let finding = out.report(host, summary, Evidence::value(probes, reach.describe()));
     if let Some((sysctls, EphemeralPorts { start, end, reserved })) = sysctls.zip(ports) {
         let reserved = if reserved.is_empty() { String::new() } else { format!(", {RESERVED} = {reserved}") };

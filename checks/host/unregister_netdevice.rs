@@ -42,7 +42,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let node = &host.name;
     let interface = last.message.split("waiting for ").nth(1).and_then(|rest| rest.split(' ').next());
     let summary = format!(
-        "the kernel of {node} has tried to remove the network interface {} for {} min: no container starts or stops",
+        "containers cannot start or stop on {node} because the kernel has been trying to remove interface {} for {} min",
         interface.unwrap_or("of a container"),
         lasts.as_mins()
     );

@@ -47,8 +47,7 @@ fn desktop_members(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judg
         |node: &&Node| node.name.as_str() == "docker-desktop" && !examined(node) && !answers(node);
     for node in nodes.iter().filter(is_desktop).filter(|_| first && nodes.len() > 1) {
         let summary = format!(
-            "the engine of {} runs in the VM of Docker Desktop, which other nodes cannot reach: overlay networks do not work between \
-             it and them",
+            "overlay networks do not reach {} because its engine runs in the VM of Docker Desktop, which other nodes cannot reach",
             node.name
         );
         let shown = format!("{}: Description.Hostname: {}", node.id, node.name);
@@ -109,8 +108,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if !alone && (desktop || os.kernel.contains("microsoft")) {
         let name = if desktop { "Docker Desktop" } else { "WSL 2" };
         let summary = format!(
-            "dockerd on {} runs in the VM of {name}: other nodes cannot reach its address, so overlay networks do not work \
-             between nodes",
+            "overlay networks do not work between nodes because dockerd on {} runs in the VM of {name}, which other nodes cannot reach",
             host.name
         );
         let first = if desktop {
@@ -122,7 +120,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         out.report(subject(), summary, first).severity(severity).remedy(move_engine());
     } else if !alone && has("name=userns") {
         let summary = format!(
-            "dockerd on {} runs with userns-remap: overlay networks may not work between nodes",
+            "overlay networks may not work between nodes because dockerd on {} runs with userns-remap",
             host.name
         );
         out.report(subject(), summary, Evidence::value(info, "SecurityOptions: name=userns"))
@@ -133,7 +131,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         os.container.as_deref().filter(|kind| ["lxc", "lxc-libvirt", "openvz"].contains(kind))
     {
         let summary = format!(
-            "dockerd on {} runs in an {kind} container: kernel modules and settings have to be provided by its host",
+            "dockerd on {} runs in an {kind} container, so the container's host must provide kernel modules and settings",
             host.name
         );
         out.report(subject(), summary, Evidence::value(os, format!("container={kind}")))
@@ -141,7 +139,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .remedy(remedy!("host/provide-kernel-modules", host));
     } else if !alone && info.is_snap() {
         let summary = format!(
-            "dockerd on {} is a snap: tasks cannot mount paths of this node outside of the home directories",
+            "tasks cannot mount host paths outside the home directories because dockerd on {} is a snap",
             host.name
         );
         out.report(subject(), summary, Evidence::value(info, format!("DockerRootDir: {}", info.data_root)))

@@ -33,12 +33,14 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let endpoint = manager.addr;
     let (summary, shown) = match &manager.greeting {
         None if endpoint.port() == GOSSIP_PORT => (
-            format!("{endpoint} is the gossip port; the manager port is 2377"),
+            format!("{endpoint} is the gossip port, not the manager port (2377)"),
             format!("given port: {GOSSIP_PORT}"),
         ),
         None => return Ok(()),
         Some(Greeting::NoTls { what }) => (
-            format!("{endpoint} accepts connections and completes no TLS handshake, so it is not a manager"),
+            format!(
+                "{endpoint} is not a manager because it accepts connections but completes no TLS handshake"
+            ),
             format!("TLS: {what}"),
         ),
         Some(Greeting::Tls(answer)) => match &answer.certificate {
@@ -49,7 +51,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             Some(certificate) if certificate.unit == "swarm-manager" => return Ok(()),
             Some(certificate) => (
                 format!(
-                    "{endpoint} uses TLS with a certificate that is not a manager certificate: CN={}",
+                    "{endpoint} presents a TLS certificate that is not a manager certificate (CN={})",
                     certificate.common_name
                 ),
                 format!(

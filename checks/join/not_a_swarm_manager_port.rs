@@ -37,8 +37,8 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     let summary = format!(
-        "the manager at {} selects no TLS ALPN protocol, and engine {} does not join without one",
-        join.target, version.engine
+        "engine {} cannot join because the manager at {} selects no TLS ALPN protocol",
+        version.engine, join.target
     );
     let address = super::manager(join)?.addr.ip().to_string();
     let first = Evidence::absent(join, "an ALPN protocol in the manager's answer; h2 was offered");

@@ -42,7 +42,9 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             format!("{has} parts between hyphens"),
         ),
         Flaw::Length { part, has, wants } => (
-            format!("the {part} in the join token has {has} characters instead of {wants}: it is incomplete"),
+            format!(
+                "the join token is incomplete because its {part} has {has} characters instead of {wants}"
+            ),
             format!("{part}: {has} characters"),
         ),
         Flaw::NoDigest => (

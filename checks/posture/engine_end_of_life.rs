@@ -35,7 +35,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if old.is_empty() {
         return Ok(());
     }
-    let summary = format!("{} of {} nodes run an engine release without updates", old.len(), nodes.len());
+    let summary =
+        format!("{} of {} nodes run an engine release that no longer gets updates", old.len(), nodes.len());
     out.report(Subject::Cluster, summary, Evidence::value(nodes, old.join(", ")))
         .remedy(remedy!("posture/upgrade-engines", Target::AnyManager));
     Ok(())

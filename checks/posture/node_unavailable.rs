@@ -27,7 +27,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         node.state == NodeState::Ready && node.availability != Availability::Active && node.manager.is_none()
     };
     for node in nodes.iter().filter(left) {
-        let summary = format!("{} is Ready and has the availability {}", node.name, node.availability);
+        let summary = format!("{} is Ready, but its availability is {}", node.name, node.availability);
         let shown = format!("{}: Spec.Availability {}", node.name, node.availability);
         out.report(node, summary, Evidence::value(nodes, shown)).remedy(remedy!(
             "posture/activate-node",

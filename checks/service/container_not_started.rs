@@ -4,6 +4,7 @@ use facts::Host;
 use facts::log::Line;
 use facts::service::Service;
 use model::freshness;
+use model::phrase::because;
 use model::tasks::missing_image::is_missing_image;
 use model::tasks::present::got_to_its_image;
 use model::{Effect, Evidence, Findings, Judged, Step, Subject, Target, View};
@@ -80,7 +81,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         // Only a manager knows the image.
         let ask = step.commands().is_empty().then(|| step!("shared/ask-manager", Target::AnyManager));
-        let summary = format!("{} cannot start {service}: {state}", host.name);
+        let is_quoted = known.as_ref().is_some_and(|known| known.claim("error").is_some());
+        let why = if is_quoted { format!(": {state}") } else { because(&state) };
+        let summary = format!("{} cannot start {service}{why}", host.name);
         let finding = out.report(Subject::Node(host.name.clone()), summary, Evidence::log(log, last));
         finding
             .known_error(&known)

@@ -45,7 +45,8 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             let command = format!("kill -CONT {}", container.pid);
             ("is stopped by a signal (SIGSTOP)", Evidence::value(netns, shown), command)
         };
-        let summary = format!("container {name} on {} {state}, and its task counts as running", host.name);
+        let summary =
+            format!("container {name} on {} {state}, but swarm still counts its task as running", host.name);
         out.report(Subject::Service(service.clone()), summary, shown)
             .on_nodes([host.name.clone()])
             .remedy(remedy!("service/unpause", host, name).running([command]));

@@ -2,6 +2,7 @@ use super::exit::{Exit, container};
 use catalogue::{Kind, shows};
 use facts::TaskState;
 use facts::service::{Changed, RestartCondition, Service, Task};
+use model::phrase::because;
 use model::remedies::restart_policy::without_limit;
 use model::remedies::roll_back::or_roll_back;
 use model::tasks::health_output::{Cause, health_output};
@@ -87,19 +88,12 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let late =
             late.map(|it| format!("it needs {}, which started only after the last attempt", it.service.name));
         let why = late.clone().or_else(|| exit.known()).or_else(|| failing.as_ref().map(Cause::state));
-        let how = match (last.exit_code, &why) {
-            // What the program wrote says more than its exit code.
-            (Some(code @ (126 | 127)), Some(_)) => format!("exit code {code}"),
-            _ if stopped => "its health check fails and the engine stops it".into(),
-            _ => how(service, last, crashed.is_some_and(|(_, exited)| exited.oom_killed)),
-        };
-        let why = why.map_or_else(|| exit.why(), |why| format!(": {why}"));
-        let summary = format!(
-            "{} exited {times}{slots}, on {}: {how}{why}{}",
-            service.name,
-            listed(&nodes),
-            exit.since(),
-        );
+        let is_oom = crashed.is_some_and(|(_, exited)| exited.oom_killed);
+        let (what, how) = ending(service, last, &listed(&nodes), stopped, is_oom);
+        let quoted = if why.is_some() { String::new() } else { exit.why() };
+        let of_code = meaning(last).filter(|_| !stopped && !unhealthy(last));
+        let why = why.as_deref().or(of_code).map(because).unwrap_or_default();
+        let summary = format!("{what}{why} ({how} {times}{slots}){quoted}{}", exit.since());
         let shown = |task: &Task| {
             let life = seconds_since(task.created, view) - seconds_since(task.since, view);
             let error = if task.error.is_empty() { "exit code 0" } else { &task.error };
@@ -192,23 +186,36 @@ fn exited(service: &Service, task: &Task) -> bool {
     shows(Kind::ProgramEnded, &task.error) || (task.state == TaskState::Complete && always)
 }
 
-fn how(service: &Service, task: &Task, is_oom: bool) -> String {
-    match task.exit_code {
-        _ if unhealthy(task) => "its health check fails and the engine kills it".into(),
+/// The start of the summary, and how the task ended, as it precedes "4 times".
+fn ending(service: &Service, task: &Task, nodes: &str, is_stopped: bool, is_oom: bool) -> (String, String) {
+    let name = &service.name;
+    if is_stopped || unhealthy(task) {
+        let how = if is_stopped { "stopped" } else { "killed" };
+        return (format!("{name}'s health check fails on {nodes}"), format!("the engine {how} its task"));
+    }
+    let what = match task.exit_code {
         Some(137) if service.limits.memory_bytes > 0 => {
             let limit = service.limits.memory_bytes / (1 << 20);
-            let probably = if is_oom { "" } else { "probably " };
-            format!("killed (exit code 137), {probably}by the OOM killer at its memory limit of {limit} MiB")
+            let probably = if is_oom { "" } else { ", probably" };
+            format!(
+                "{name} is killed on {nodes}{probably} by the OOM killer at its memory limit of {limit} MiB"
+            )
         }
-        Some(137) => "killed (exit code 137)".into(),
-        Some(0) => "it exits by itself with exit code 0".into(),
-        Some(126) => "exit code 126: its command cannot be executed".into(),
-        Some(127) => "exit code 127: its command, or one in its start script, is not in the image".into(),
-        Some(132) => {
-            "exit code 132: its program uses instructions that the CPU of the node does not have".into()
-        }
-        Some(code) => format!("exit code {code}"),
-        None => task.error.clone(),
+        Some(137) => format!("{name} is killed on {nodes}"),
+        Some(0) => format!("{name} exits by itself on {nodes}"),
+        _ => format!("{name} crashes on {nodes}"),
+    };
+    let how = task.exit_code.map_or_else(|| task.error.clone(), |code| format!("exit code {code}"));
+    (what, format!("{how},"))
+}
+
+/// The cause that an exit code alone shows.
+fn meaning(task: &Task) -> Option<&'static str> {
+    match task.exit_code? {
+        126 => Some("its command cannot be executed"),
+        127 => Some("its command, or one in its start script, is not in the image"),
+        132 => Some("its program uses instructions that the CPU of the node does not have"),
+        _ => None,
     }
 }
 

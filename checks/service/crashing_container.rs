@@ -4,6 +4,7 @@ use facts::Host;
 use facts::log::Line;
 use model::KnownRemedy as _;
 use model::freshness;
+use model::phrase::because;
 use model::tasks::last_words::{exited, explained, last_lines, last_words};
 use model::{Condition, Confidence, Evidence, Finding, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeMap;
@@ -60,10 +61,14 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .filter(|_| !killed)
             .and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, view.errors));
         let service = name_of(id, host, container.map(|(_, exited)| exited.name.as_str()));
-        let quoted = container.filter(|_| !killed).map(|(_, exited)| last_words(exited)).unwrap_or_default();
-        let why = cause.as_ref().map(|cause| format!(": {}", cause.error.cause())).unwrap_or(quoted);
+        let quoted = container
+            .filter(|_| !killed && cause.is_none())
+            .map(|(_, exited)| last_words(exited))
+            .unwrap_or_default();
+        let why = cause.as_ref().map(|cause| because(&cause.error.cause())).unwrap_or_default();
         let how = last.error().trim_start_matches("task: ");
-        let summary = format!("{service} exited {count} times in 10 minutes on {}: {how}{why}", host.name);
+        let summary =
+            format!("{service} crashes on {}{why} ({how}, {count} times in 10 minutes){quoted}", host.name);
         let finding = out.report(Subject::Node(host.name.clone()), summary, Evidence::log(log, last));
         finding.confidence(Confidence::Medium).also_affects(Subject::Service(service.clone()));
         finding.known_error(cause.as_ref().map(|cause| &cause.error));

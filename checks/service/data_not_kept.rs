@@ -35,7 +35,8 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .as_ref()
             .map(|above| format!(", which covers that part of the mount {above}"))
             .unwrap_or_default();
-        let summary = format!("{service} loses {path} with each new task: it is an anonymous volume{why}");
+        let summary =
+            format!("{service} loses {path} with each new task because it is an anonymous volume{why}");
         let shown = format!("{}: {source} is mounted at {path}", client.name);
         // Local volumes are side by side, in ROOT/volumes/NAME/_data. A part of the old name keeps the new one from being in use.
         let [_, old, all] = source.rsplitn(3, '/').collect::<Vec<_>>()[..] else { continue };

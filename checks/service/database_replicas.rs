@@ -33,7 +33,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let name = &service.name;
         let summary = format!(
-            "{name} runs {replicas} database servers that know nothing of each other: each connection reaches another one"
+            "{name} runs {replicas} independent database servers, so each connection reaches a different one"
         );
         let shown =
             format!("{name}: {} with {replicas} replicas and no setting for replication", service.image);

@@ -160,7 +160,7 @@ fn judge(failing: &Failing<'_>, view: &View<'_>, out: &mut Findings<'_>) -> bool
     let (state, remedy) = match (target, why, Cause::of(output)) {
         (Some((host, port)), Some(why @ Deaf::Elsewhere(_)), _) => {
             let program = listeners.map(|it| listening::owner(it, port)).unwrap_or_default();
-            let state = format!("it connects to {host}:{port}, and the program listens {why}");
+            let state = format!("it connects to {host}:{port}, but the program listens {why}");
             let remedy = listening::listen_everywhere(name, *service, program, port, view);
             // A program that listens at one address of its container has it from its hostname.
             let lacks_command = remedy.steps.iter().all(|step| step.commands().is_empty());
@@ -176,7 +176,7 @@ fn judge(failing: &Failing<'_>, view: &View<'_>, out: &mut Findings<'_>) -> bool
         {
             let own = ports.first().copied().unwrap_or(port);
             let state =
-                format!("it connects to {host}:{port}, and the program listens {}", Deaf::OtherPorts(ports));
+                format!("it connects to {host}:{port}, but the program listens {}", Deaf::OtherPorts(ports));
             let written = if failing.test.join(" ").contains(&format!("{host}:{port}")) {
                 format!("{host}:{port}")
             } else {
@@ -186,8 +186,9 @@ fn judge(failing: &Failing<'_>, view: &View<'_>, out: &mut Findings<'_>) -> bool
         }
         // A socket accepts the address, so the check tried only the other family.
         (Some(("localhost", port)), None, _) if refused && listeners.is_some() && (lasts || killed > 0) => {
-            let state =
-                format!("localhost is ::1 there, and the program listens on port {port} only over IPv4");
+            let state = format!(
+                "localhost is ::1 in the container, but the program listens on port {port} only over IPv4"
+            );
             (state, edited(failing, "localhost", "127.0.0.1"))
         }
         // From the second kill on, `service/crash-loop` has the same output and the history.
@@ -215,7 +216,8 @@ fn judge(failing: &Failing<'_>, view: &View<'_>, out: &mut Findings<'_>) -> bool
         _ => return false,
     };
     let [first, more @ ..] = failing.evidence.as_slice() else { return false };
-    let summary = format!("the tasks of {name} do not pass their health check: {state}");
+    let link = if state == gist(output) { ":" } else { " because" };
+    let summary = format!("the health check of {name} fails{link} {state}");
     let finding = out.report(Subject::Service((*name).to_owned()), summary, first.clone());
     more.iter().cloned().fold(&mut *finding, Finding::with).remedy(remedy);
     if !is_explained {

@@ -3,6 +3,7 @@ use facts::service::{Service, Task, name_and_tag};
 use facts::swarm::Node;
 use facts::{NodeName, TaskState};
 use model::freshness;
+use model::phrase::because;
 use model::remedies::roll_back::reverts;
 use model::remedy::shell_quote;
 use model::tasks::task_slots::{lacks_image, listed, nodes_of, seconds_since, slots};
@@ -60,9 +61,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             refused.iter().map(|task| task.error.as_str()).chain(log.iter().map(|(_, error)| error.as_str()));
         let reason = reason(short, &texts.collect::<Vec<_>>(), view);
         let verb = if nodes.len() == 1 { "does" } else { "do" };
-        let why = reason.as_ref().map(|reason| format!(": {}", reason.cause())).unwrap_or_default();
+        let why = reason.as_ref().map(|reason| because(&reason.cause())).unwrap_or_default();
         let stalled = refused.iter().any(|task| is_stalled(task));
-        let stall = if stalled { "; the task stays preparing" } else { "" };
+        let stall = if stalled { " (the task stays preparing)" } else { "" };
         let summary = format!(
             "{} {verb} not have image {short} of {} and cannot pull it{why}{stall}",
             listed(&nodes),

@@ -56,7 +56,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let name = &service.name;
         let how = if task.state == TaskState::Complete { "exited with code 0" } else { "was shut down" };
         let policy = reason.describe(service);
-        let summary = format!("a task of {name} {how}, and swarm starts no other: {policy}");
+        let summary = format!("a task of {name} {how} and is not replaced because {policy}");
         let ago = seconds_since(task.since, view);
         let last = format!("task {}: {} for {ago} s, and the last one of its slot", task.id, task.state);
         let condition = service.restart;

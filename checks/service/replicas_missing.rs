@@ -67,11 +67,11 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let exit = Exit::of(service, &ended, |_| false, view);
         let why = exit.why();
         let summary = format!(
-            "{} runs {running} of {wanted} tasks; {}{why}",
+            "{} runs {running} of {wanted} tasks because {}{why}",
             service.name,
             match (&first.state, failed(), service.restart_delay) {
                 (TaskState::Ready, Some(last), Some(delay)) => format!(
-                    "its last task exited, and the next starts after a restart delay of {delay} s{place}: {}",
+                    "its last task exited and the next waits for a restart delay of {delay} s{place} ({})",
                     last.error
                 ),
                 _ => standing(service, first, wanted - running, &place, unallocated.as_ref()),
@@ -142,18 +142,18 @@ fn standing(
     match &task.state {
         TaskState::New => {
             let why = "the managers have not allocated a network address".to_owned();
-            format!("{missing} {is} new: {}", unallocated.map_or(why, Unallocated::describe))
+            format!("{} ({missing} {is} new)", unallocated.map_or(why, Unallocated::describe))
         }
         TaskState::Pending => format!("{missing} {is} pending{place}: {error}"),
         TaskState::Assigned | TaskState::Accepted => {
-            format!("{missing} {is} assigned{place} and not accepted there")
+            format!("{missing} {is} assigned{place} but not yet accepted")
         }
-        TaskState::Preparing => format!("{missing} {is} preparing{place} without progress"),
-        TaskState::Starting => format!("{missing} {has} started{place}, and the health check does not pass"),
+        TaskState::Preparing => format!("{missing} {is} stuck preparing{place}"),
+        TaskState::Starting => format!("{missing} {has} started{place} but the health check does not pass"),
         TaskState::Failed | TaskState::Rejected => {
             let who =
                 if service.has_restart_limit() { "the restart policy starts" } else { "swarm has started" };
-            format!("{missing} {has} exited{place}, and {who} no other: {error}")
+            format!("{missing} {has} exited{place} and {who} no replacement ({error})")
         }
         other => format!("{missing} {is} {other}{place}"),
     }

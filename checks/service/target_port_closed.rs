@@ -90,7 +90,7 @@ fn judge_plain(host: &Host, client: &Client, clients: &Seen<Vec<Client>>, out: &
     }
     let (name, own) = (&client.name, list(&Vec::from_iter(own)));
     let ports = list(&client.published.iter().map(|(from, to)| format!("{from}:{to}")).collect::<Vec<_>>());
-    let summary = format!("the container {name} publishes {ports}, and listens on {own} instead");
+    let summary = format!("the container {name} publishes {ports} but listens on {own} instead");
     let evidence = Evidence::value(clients, format!("listening in {name}: {}", shown(&client.listeners)));
     let finding =
         out.report(host, summary, evidence).severity(Severity::Warning).confidence(Confidence::Medium);
@@ -126,7 +126,7 @@ fn judge(
         Some(Deaf::Silent) if seconds_since(container.created, view) < STARTING => return false,
         Some(Deaf::Silent) => {
             let remedy = remedy!("paths/read-server-output", Target::AnyManager, server = service);
-            ("listens on no port that others reach".to_owned(), Confidence::Medium, remedy)
+            ("listens on no port that others can reach".to_owned(), Confidence::Medium, remedy)
         }
         Some(Deaf::OtherPorts(ports))
             if !port.ingress
@@ -170,14 +170,15 @@ fn judge(
                     )
                 });
             (
-                format!("listens on it only at {}, and {by} delivers to {addr}", list(&addrs)),
+                format!("listens only on {} and {by} delivers to {addr}", list(&addrs)),
                 Confidence::High,
                 remedy,
             )
         }
     };
-    let summary =
-        format!("port {published} of {service} leads to port {target} of its tasks, and {name} {instead}");
+    let summary = format!(
+        "port {published} of {service} is forwarded to container port {target}, but {name} {instead}"
+    );
     let all = netns.listeners.iter().map(|l| format!("{}/{}", SocketAddr::new(l.addr, l.port), l.protocol));
     let evidence = Evidence::value(netns, format!("listening in {name}: {}", list(&all.collect::<Vec<_>>())));
     out.report(Subject::Service(service.clone()), summary, evidence)

@@ -3,6 +3,7 @@ use super::start_error::start_step;
 use catalogue::{Found, Kind, Place, When};
 use facts::service::{Service, Task};
 use facts::{NodeName, Seen, TaskState};
+use model::phrase::because;
 use model::remedies::roll_back::or_roll_back;
 use model::tasks::task_slots::{is_superseded, lacks_image, listed, nodes_of, slots};
 use model::{Evidence, Findings, Judged, Remedy, Subject, Target, View};
@@ -109,7 +110,9 @@ fn report<'a>(
     let place = if nodes.is_empty() { "the nodes".to_owned() } else { listed(&nodes) };
     let holder = failure.value("port").and_then(|port| Holder::of(port.parse().ok()?, &nodes, view));
     let state = holder.as_ref().map_or_else(|| failure.cause(), Holder::state);
-    let summary = format!("{place} cannot start {}: {state}", service.name);
+    let is_quoted = failure.claim("error").is_some();
+    let why = if is_quoted { format!(": {state}") } else { because(&state) };
+    let summary = format!("{place} cannot start {}{why}", service.name);
     let shown = |task: &Task| {
         Evidence::value(
             tasks,

@@ -68,7 +68,7 @@ impl Defined {
             Some(value) => set_labels(name, "correct the label", vec![ServiceChange::Label(label, value)]),
             None => remedy!("service/define-or-remove-label", Target::AnyManager, name, label),
         };
-        let summary = format!("Traefik does not serve the route of {name}: {text}");
+        let summary = format!("Traefik does not serve the route of {name} because {text}");
         out.report(Subject::Service(name.clone()), summary, evidence).remedy(remedy.not_automatic(exposes));
         true
     }

@@ -73,7 +73,7 @@ impl<'a> Unallocated<'a> {
         matches!(self, Self::Logged { error, .. } if shows(Kind::NoAddress, error))
     }
 
-    /// The reason, as it follows "1 is new: ".
+    /// The reason, as it follows "because".
     pub(super) fn describe(&self) -> String {
         match self {
             Self::PortTaken { port, holder, .. } => {

@@ -48,13 +48,12 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let scheduling =
             Scheduling { service, nodes, tasks, others: services, manager: Target::manager(view.manager()) };
         let mut diagnosis = scheduling.diagnosis(first);
-        let summary = format!(
-            "no node can run {} of {} tasks of {}: {}",
-            waiting.len(),
-            slots.len(),
-            service.name,
-            diagnosis.reason
-        );
+        let what = if waiting.len() == slots.len() {
+            service.name.clone()
+        } else {
+            format!("{} of {} tasks of {}", waiting.len(), slots.len(), service.name)
+        };
+        let summary = format!("{what} cannot be scheduled because {}", diagnosis.reason);
         let shown = format!(
             "task {}: pending for {} s: {}",
             first.id,
@@ -95,7 +94,8 @@ fn report_global(
     let scheduling =
         Scheduling { service, nodes, tasks, others: services, manager: Target::manager(view.manager()) };
     let mut diagnosis = if fit.is_empty() { scheduling.constraints() } else { scheduling.closed(&fit) };
-    let summary = format!("no node can run {}, a global service: {}", service.name, diagnosis.reason);
+    let summary =
+        format!("the global service {} cannot be scheduled because {}", service.name, diagnosis.reason);
     let shown = format!("{}: global, constraints {}", service.name, constraints.join(", "));
     let finding =
         out.report(Subject::Service(service.name.clone()), summary, Evidence::value(services, shown));

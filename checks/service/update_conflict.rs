@@ -42,7 +42,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let object = request.trim_start_matches("POST /").trim_end_matches("/update").to_owned();
         let times = if count == 1 { "1 update".to_owned() } else { format!("{count} updates") };
         let verb = if count == 1 { "was" } else { "were" };
-        let summary = format!("{times} of {object} {verb} refused: it had changed since it was read");
+        let summary =
+            format!("{times} of {object} {verb} refused because the object had changed since it was read");
         let id = object.rsplit('/').next().unwrap_or_default();
         if object.starts_with("services/") && is_over(id, line, view) {
             continue;

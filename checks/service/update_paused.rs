@@ -52,7 +52,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                     .tasks_of(service)
                     .any(|it| it.state == TaskState::Running && it.template != service.template) =>
             {
-                "is paused: old and new tasks run side by side"
+                "is paused, so old and new tasks run side by side"
             }
             "paused" => "is paused",
             "rollback_paused" => "failed, and its rollback is paused",
@@ -64,7 +64,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .and_then(|task| exited(view, |exited| exited.task == task.id));
         let cause = container.and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, view.errors));
         let state = cause.as_ref().map(|cause| format!(": {}", cause.error.cause())).unwrap_or_default();
-        let why = failed.map(|task| format!("; {}{state}", task.error)).unwrap_or_default();
+        let why = failed.map(|task| format!(" ({}{state})", task.error)).unwrap_or_default();
         let summary = format!("the update of {} {what}{why}", service.name);
         let shown = format!("{}: UpdateStatus: {}: {}", service.name, update.state, update.message);
         let subject = Subject::Service(service.name.clone());

@@ -62,7 +62,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             down => format!("; tasks on {} cannot confirm that they stopped", listed(down)),
         };
         let summary = format!(
-            "the update of {} has changed no task for {} min, and {} of its tasks are of the old version{why}",
+            "the update of {} has made no progress for {} min, with {} of its tasks still on the old version{why}",
             service.name,
             quiet / 60,
             old.len()

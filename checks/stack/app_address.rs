@@ -127,18 +127,26 @@ fn addresses(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
         (
             host,
             format!("{name} is configured to listen on"),
-            "that name resolves to the VIP, which the task cannot bind",
+            "but that name resolves to the VIP, which the task cannot bind",
         )
     } else if let Some(host) = advertised.clone().find(leads_nowhere) {
-        (host, format!("{name} is configured to advertise"), "its peers connect to themselves instead")
+        (host, format!("{name} is configured to advertise"), "so its peers connect to themselves instead")
     } else if let Some(host) = bound.clone().chain(advertised.clone()).find(is_fixed) {
-        (host, format!("{name} is configured with"), "swarm ignores fixed addresses and assigns another one")
+        (
+            host,
+            format!("{name} is configured with"),
+            "but swarm ignores fixed addresses and assigns another one",
+        )
     } else if let Some(host) = of_all {
-        (host, format!("all tasks of {name} are configured to advertise"), "that name reaches a random task")
+        (
+            host,
+            format!("all tasks of {name} are configured to advertise"),
+            "but that name reaches a random task",
+        )
     } else {
         return;
     };
-    let summary = format!("{what} {} ({}): {why}", host.host, host.setting);
+    let summary = format!("{what} {} ({}), {why}", host.host, host.setting);
     let finding = out.report(subject(service), summary, member.evidence(&host.setting));
     finding.with(line(member.stack, service.name.line));
     let file = member.file_of(&host.setting);
@@ -318,7 +326,7 @@ fn hostname(member: &Member<'_>, out: &mut Findings<'_>) {
         format!("all tasks of {name} have the hostname {}", hostname.value)
     } else if hostname.value == *name && !service.dnsrr && binds(member, name) && severity.is_some() {
         let answer = "peers resolve it to the VIP or to the task at random";
-        format!("the hostname of {name} is also its service name: {answer}")
+        format!("the hostname of {name} is also its service name, so {answer}")
     } else {
         return;
     };

@@ -37,7 +37,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let name = &service.name.value;
         let summary = format!(
-            "the log driver of {name} sends to localhost:{port}, which is {} on {}: the routing mesh forwards only IPv4",
+            "the log driver of {name} sends to localhost:{port}, which is {} on {}, but the routing mesh forwards only IPv4",
             entry.addr, host.name
         );
         out.report(subject(service), summary, line(stack, server.line))

@@ -40,7 +40,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             Some(option) => format!("{} is configured to listen on {option}", server.program),
             None => format!("{} listens on 127.0.0.1 by default", server.program),
         };
-        let summary = format!("{name} {wanted}, and nothing outside its container reaches it: {why}");
+        let summary = format!("{name} {wanted} but is unreachable from outside its container because {why}");
         let finding = out.report(subject(service), summary, line(stack, number));
         if !server.certain {
             finding.confidence(Confidence::Medium);

@@ -120,7 +120,7 @@ fn absent_peer(member: &Member<'_>, compose: &Compose, out: &mut Findings<'_>) {
     let names_it = |setting: &&Setting| setting.value.contains(host.as_str());
     let Some(setting) = member.settings.entries.iter().find(names_it) else { return };
     let summary =
-        format!("{name} is configured with {host} ({setting}), and no service of the stack has that name");
+        format!("{name} is configured with {host} ({setting}), but no service in the stack has that name");
     out.report(subject(service), summary, member.evidence(setting))
         .confidence(Confidence::Medium)
         .remedy(edit!("stack/correct-name", &member.file_of(setting), host, name, setting = setting.name));

@@ -138,7 +138,7 @@ fn report(
         Holder::Stack(other, at) => {
             title = format!("Publish {what} once");
             let summary = format!(
-                "{what} is published twice: by {other} on {}, and by {name} on {}",
+                "{what} is published twice, by {other} on {} and by {name} on {}",
                 place(stack, at),
                 place(stack, number)
             );

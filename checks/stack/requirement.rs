@@ -71,7 +71,7 @@ fn one_network(
         None if networks > 1 => (service.name.line, format!("it is attached to {networks} networks")),
         None => return,
     };
-    let summary = format!("{name} {how} ({setting}), and {why}: peers may not reach it");
+    let summary = format!("peers may not reach {name} because it {how} ({setting}) and {why}");
     let finding = out.report(subject(service), summary, member.evidence(setting));
     finding.with(line(member.stack, number)).confidence(Confidence::Medium);
     if !certain {
@@ -87,7 +87,7 @@ fn own_interface(member: &Member<'_>, setting: &Setting, fix: &str, out: &mut Fi
         return;
     }
     let summary = format!(
-        "{name} advertises its address on docker_gwbridge, which has the default route; other nodes cannot reach it ({setting})"
+        "other nodes cannot reach {name} because it advertises its address on docker_gwbridge, which has the default route ({setting})"
     );
     out.report(subject(service), summary, member.evidence(setting))
         .confidence(Confidence::Medium)
@@ -184,7 +184,7 @@ fn each_peer(member: &Member<'_>, setting: &Setting, host: &str, out: &mut Findi
         return;
     }
     let summary = format!(
-        "{name} finds its peers at {host} ({setting}), its own VIP: it reaches a single task, possibly itself"
+        "{name} finds only one task, possibly itself, because it looks for peers at its own VIP, {host} ({setting})"
     );
     let value = replace_host(&setting.value, host, &format!("tasks.{host}"));
     out.report(subject(service), summary, member.evidence(setting))

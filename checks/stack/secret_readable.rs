@@ -41,7 +41,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         let (name, key) = (&service.name.value, &secret.value);
         let source = if key.contains('/') { "NAME" } else { key };
-        let summary = format!("{name} exits at startup: its key {key} ({option}) is readable by other users");
+        let summary =
+            format!("{name} exits at startup because its key {key} ({option}) is readable by other users");
         out.report(subject(service), summary, line(stack, secret.line)).remedy(edit!(
             "stack/restrict-secret",
             &file_and_line(stack, secret.line),

@@ -43,7 +43,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             )
         } else {
             format!(
-                "an update of {name} starts the new task first (order: start-first), and both need {what}"
+                "an update of {name} starts the new task before the old one stops (order: start-first), but both need {what}"
             )
         };
         out.report(subject(service), summary, line(stack, order.line))

@@ -35,7 +35,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     for service in &compose.services {
         let Some(text) = service.constraints.iter().find(unknown) else { continue };
         let name = &service.name.value;
-        let summary = format!("{name} cannot be scheduled: the constraint {} has an unknown key", text.value);
+        let summary =
+            format!("{name} cannot be scheduled because the constraint {} has an unknown key", text.value);
         out.report(subject(service), summary, line(stack, text.line)).remedy(edit!(
             "stack/correct-constraint",
             &file_and_line(stack, text.line),
@@ -54,7 +55,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Some((number, reason)) = obstacle(service, nodes, &fit, &open) else { continue };
         let finding = out.report(
             subject(service),
-            format!("{name} cannot be scheduled: {reason}"),
+            format!("{name} cannot be scheduled because {reason}"),
             line(stack, number),
         );
         show(finding, service, nodes, |shown| Evidence::value(nodes, shown));
@@ -80,7 +81,7 @@ fn obstacle(service: &StackService, nodes: &[Node], fit: &[&Node], open: &[&Node
     if open.is_empty() {
         let standing =
             joined(fit.iter().filter_map(|node| Some(format!("{} is {}", node.name, closed_because(node)?))));
-        return Some((first, format!("the matching nodes accept no tasks: {standing}")));
+        return Some((first, format!("the matching nodes accept no tasks ({standing})")));
     }
     let most = |of: fn(&Node) -> i64| open.iter().map(|node| of(node)).max().unwrap_or(0);
     let (memory, cpus) = (most(|node| node.resources.memory_bytes), most(|node| node.resources.nano_cpus));

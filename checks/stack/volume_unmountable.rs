@@ -54,7 +54,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let name = &volume.key.value;
         let finding = out.report(
             Subject::Cluster,
-            format!("volume {name} cannot be mounted: {problem}"),
+            format!("volume {name} cannot be mounted because {problem}"),
             line(stack, number),
         );
         if !certain {
@@ -82,9 +82,9 @@ fn obstacle(volume: &StackResource, version: Option<EngineVersion>) -> Option<Ob
     let (kind, device) = match (option("type"), option("device")) {
         (Some(kind), Some(device)) => (kind, device),
         (Some(found), None) => {
-            return certain(found.line, "it has a type and no device".into(), "add device");
+            return certain(found.line, "it has a type but no device".into(), "add device");
         }
-        (None, Some(found)) => return certain(found.line, "it has a device and no type".into(), "add type"),
+        (None, Some(found)) => return certain(found.line, "it has a device but no type".into(), "add type"),
         (None, None) => return None,
     };
     let options = option("o");
@@ -95,7 +95,7 @@ fn obstacle(volume: &StackResource, version: Option<EngineVersion>) -> Option<Ob
         && !device.value.contains(':')
         && !is_hidden(&device.value)
     {
-        let problem = format!("the device of an NFS volume is :/FOLDER, and it has {}", device.value);
+        let problem = format!("the device of an NFS volume must be :/FOLDER, not {}", device.value);
         return Some(Obstacle {
             line: device.line,
             problem,
@@ -111,7 +111,7 @@ fn obstacle(volume: &StackResource, version: Option<EngineVersion>) -> Option<Ob
         ),
         ("nfs4", Some(server)) if server.parse::<IpAddr>().is_err() && !is_hidden(server) => certain(
             at(options),
-            format!("the engine resolves the name in addr={server} for the type nfs, and not for nfs4"),
+            format!("the engine resolves the name in addr={server} for the type nfs, but not for nfs4"),
             "set type: nfs and add nfsvers=4 to o, or write an IP address into addr=",
         ),
         ("cifs", None) if version.is_none_or(|version| version < RESOLVES_DEVICE) => {

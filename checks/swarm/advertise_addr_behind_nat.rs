@@ -68,9 +68,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if works && !encrypted {
         return Ok(());
     }
-    let effect = if works { ", and encrypted overlay networks do not pass it" } else { "" };
+    let effect = if works { ", which encrypted overlay networks cannot cross" } else { "" };
     let summary = format!(
-        "this node advertises {advertised}, which no interface has; its local address is {local}: 1:1 NAT is on the path{effect}"
+        "this node advertises {advertised} but has the local address {local}, so it is behind 1:1 NAT{effect}"
     );
     let ports = step!("swarm/check-nat-forwarding", Target::Described("another node"), advertised);
     let connect = step!("swarm/list-addresses", host);

@@ -61,7 +61,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     };
     let error = &info.swarm.error;
     if shows(Kind::CertificateDates, error) {
-        let summary = "the swarm component does not run: the node certificate is expired or not yet valid";
+        let summary =
+            "the swarm component does not run because the node certificate is expired or not yet valid";
         out.report(host, summary, Evidence::value(info, format!("Swarm.Error: {error}")))
             .remedy(if error.contains("not valid before") { set_clock(host) } else { renew(host, view) });
         return Ok(());

@@ -45,7 +45,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
 
     let summary = format!(
-        "the node certificate has used {:.0} % of its lifetime and expires at {}; nodes renew before 80 %",
+        "the node certificate has used {:.0} % of its lifetime and expires at {}, but should have been renewed by 80 %",
         100.0 * spent / life,
         minute(certificate.not_after)
     );

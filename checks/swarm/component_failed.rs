@@ -8,7 +8,7 @@ use model::KnownRemedy as _;
 use model::engine::copied_log::{component_error, is_copy, is_locked};
 use model::members::join_failure::{is_about_raft, join_failure};
 use model::members::state_files::damaged_file;
-use model::phrase::{innermost, minute};
+use model::phrase::{because, innermost, minute};
 use model::{Effect, Evidence, Finding, Findings, Judged, Remedy, Step, View};
 use std::net::SocketAddr;
 
@@ -86,7 +86,7 @@ fn report<'f>(
 ) -> &'f mut Finding {
     let cause = view.errors.find(Place::Component, error);
     let summary = match &cause {
-        Some(cause) => format!("the swarm component does not run: {}", cause.cause()),
+        Some(cause) => format!("the swarm component does not run{}", because(&cause.cause())),
         None if error.is_empty() => {
             "the swarm component does not run, and dockerd reports no error for it".to_owned()
         }
@@ -137,7 +137,7 @@ fn started_with_wrong_clock(
     let now = view.snapshot.taken;
     let valid = certificate.value.as_ref().filter(|valid| valid.not_before <= now && now <= valid.not_after);
     let Some(valid) = valid else { return Ok(()) };
-    let summary = "the swarm component does not run: this host's clock was wrong when dockerd started";
+    let summary = "the swarm component does not run because this host's clock was wrong when dockerd started";
 
     let shown = format!("valid from {} to {}", minute(valid.not_before), minute(valid.not_after));
     let first = Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error));
@@ -162,7 +162,7 @@ fn started_before_address(host: &Host, info: &Seen<Info>, out: &mut Findings<'_>
     let Some((listen, holder)) = listen.zip(holder) else { return Ok(false) };
     let addr = listen.ip();
     let summary = format!(
-        "the swarm component does not run: this host did not have {addr} yet when dockerd started; {} has it now",
+        "the swarm component does not run because this host did not have {addr} yet when dockerd started ({} has it now)",
         holder.name
     );
     out.report(

@@ -43,7 +43,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let network = interfaces.iter().find(|i| i.addresses.iter().any(|own| own.covers(addr)));
     let device = network.or_else(|| uplink_without_address(interfaces)).map(|i| i.name.as_str());
     let summary = format!(
-        "the data path address {addr} is on no interface: overlay packets from other nodes do not reach this node"
+        "overlay traffic cannot reach this node because no interface has its data path address {addr}"
     );
     let held: Vec<String> = interfaces
         .iter()

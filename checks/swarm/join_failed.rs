@@ -9,6 +9,7 @@ use model::KnownRemedy as _;
 use model::links::reachability::{Reach, by_peer};
 use model::members::join_failure::{JoinFailure, is_about_raft, join_failure, unknown_failure};
 use model::members::refused_requests::{request_and_reason, within_minutes};
+use model::phrase::because;
 use model::remedies::rejoin::join_target;
 use model::remedies::retry_join::{join_again, retry_join};
 use model::{Confidence, Evidence, Findings, Judged, Remedy, View};
@@ -98,12 +99,14 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         .when(When::OwnAddress, is_itself)
         .when(When::NeighbourAnswers, answers && !is_about_raft(reason));
     let through = manager.as_ref().map(|addr| format!(" through {addr}")).unwrap_or_default();
+    let is_quoted = failure.error.row.id == "join/unknown";
+    let why = if is_quoted { format!(": {}", failure.story) } else { because(&failure.story) };
     let summary = match state {
-        LocalState::Pending => format!("the join{through} does not complete: {}", failure.story),
+        LocalState::Pending => format!("the join{through} does not complete{why}"),
         LocalState::Error if begun.is_none() => {
-            format!("the promotion of {} to a manager failed: {}", host.name, failure.story)
+            format!("the promotion of {} to a manager failed{why}", host.name)
         }
-        _ => format!("the join{through} failed: {}", failure.story),
+        _ => format!("the join{through} failed{why}"),
     };
     let is_open = |reach: &Reach<'_>| {
         target.is_some_and(|it| it.ip() == reach.peer.addr && reach.tcp(it.port()) == Some(&Outcome::Open))

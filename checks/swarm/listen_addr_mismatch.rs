@@ -45,8 +45,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if !info.swarm.control_available || !own {
         return Ok(());
     }
-    let summary =
-        format!("this manager listens only on {listen} and advertises {advertised}, where nothing listens");
+    let summary = format!("this manager advertises {advertised} but listens only on {listen}");
     let finding = out.report(
         host,
         summary,

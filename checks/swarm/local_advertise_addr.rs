@@ -116,7 +116,7 @@ fn separate_network(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Jud
     };
     let Some(line) = log.lines.iter().rev().find(unanswered) else { return Ok(()) };
     let summary = format!(
-        "this node advertises {addr} of {} and reaches manager {manager} through {}: gossip to {addr} is not answered",
+        "gossip to this node gets no answer because it advertises {addr} of {} but reaches manager {manager} through {}",
         advertised.name, path.name
     );
     out.report(
@@ -173,9 +173,8 @@ fn lost_from_gossip(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Res
         let Some(holder) = local_holder(host, worker.old) else { continue };
         let node = worker.node.name.clone();
         let summary = format!(
-            "gossip knew {node} as {}, which is the address of {holder} on this host as well, and lost it; its session comes \
-             from {}",
-            worker.old, worker.present
+            "gossip lost {node}, which connects from {} but advertised {}, an address that {holder} on this host also has",
+            worker.present, worker.old
         );
         let finding =
             out.report(Subject::Node(node.clone()), summary, Evidence::value(nodes, worker.entry()));

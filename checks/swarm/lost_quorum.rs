@@ -170,7 +170,7 @@ fn from_worker(host: &Host, gap: Gap, out: &mut Findings<'_>) -> Judged {
         return Err(gap);
     }
     let first = Evidence::value(host.probes.get()?, managers.states());
-    let summary = format!("the managers have no quorum: {}", managers.count());
+    let summary = format!("the managers have no quorum because only {}", managers.count());
     out.report(Subject::Cluster, summary, first)
         .confidence(Confidence::Medium)
         .remedy(restore(&managers, None));
@@ -229,7 +229,9 @@ fn report<'f>(host: &Host, first: Evidence, out: &'f mut Findings<'_>) -> &'f mu
                 ),
             )
         }
-        Ok(managers) => (Subject::Cluster, format!("the managers have no leader: {}", managers.count())),
+        Ok(managers) => {
+            (Subject::Cluster, format!("the managers have no leader because only {}", managers.count()))
+        }
         Err(_) => (Subject::Cluster, "the managers have no leader".to_owned()),
     };
     let finding = out.report(subject, summary, first);

@@ -42,12 +42,12 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let needed = all / 2 + 1;
     let margin = match left.saturating_sub(needed) {
         0 if left < needed => "the swarm has no quorum".to_owned(),
-        0 => "one more failure and the swarm has no leader".to_owned(),
-        1 => "one more failure is tolerated".to_owned(),
-        more => format!("{more} more failures are tolerated"),
+        0 => "one more failure will leave the swarm without a leader".to_owned(),
+        1 => "only one more failure is tolerated".to_owned(),
+        more => format!("only {more} more failures are tolerated"),
     };
     let summary = format!(
-        "the leader cannot reach {}: {left} of {all} managers are reachable and {needed} are needed; {margin}",
+        "the leader cannot reach {}, so {margin} ({left} of {all} managers are reachable and {needed} are needed)",
         node.name
     );
     let raft = manager.addr.map(|addr| addr.to_string()).unwrap_or_default();

@@ -48,7 +48,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     else {
         return Ok(());
     };
-    let summary = format!("the managers removed this node, {id}, from the swarm and reject it");
+    let summary = format!("the managers reject this node ({id}) because it was removed from the swarm");
     let finding = out.report(host, summary, Evidence::log(log, line));
     finding.with(Evidence::value(log, what));
     if let Ok(info) = info {

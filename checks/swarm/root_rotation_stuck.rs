@@ -36,7 +36,7 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let nodes = view.snapshot.nodes.get()?;
     let state = if gone { "is down" } else { "does not request a certificate" };
-    let summary = format!("the root CA rotation waits for {}, which {state}", node.name);
+    let summary = format!("the root CA rotation is waiting for {}, which {state}", node.name);
     let changed = cluster
         .updated
         .map(|at| at.strftime("; UpdatedAt: %Y-%m-%d %H:%M UTC").to_string())

@@ -104,7 +104,7 @@ fn report_worker(worker: &MovedWorker<'_>, host: &Host, view: &View<'_>, out: &m
     let MovedWorker { node, old, present, .. } = worker;
     let summary = match host.interfaces.get().ok().filter(|all| is_in_own_network(*old, all)) {
         Some(_) => format!(
-            "{}'s address changed from {old} to {present}, and gossip still uses the old one",
+            "{}'s address changed from {old} to {present}, but gossip still uses the old one",
             node.name
         ),
         None => format!(
@@ -180,7 +180,9 @@ fn own(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     };
     let holder = holder_of(host, advertised, view);
     let moved = holder.as_ref().map(|holder| format!(", and {} has it now", holder.name)).unwrap_or_default();
-    let summary = format!("this {role} advertises {advertised}, which no interface has{moved}; {present}");
+    let summary = format!(
+        "this {role} advertises {advertised}, but none of its interfaces has that address{moved} ({present})"
+    );
     let finding =
         out.report(host, summary, first).with(Evidence::value(interfaces, held_addresses(interfaces)));
     if let Some(holder) = &holder {
@@ -253,9 +255,11 @@ fn by_log(host: &Host, out: &mut Findings<'_>) -> Option<()> {
         return None;
     }
     let present =
-        uplink_address(interfaces).map(|(device, address)| format!("; {device} has {}", address.addr));
-    let summary =
-        format!("this node advertises {advertised}, which no interface has{}", present.unwrap_or_default());
+        uplink_address(interfaces).map(|(device, address)| format!(" ({device} has {})", address.addr));
+    let summary = format!(
+        "this node advertises {advertised}, but none of its interfaces has that address{}",
+        present.unwrap_or_default()
+    );
     out.report(host, summary, Evidence::log(log, line))
         .with(Evidence::value(interfaces, held_addresses(interfaces)))
         .confidence(Confidence::Medium)

@@ -34,8 +34,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             for node in nodes.iter().filter(|node| node.manager.is_some()) {
                 let Some(present) = replacement(node, nodes) else { continue };
                 let summary = format!(
-                    "{} left while it was a manager and rejoined as {}: its old entry {} still counts as a manager",
-                    node.name, present.id, node.id
+                    "the old entry of {} ({}) still counts as a manager because the node left without being demoted and rejoined as {}",
+                    node.name, node.id, present.id
                 );
                 let shown = format!("{} {}: Status.State: down; a manager", node.name, node.id);
                 let evidence = Evidence::value(nodes, shown);

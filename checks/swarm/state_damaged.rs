@@ -37,7 +37,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         Ok(info) if info.swarm.state == LocalState::Error => {
             let Some((file, why)) = damaged_file(&info.swarm.error, host)? else { return Ok(()) };
             let first = Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error));
-            report(host, file, &format!("the swarm component does not run: {why}"), first, view, out);
+            report(host, file, &format!("the swarm component does not run because {why}"), first, view, out);
         }
         Ok(info) if info.swarm.state == LocalState::Inactive => docker_state_missing(host, view, out)?,
         Ok(info) if info.swarm.state == LocalState::Pending => no_known_manager(host, info, view, out)?,
@@ -75,7 +75,7 @@ fn component_of_copy(
 ) -> Judged {
     let Some((line, error)) = component_error(log) else { return Err(gap) };
     if let Some((file, why)) = damaged_file(error, host)? {
-        let why = format!("the swarm component does not run: {why}");
+        let why = format!("the swarm component does not run because {why}");
         report(host, file, &why, Evidence::log(log, line), view, out);
     }
     Ok(())

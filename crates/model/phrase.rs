@@ -8,6 +8,11 @@ pub fn joined(items: impl IntoIterator<Item: Display>) -> String {
     items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
 }
 
+/// ` because CAUSE`, to follow what does not work. A cause with a "because" of its own follows a colon instead.
+pub fn because(cause: &str) -> String {
+    if cause.contains("because ") { format!(": {cause}") } else { format!(" because {cause}") }
+}
+
 /// `1 line`, `2 lines`.
 pub fn counted<N: Display + PartialEq + From<u8>>(number: N, noun: &str) -> String {
     format!("{number} {noun}{}", if number == N::from(1) { "" } else { "s" })

@@ -132,7 +132,7 @@ fn a_range_of_ports_is_one_conflict() {
     let compose = format!("services:\n{}{}", service("a", "10000-14000"), service("b", "12000-15000"));
     assert_eq!(
         Root::new().findings(&compose, "stack/port-conflict"),
-        ["12000-14000/udp is published twice: by a on line 4, and by b on line 7"]
+        ["12000-14000/udp is published twice, by a on line 4 and by b on line 7"]
     );
 }
 

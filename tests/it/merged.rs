@@ -122,7 +122,7 @@ fn a_record_on_a_worker_is_compared_with_the_tasks_of_the_manager() {
     assert_eq!(summaries(&[&stale]), Vec::<String>::new());
     assert_eq!(
         summaries(&[&manager, &stale]),
-        ["service discovery of node2 has an endpoint of db that does not exist any more: 10.0.1.77 on app"]
+        ["service discovery on node2 still lists an endpoint of db that no longer exists (10.0.1.77 on app)"]
     );
     // A task that is missing in an older task list may be a new one.
     assert_eq!(summaries(&[&manager, &taken_later(&stale, 5)]), Vec::<String>::new());

@@ -5,7 +5,7 @@ use facts::{Gap, Host, Seen};
 use model::{Evidence, Findings, Severity};
 
 pub(super) fn denied(host: &Host, gap: &Gap, engine: Option<&Seen<EngineProcess>>, out: &mut Findings<'_>) {
-    let summary = "this user may not access the engine, so most checks of the swarm are incomplete";
+    let summary = "most swarm checks are incomplete because this user may not access the engine";
     let finding = out.report(host, summary, Evidence::gap(gap));
     // The engine may work: what its log shows is no consequence of this.
     finding.severity(Severity::Warning).role = model::conditions::Role::NONE;
@@ -44,6 +44,6 @@ pub(super) fn certificate_rejected(
         true => remedy!("engine/renew-api-certificate", host, file),
         false => remedy!("engine/use-api-ca", host, file),
     };
-    let summary = format!("the engine answers, and the TLS certificate of its API is rejected: {reason}");
+    let summary = format!("the engine answers, but the TLS certificate of its API is rejected: {reason}");
     out.report(host, summary, Evidence::gap(gap)).remedy(remedy);
 }

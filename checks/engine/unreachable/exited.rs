@@ -10,6 +10,7 @@ use facts::{Gap, Host, Seen};
 use model::KnownRemedy as _;
 use model::engine::copied_log::is_copy;
 use model::engine::regressions::fixed_panic;
+use model::phrase::because;
 use model::{Condition, Confidence, Effect, Evidence, Finding, Findings, Remedy, Step, Subject, View};
 
 /// Reports how dockerd ended, with the line that shows it.
@@ -61,11 +62,11 @@ pub(super) fn failed(
         });
     let (reporter, message) = (reported_by(line.program), &line.message);
     let summary = match &known {
-        Some(cause) => format!("dockerd is not running: {}; {reporter}: {message}", cause.cause()),
+        Some(cause) => format!("dockerd is not running{} ({reporter}: {message})", because(&cause.cause())),
         None if line.program == Program::Engine => {
-            format!("dockerd is not running: it exited with: {message}")
+            format!("dockerd is not running because it exited with an error: {message}")
         }
-        None => format!("dockerd is not running; {reporter}: {message}"),
+        None => format!("dockerd is not running, and {reporter}: {message}"),
     };
     let starts = failed_starts(log, line);
     let finding = report_exit(host, gap, summary, log, line, out);
@@ -101,7 +102,7 @@ pub(super) fn panicked(host: &Host, gap: &Gap, log: &Seen<Log>, line: &Line, out
     let version = EngineVersion::of_log(log);
     let place = package.map(|package| format!(" in {package}")).unwrap_or_default();
     let engine = version.as_ref().map_or("dockerd".to_owned(), |version| format!("dockerd {version}"));
-    let summary = format!("{engine} crashed{place}, an engine bug: {}", line.message);
+    let summary = format!("{engine} crashed{place} because of an engine bug: {}", line.message);
     let finding = report_exit(host, gap, summary, log, line, out);
     finding.confidence(Confidence::Medium);
     let target = match fixed_panic(&frames(&log.lines, line), version.as_ref()) {
@@ -121,7 +122,7 @@ pub(super) fn panicked(host: &Host, gap: &Gap, log: &Seen<Log>, line: &Line, out
 /// It crashed on a database file whose stack names none that `swarm/state-damaged` knows.
 fn damaged_database(host: &Host, gap: &Gap, log: &Seen<Log>, line: &Line, out: &mut Findings<'_>) {
     let summary =
-        format!("dockerd crashes because a database file of its data root is damaged: {}", line.message);
+        format!("dockerd crashes because a database file in its data root is damaged: {}", line.message);
     let finding = report_exit(host, gap, summary, log, line, out);
     finding.confidence(Confidence::Medium).remedy(remedy!("engine/move-damaged-database", host));
 }

@@ -20,9 +20,9 @@ pub(super) fn hung(
     let summary = match state {
         Some('T' | 't') => format!("{name} is stopped (SIGSTOP)"),
         Some('D') => {
-            format!("{name} hangs in uninterruptible sleep: it waits for a disk or a network file system")
+            format!("{name} hangs in uninterruptible sleep, waiting for a disk or a network file system")
         }
-        _ => format!("{name} hangs: it accepts connections and sends no answer within {after_ms} ms"),
+        _ => format!("{name} hangs after accepting a connection (no answer within {after_ms} ms)"),
     };
     let finding = out.report(host, summary, Evidence::gap(gap));
     if let (Some(engine), Some(process)) = (engine, process) {
@@ -46,7 +46,7 @@ pub(super) fn stuck_start(
     out: &mut Findings<'_>,
 ) {
     let summary = format!(
-        "dockerd (pid {pid}) was started {} min ago and has not finished its start; its last message is: {}",
+        "dockerd (pid {pid}) is still starting after {} min, and its last message is: {}",
         since.as_mins(),
         last.message
     );

@@ -60,7 +60,7 @@ pub(super) fn not_running(
                 format!("the engine does not answer: {}", gap.why)
             } else if let Some(service) = masked {
                 let list = service.masked.join(", ");
-                format!("dockerd is not running, and systemd does not start it: {list} is masked")
+                format!("dockerd is not running, and systemd does not start it because {list} is masked")
             } else {
                 match reason {
                     Some(ExitReason::Stopped(line)) => {
@@ -69,12 +69,15 @@ pub(super) fn not_running(
                         } else {
                             ""
                         };
-                        format!("dockerd is not running: it received a stop signal{}{with}", at(line, host))
+                        format!(
+                            "dockerd is not running because it received a stop signal{}{with}",
+                            at(line, host)
+                        )
                     }
                     Some(ExitReason::OutOfMemory(line)) => {
                         let at = at(line, host);
                         format!(
-                            "dockerd is not running: the kernel killed it{at} because memory was exhausted"
+                            "dockerd is not running because the kernel killed it{at} when memory was exhausted"
                         )
                     }
                     _ => "dockerd is not running".to_owned(),
@@ -120,7 +123,7 @@ fn left_stopped(log: &Log, signal: &Line) -> bool {
 /// An update of containerd stops dockerd, whose unit requires it, and starts containerd alone (docker/for-linux#1155).
 fn left_behind(host: &Host, gap: &Gap, log: &Seen<Log>, signal: &Line, out: &mut Findings<'_>) {
     let summary = format!(
-        "dockerd was stopped{} together with containerd, and only containerd was started again, as by an update of its package",
+        "dockerd was stopped{} together with containerd, but only containerd was started again, as happens in a package upgrade",
         at(signal, host)
     );
     report_exit(host, gap, summary, log, signal, out).remedy(remedy!("engine/start-after-containerd", host));

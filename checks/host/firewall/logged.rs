@@ -81,7 +81,7 @@ pub(in crate::host) fn report_logged(
     let ports = flows.iter().map(Flow::to_string).collect::<Vec<_>>().join(", ");
     let packets: u32 = blocked.values().map(|(packets, _)| packets).sum();
     let summary = format!(
-        "the firewall of {} blocks {} from {}: it logged {packets} packets in 10 min",
+        "the firewall of {} blocks {} from {} ({packets} packets logged in 10 min)",
         host.name,
         ports,
         peers.into_iter().collect::<Vec<_>>().join(", "),

@@ -72,7 +72,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             )
         } else {
             format!(
-                "tasks of {} are rejected{place}, although it meets the constraints: engines before {FIXED} have this bug for services with generic resources",
+                "tasks of {} are rejected{place} despite matching constraints because engines before {FIXED} have a bug with generic resources",
                 service.name
             )
         };

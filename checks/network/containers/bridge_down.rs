@@ -47,7 +47,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             _ => "its containers are cut off",
         };
         let summary =
-            format!("bridge {bridge} of the network {} {state} on {}: {effect}", network.name, host.name);
+            format!("bridge {bridge} of the network {} {state} on {}, so {effect}", network.name, host.name);
         let first = if gone {
             Evidence::absent(interfaces, format!("no interface {bridge}"))
         } else {

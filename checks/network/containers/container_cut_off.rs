@@ -51,11 +51,11 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         } else if netns.default_route == Some(false)
             && netns.interfaces.iter().any(|one| leads_out(one, networks))
         {
-            ("it has no default route, and has no outside access".to_owned(), "no default route".to_owned())
+            ("it has no default route to the outside".to_owned(), "no default route".to_owned())
         } else {
             continue;
         };
-        let summary = format!("container {name} on {} is cut off: {state}", host.name);
+        let summary = format!("container {name} on {} is cut off because {state}", host.name);
         out.report(Subject::Service(service.clone()), summary, Evidence::value(netns, shown))
             .on_nodes([host.name.clone()])
             .remedy(remedy!("network/reconnect-tasks", Target::AnyManager, service));

@@ -45,7 +45,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     let summary = format!(
-        "{} on {} has MTU {}, and tasks use {} to the outside: TLS handshakes and large transfers may hang",
+        "TLS handshakes and large transfers may hang because {} on {} has MTU {}, but tasks use {} for outgoing traffic",
         smallest.name, host.name, smallest.mtu, port.mtu
     );
     let sizes =

@@ -95,7 +95,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         0 => String::new(),
         more => format!(" (and {more} more)"),
     };
-    let summary = format!("interface {} on {}{more}: {effect}", state(first), host.name);
+    let summary = format!("interface {} on {}{more}, so {effect}", state(first), host.name);
     let finding = out.report(host, summary, Evidence::value(interfaces, state(first)));
     for (outer, effect, _) in broken.iter().skip(1) {
         finding.with(Evidence::value(interfaces, format!("{}: {effect}", state(outer))));

@@ -87,7 +87,7 @@ fn report(
         missing.iter().filter_map(|it| Some(node(it, expected)?.name.clone())).collect();
     let on = joined(nodes.iter());
     let summary = format!(
-        "service discovery on {hosts} is missing {} of {running} running tasks of {service}, on {on}",
+        "service discovery on {hosts} is missing {} of {running} running tasks of {service} (on {on})",
         tasks.len()
     );
     let absent = |it: &Missing<'_>| {

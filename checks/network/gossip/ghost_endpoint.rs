@@ -140,11 +140,11 @@ fn report(service: &str, ghosts: &[Ghost<'_>], expected: &Expected<'_>, out: &mu
     let addrs: BTreeSet<String> =
         ghosts.iter().map(|ghost| format!("{} on {}", ghost.record.addr, ghost.network.name)).collect();
     let what = match addrs.len() {
-        1 => format!("an endpoint of {service} that does not exist any more"),
-        many => format!("{many} endpoints of {service} that do not exist any more"),
+        1 => format!("an endpoint of {service} that no longer exists"),
+        many => format!("{many} endpoints of {service} that no longer exist"),
     };
     let addrs = joined(addrs);
-    let summary = format!("service discovery of {} has {what}: {addrs}", hosts.join(", "));
+    let summary = format!("service discovery on {} still lists {what} ({addrs})", hosts.join(", "));
     let record = |ghost: &Ghost<'_>| {
         let Ghost { host, network, record, proof, .. } = ghost;
         let on = record.host.map(|addr| format!(", Host IP {addr}")).unwrap_or_default();

@@ -48,7 +48,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     let summary = format!(
-        "gossip on {} reports connectivity issues: health score {score} (0 is healthy, 8 the worst), {} reports in 5 min",
+        "gossip on {} reported connectivity issues {} times in 5 min (health score {score}, where 0 is healthy and 8 the worst)",
         host.name,
         reports.len()
     );

@@ -90,7 +90,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let (here, names) = (&host.name, names.join(", "));
         let summary = match one.reason {
             Kind::OtherKeys => format!(
-                "gossip on {here} uses other keys than {names}: no names or addresses of tasks are exchanged"
+                "{here} cannot exchange task names and addresses with {names} because their gossip keys differ"
             ),
             reason => {
                 format!("gossip on {here} cannot reach {names} on {GOSSIP_PORT}/tcp: {}", reason.cause())
@@ -115,10 +115,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     for (addr, failure) in failed {
         let to = view.name_of(addr);
         let summary = format!(
-            "gossip on {} cannot reach {to} on {GOSSIP_PORT}/tcp: {}; it failed {}",
+            "gossip on {} failed to reach {to} on {GOSSIP_PORT}/tcp {}: {}",
             host.name,
-            failure.reason.cause(),
             failure.when(),
+            failure.reason.cause()
         );
         let subject = Subject::link(host, to.clone());
         let finding = out.report(subject, summary, Evidence::log(log, failure.last));

@@ -47,8 +47,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if last.is_some_and(|line| line.age(log.now(view.snapshot.taken)) < START_SECONDS) {
         return Err(log.undecidable("the node is starting its part in the swarm"));
     }
-    let summary =
-        format!("dockerd on {} has not started gossip: the node has no overlay networks", host.name);
+    let summary = format!("{} has no overlay networks because dockerd has not started gossip", host.name);
     let finding =
         out.report(host, summary, Evidence::absent(sockets, format!("no socket on port {GOSSIP_PORT}")));
     finding.with(Evidence::absent(networks, "no network has peers"));

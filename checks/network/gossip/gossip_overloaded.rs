@@ -39,7 +39,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     let summary = format!(
-        "gossip on {} dropped messages {} times in {} min: {state}",
+        "gossip on {} dropped messages {} times in {} min because {state}",
         host.name,
         signs.len(),
         freshness::RECENT.as_secs() / 60

@@ -80,7 +80,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let name = addr.map_or_else(|| NodeName(member.to_owned()), |addr| view.name_of(addr));
         let summary = format!(
-            "{name} did not answer the gossip of {} {} times in {} min: its connections to 7946/tcp of {} do not arrive",
+            "{name} failed to answer gossip from {} {} times in {} min because its connections to 7946/tcp of {} do not arrive",
             host.name,
             lines.len(),
             WINDOW_SECONDS / 60,

@@ -35,8 +35,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     };
     let summary = format!(
-        "the ingress network was removed from the swarm, and {} still has it: publishing ports fails, and so does creating the \
-         network again",
+        "publishing ports and re-creating the ingress network fail because the network was removed from the swarm but {} still has it",
         host.name
     );
     let endpoints = match network.endpoints.as_slice() {

@@ -82,7 +82,7 @@ fn report<'f>(
     out: &'f mut Findings<'_>,
 ) -> &'f mut model::Finding {
     let summary = format!(
-        "the namespace {SANDBOX} of the ingress load balancer is missing on {}: published ports do not answer there",
+        "published ports do not answer because the ingress namespace {SANDBOX} is missing on {}",
         host.name
     );
     let endpoints = ingress.endpoints.join(", ");

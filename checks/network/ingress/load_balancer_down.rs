@@ -41,8 +41,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         ensure_set_up(network, networks, view)?;
         let lost = served(network);
         let summary = format!(
-            "interface {} of the load balancer of {} is down on {}: {lost} do not answer there",
-            interface.name, network.name, host.name
+            "{lost} do not answer on {} because interface {} of the load balancer of {} is down",
+            host.name, interface.name, network.name
         );
         let shown = format!("{}: {} state DOWN", sandbox.name, interface.name);
         let inside = inside(sandbox);
@@ -70,11 +70,11 @@ fn lost_address(host: &Host, sandbox: &Sandbox, view: &View<'_>, out: &mut Findi
     let Some(network) = networks.iter().find(|network| sandbox.serves(network)) else { return Ok(()) };
     ensure_set_up(network, networks, view)?;
     let summary = format!(
-        "interface {} of the load balancer of {} has lost its address on {}: {} do not answer there",
-        interface.name,
-        network.name,
+        "{} do not answer on {} because interface {} of the load balancer of {} has lost its address",
+        served(network),
         host.name,
-        served(network)
+        interface.name,
+        network.name
     );
     let state = format!("{}: {} is up and has no address with an IPv4 subnet", sandbox.name, interface.name);
     let evidence = Evidence::value(host.sandboxes.get()?, state);

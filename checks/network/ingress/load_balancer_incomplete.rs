@@ -49,7 +49,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Some(first) = lacks.first() else { continue };
         let more = if lacks.len() > 1 { format!(", and {} more", lacks.len() - 1) } else { String::new() };
         let summary =
-            format!("the load balancer of {} on {} lacks {}{more}", network.name, host.name, first.what);
+            format!("the load balancer of {} on {} is missing {}{more}", network.name, host.name, first.what);
         let all: Vec<&str> = lacks.iter().map(|it| it.what.as_str()).collect();
         let evidence = Evidence::absent(sandboxes, format!("in {}: {}", sandbox.name, all.join("; ")));
         let commands = lacks.iter().map(|it| format!("{} {}", inside(sandbox), it.command));

@@ -103,7 +103,7 @@ fn judge(refusal: Refusal<'_>, view: &View<'_>, out: &mut Findings<'_>) -> Resul
     let severity = if age < SLOW_START { Severity::Warning } else { Severity::Error };
     let Some(examined) = view.snapshot.hosts.iter().find(|it| it.name == node.name) else {
         let summary = format!(
-            "the task of {service} on {} refuses connections to port {target}, where its published port {published} leads",
+            "the task of {service} on {} refuses connections to port {target}, the target of its published port {published}",
             node.name
         );
         out.report(subject, summary, evidence).severity(severity).remedy(remedy!(
@@ -131,7 +131,7 @@ fn judge(refusal: Refusal<'_>, view: &View<'_>, out: &mut Findings<'_>) -> Resul
         Some(_) => return Ok(false),
     }
     let summary = format!(
-        "the task of {service} on {} has lost the rule that leads its published port {published} to port {target}",
+        "the task of {service} on {} has lost the rule that forwards its published port {published} to port {target}",
         node.name
     );
     out.report(subject, summary, evidence)

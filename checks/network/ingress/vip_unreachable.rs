@@ -58,7 +58,10 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let shown = |(name, found): (&&str, &Silent<'_>)| format!("{name} ({})", joined(&found.addrs));
     let names = joined(silent.iter().map(shown));
     let summary = match silent.len() {
-        1 => format!("from {} the VIP of the service {names} does not answer, while its tasks do", host.name),
+        1 => format!(
+            "the VIP of the service {names} does not answer from {}, although its tasks do",
+            host.name
+        ),
         n => format!(
             "from {} the VIPs of {n} services do not answer, while their tasks do: {names}",
             host.name

@@ -63,11 +63,11 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let held_here = host.interfaces.get()?.iter().any(|interface| interface.holds(addr));
         let summary = if held_here {
             format!(
-                "{here} itself has {addr}, the data path address of {owner}: overlay packets for that node do not leave {here}"
+                "overlay packets for {owner} never leave {here} because {here} itself has {addr}, that node's data path address"
             )
         } else {
             format!(
-                "{here} does not reach {addr}, the data path address of {owner}: overlay packets between the two nodes are lost"
+                "overlay packets are lost because {here} cannot reach {addr}, the data path address of {owner}"
             )
         };
         out.report(

@@ -78,7 +78,7 @@ fn report(
         encrypted.iter().filter_map(|overlay| Some(overlay.data_plane.as_ref().ok()?.vni.to_string())),
     );
     let summary = format!(
-        "packets of the encrypted network {names} leave {} without encryption: no firewall rule marks its VXLAN packets",
+        "packets of the encrypted network {names} leave {} without encryption because no firewall rule marks them",
         host.name
     );
     let shown = format!("{names}: encrypted, VNI {vnis}, echo answered");

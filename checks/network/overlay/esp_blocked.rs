@@ -70,7 +70,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let (subject, peers) = ends(host, &to, all);
         let (here, network) = (&host.name, &first.overlay.name);
         let summary = format!(
-            "the encrypted network {network} is blocked between {here} and {peers}: {}",
+            "the encrypted network {network} is blocked between {here} and {peers} because {}",
             reason(here, path, no_keys)
         );
         let shown = |echo: &OverlayEcho<'_>| Evidence::value(overlays, echo.describe());

@@ -90,7 +90,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 _ => (Subject::Node(host.name.clone()), NodeName("one of the nodes without an entry".into())),
             };
             let summary = format!(
-                "{} sends packets for {} on the network {} to {}, an address of no node; {name} has no forwarding entry",
+                "{} sends packets for {} on the network {} to {}, which is no node's address, and has no forwarding entry for {name}",
                 host.name, peer.endpoint, overlay.name, peer.node
             );
             let echo = OverlayEcho { overlay, plane, peer };
@@ -123,7 +123,7 @@ fn lost_entries(
         }
         let (to, name) = (view.name_of(peer.node), &network.name);
         let summary = format!(
-            "{} has no forwarding entry for {lost} on {to}, on the network {name}: packets to there are dropped",
+            "packets are dropped because {} has no forwarding entry for {lost} on {to}, on the network {name}",
             host.name
         );
         let entries =
@@ -157,7 +157,7 @@ fn refused_entries(host: &Host, view: &View<'_>, networks: &Seen<Vec<Network>>, 
         let Some(node) = record.host.filter(|_| reported.insert(endpoint)) else { continue };
         let to = view.name_of(node);
         let summary = format!(
-            "{} has no permanent forwarding entry for {endpoint} ({}) on {to}, on the network {}: dockerd could not add it",
+            "dockerd on {} could not add a permanent forwarding entry for {endpoint} ({}) on {to}, on the network {}",
             host.name, record.name, network.name
         );
         out.report(Subject::link(host, to), summary, Evidence::log(log, line))
@@ -199,7 +199,7 @@ fn unknown_endpoints(host: &Host, view: &View<'_>, networks: &Seen<Vec<Network>>
             None => "an address that no task has".to_owned(),
         };
         let summary = format!(
-            "containers on {} send packets to {addr} on the network {}, {owner}: dockerd has no forwarding entry for it",
+            "containers on {} send packets to {addr} on the network {}, {owner}, but dockerd has no forwarding entry for it",
             host.name, network.name
         );
         out.report(host, summary, Evidence::log(log, last))
@@ -246,14 +246,13 @@ fn missing(
     let name = &overlay.name;
     let listed = joined(names.iter());
     let (effect, entries) = match plane.peers.as_slice() {
-        [] => ("the entries for other nodes are missing", format!("{name}: no forwarding entries")),
+        [] => (" (all the entries for other nodes are missing)", format!("{name}: no forwarding entries")),
         some => (
-            "packets for that node are dropped",
+            ", so packets for that node are dropped",
             format!("{name}: forwarding entries for {}", joined(some.iter().map(|peer| peer.node))),
         ),
     };
-    let summary =
-        format!("{} has no forwarding entry for {listed} on the network {name}: {effect}", host.name);
+    let summary = format!("{} has no forwarding entry for {listed} on the network {name}{effect}", host.name);
     let lacking = joined(lacking.iter());
     out.report(subject, summary, Evidence::value(overlays, entries))
         .confidence(Confidence::Medium)

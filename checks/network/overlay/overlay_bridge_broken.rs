@@ -53,7 +53,8 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let found = [idle, filtered, narrow].iter().find_map(|damage| damage(network, namespaces));
         let Some(Damage { namespace, part, state, effect, shown, commands }) = found else { continue };
         let name = &network.name;
-        let summary = format!("{part} of the overlay network {name} {state} on {}: {effect}", host.name);
+        let summary =
+            format!("{effect} because {part} of the overlay network {name} {state} on {}", host.name);
         let (node, title) = (&host.name, format!("Repair {part} of {name} on {}", host.name));
         let remedy = match commands.is_empty() {
             false => remedy!("network/repair-overlay-bridge", node.clone(), title).running(
@@ -104,9 +105,9 @@ fn idle<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<Damag
             "is down".to_owned()
         },
         effect: match worst.name.as_str() {
-            "vxlan0" => "its tasks there reach no other node",
-            BRIDGE => "its tasks there are cut off",
-            _ => "a task there is cut off from it",
+            "vxlan0" => "local tasks cannot reach other nodes",
+            BRIDGE => "local tasks are cut off",
+            _ => "a local task is cut off",
         },
         shown: idle.iter().map(shown).collect::<Vec<_>>().join("; "),
         // A VXLAN device that goes down loses its forwarding entries.
@@ -132,7 +133,7 @@ fn filtered<'a>(network: &Network, namespaces: &'a EngineNamespaces) -> Option<D
         namespace: &overlay.namespace,
         part: "the firewall",
         state: "drops all packets".to_owned(),
-        effect: "its tasks there are cut off",
+        effect: "local tasks are cut off",
         shown: format!("{}: {}", overlay.namespace, render(&location)),
         commands: vec![removal(&location, &overlay.firewall)],
     })

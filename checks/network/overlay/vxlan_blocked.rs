@@ -167,7 +167,7 @@ fn report<'f>(
                 Some(EchoPath::Lost) => ": no packet comes back".to_owned(),
                 None => String::new(),
             };
-            let summary = format!("{between} every other node, while the hosts answer other probes{why}");
+            let summary = format!("{between} every other node, although the hosts answer other probes{why}");
             let is_vmware = is_vmware(host);
             let reserved = reserved_port(echo, is_vmware).filter(|_| lost_on_the_way);
             let on_vmware = is_vmware && reserved.is_some();
@@ -215,7 +215,7 @@ fn report<'f>(
         Some(EchoPath::Lost) => format!(": packets leave {here}, and none arrives from {to}"),
         None => String::new(),
     };
-    let summary = format!("{between} {to}, while the host answers other probes{why}");
+    let summary = format!("{between} {to}, although the host answers other probes{why}");
     if not_sent {
         let remedy = let_out(&here, echo);
         return out.report(Subject::Link { from: here, to }, summary, first).remedy(remedy);

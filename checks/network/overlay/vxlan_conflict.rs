@@ -127,7 +127,7 @@ fn report_device<'f>(
     };
     let of = network.map(|network| format!(" of the network {}", network.name)).unwrap_or_default();
     let summary = format!(
-        "VNI {vni}{of} is used by the VXLAN device {name} in {place}: {} cannot create the overlay",
+        "{} cannot create the overlay because VNI {vni}{of} is used by the VXLAN device {name} in {place}",
         host.name
     );
     let shown = format!("{name} in {place}: vxlan id {vni} dstport {port}");
@@ -183,7 +183,7 @@ fn report_failure(
     let vni = network.and_then(|network| network.vnis.first());
     let vni = vni.map(|vni| format!("VNI {vni}")).unwrap_or_else(|| "the VNI".to_owned());
     let summary = format!(
-        "{vni}{of} is used by another VXLAN device on {}: tasks on the network are rejected (file exists)",
+        "tasks are rejected (file exists) because {vni}{of} is used by another VXLAN device on {}",
         host.name
     );
     let directory = exec_root(host);

@@ -55,7 +55,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let name = &network.name;
         let summary = format!(
-            "the overlay network {name} has no VXLAN device on {}: its tasks there do not reach other nodes",
+            "local tasks cannot reach other nodes because the overlay network {name} has no VXLAN device on {}",
             host.name
         );
         let shown = format!("the namespace of {name} has no VXLAN device that is up");

@@ -109,7 +109,7 @@ fn without_pool<'f>(
             format!("the routes {} cover the address pools for docker_gwbridge", routes.join(", "))
         }
     };
-    let summary = format!("{} cannot start tasks: {reason}", host.name);
+    let summary = format!("{} cannot start tasks because {reason}", host.name);
     let finding = out.report(host, summary, proof);
     if !wide.is_empty() {
         finding.with(Evidence::value(routes, wide.join(", ")));
@@ -150,7 +150,7 @@ fn overlap<'f>(
         return out.report(host, summary, proof).with(shown).remedy(remedy);
     }
     let summary = format!(
-        "{} cannot start tasks: the subnet of their overlay network overlaps a bridge network of the node: {}",
+        "{} cannot start tasks because their overlay subnet overlaps the local bridge network {}",
         host.name,
         listed.join(", ")
     );
@@ -239,8 +239,10 @@ fn shared<'f>(
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
     let both = pair.map(named).join(" and ");
-    let summary =
-        format!("{} cannot start tasks: the subnets of the overlay networks {both} overlap", host.name);
+    let summary = format!(
+        "{} cannot start tasks because the subnets of the overlay networks {both} overlap",
+        host.name
+    );
     let [one, other] = pair;
     let moved = if other.ingress { one } else { other };
     let title = format!("Re-create {} with another subnet", moved.name);

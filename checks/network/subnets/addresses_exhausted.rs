@@ -63,7 +63,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Some(task) = rejected.or(tasks.iter().filter(of_short).find(waits)) else { continue };
         let names = joined(short.iter().map(|service| &service.name));
         let summary = format!(
-            "network {} ({}) has no free address for tasks of {names}: {}",
+            "network {} ({}) has no free address for tasks of {names} because {}",
             network.name,
             network.subnets.join(", "),
             demand.describe()

@@ -43,7 +43,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let network = demand.network;
         let summary = format!(
-            "network {} ({}) has {} free addresses: {}",
+            "network {} ({}) has {} free addresses because {}",
             network.name,
             network.subnets.join(", "),
             demand.free().max(0),

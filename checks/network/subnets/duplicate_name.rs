@@ -43,7 +43,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let ids: Vec<_> =
             same.iter().map(|network| network.id.as_str().get(..12).unwrap_or("").to_owned()).collect();
         let kind = if ingress { "ingress networks" } else { "networks" };
-        let summary = format!("{} {kind} have the name {name}: {}", same.len(), ids.join(", "));
+        let summary = format!("{} {kind} have the name {name} ({})", same.len(), ids.join(", "));
         let shown = |network: &&Network| {
             format!(
                 "{} {} driver {} scope {}{}",

@@ -64,16 +64,18 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let is_ipv6 = error.is_some_and(|error| error.contains("/invalid Prefix") && error.contains("::"));
         let reason = match error {
             Some(_) if is_ipv6 => {
-                ": it has an IPv6 subnet, and the managers assign only IPv4 subnets".to_owned()
+                " because it has an IPv6 subnet, and the managers assign only IPv4 subnets".to_owned()
             }
             Some(error) => format!(": {error}"),
-            None => ": its subnet overlaps the subnet of another network, or the address pool is exhausted"
-                .to_owned(),
+            None => {
+                " because its subnet overlaps the subnet of another network, or the address pool is exhausted"
+                    .to_owned()
+            }
         };
         let stay = if waiting.is_empty() {
             String::new()
         } else {
-            format!("; tasks of {} stay New", waiting.join(", "))
+            format!(", so tasks of {} stay New", waiting.join(", "))
         };
         let summary = format!("the swarm assigned no subnet to the network {}{reason}{stay}", network.name);
         let first = Evidence::absent(networks, format!("{}: IPAM.Config is empty", network.name));

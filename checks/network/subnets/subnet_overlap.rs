@@ -143,11 +143,11 @@ fn report(
     let subnets = network.subnets.join(", ");
     let is_overlay = network.driver == "overlay";
     let (kind, affected) =
-        if is_overlay { ("overlay", "containers on it") } else { ("bridge", host.name.as_str()) };
+        if is_overlay { ("overlay", "attached containers") } else { ("bridge", host.name.as_str()) };
     let summary = format!(
-        "subnet {subnets} of the {kind} network {} overlaps the host's network ({}): {affected} cannot reach it",
-        network.name,
+        "{affected} cannot reach the host's network ({}) because subnet {subnets} of the {kind} network {} overlaps it",
         what[..what.len().min(2)].join(", "),
+        network.name
     );
     let shown = format!("{}: IPAM.Config has Subnet {subnets}", network.name);
     let finding = out.report(network, summary, Evidence::value(networks, shown));

@@ -67,8 +67,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         evidence.push(Evidence::value(probes, reach.describe()));
         let lost = if shut { "no packet" } else { "no UDP packet" };
         let summary = format!(
-            "the path between {here} and {to} works one way only: {} from {to} arrive at {here}, and {lost} from {here} \
-             is answered",
+            "the path between {here} and {to} works one way only ({} from {to} arrive, but {lost} from {here} is answered)",
             arriving.join(" and "),
         );
         let mut evidence = evidence.into_iter();

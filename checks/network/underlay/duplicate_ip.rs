@@ -70,7 +70,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let beside = is_beside_own(host, addr)?;
         let summary = match beside {
             true => format!("{name} of {} has {addr}, the address of {owner}", host.name),
-            false => format!("{owner} advertises {addr}, which {name} of {} has as well", host.name),
+            false => format!("{owner} advertises {addr}, but {name} of {} has the same address", host.name),
         };
         let proof = Evidence::value(interfaces, format!("{name}: {addr}/{}", address.prefix));
         let finding = out.report(host, summary, proof);

@@ -63,7 +63,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             None => format!("{} bytes do not pass, small packets do", limit.stops),
         };
         let summary = format!(
-            "packets of {mtu} bytes, the MTU of the network {network}, do not pass between {} and {peers}: {passes}",
+            "the MTU of the network {network} ({mtu} bytes) is too large for the path between {} and {peers} ({passes})",
             host.name
         );
         let finding = out

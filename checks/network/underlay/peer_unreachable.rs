@@ -64,7 +64,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .filter(|_| entry.is_none() && !refused)
             .and_then(|reach| joined_through(host, reach));
         let (summary, mut remedy) = if refused {
-            let summary = format!("no engine listens on the swarm ports of {to}, while its host answers");
+            let summary = format!("{to} is up, but no engine listens on its swarm ports");
             (summary, remedy!("network/start-peer-engine", &to))
         } else if reach.host_answers() {
             // The blocked ports have separate findings.
@@ -72,13 +72,13 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         } else if let Some(through) = through {
             (
                 format!(
-                    "{to} does not answer at {}, the address that it advertises, while {} joined the swarm through {through}",
+                    "{to} does not answer at its advertised address {} ({} joined the swarm through {through})",
                     reach.peer.addr, host.name
                 ),
                 remedy!("network/advertise-reachable-address", &to),
             )
         } else {
-            let nothing = format!("{to} does not answer: neither its swarm ports nor its host");
+            let nothing = format!("{to} does not answer on its swarm ports or to any other probe");
             let in_gossip = is_in_gossip(host, &reach).unwrap_or(false);
             let is_rejected = matches!(reach.gossip(), Some(Outcome::Unreachable { errno: EHOSTUNREACH }))
                 && reach.outcomes().any(|outcome| matches!(outcome, Outcome::NotSent { .. }));
@@ -96,11 +96,11 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                     remedy!("network/open-peer-firewall", &to),
                 ),
                 Some(NeighbourState::Reachable) => (
-                    format!("{nothing}, while the host answers ARP for {}", reach.peer.addr),
+                    format!("{nothing}, although the host answers ARP for {}", reach.peer.addr),
                     remedy!("network/restore-connectivity", &to),
                 ),
                 _ if in_gossip => (
-                    format!("{nothing}, while gossip lists it"),
+                    format!("{nothing}, although gossip lists it"),
                     remedy!("network/restore-path", &to, here = host.name),
                 ),
                 _ => (nothing, remedy!("network/restore-host", &to)),

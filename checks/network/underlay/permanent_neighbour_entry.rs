@@ -33,7 +33,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             let name = view.name_of_peer(reach.peer);
             let (addr, device) = (entry.addr, &entry.interface);
             let summary = format!(
-                "{} has a permanent neighbour entry {addr} -> {} on {device} for {name}, and no host answers there",
+                "{} has a permanent neighbour entry {addr} -> {} on {device} for {name}, but no host answers at that MAC address",
                 host.name, entry.mac
             );
             let shown = format!("{addr} dev {device} lladdr {} PERMANENT", entry.mac);

@@ -93,7 +93,7 @@ fn of_copy(host: &Host, gap: Gap, out: &mut Findings<'_>) -> Judged {
     let failed = |line: &&Line| line.message.contains("rror in agentInit") && line.text().contains(&in_use);
     let Some(line) = since_gossip_start(log).iter().rev().find(failed) else { return Err(gap) };
     let summary =
-        format!("port {GOSSIP_PORT} is already in use: gossip and the ingress network do not start");
+        format!("gossip and the ingress network do not start because port {GOSSIP_PORT} is already in use");
     out.report(host, summary, Evidence::log(log, line)).confidence(Confidence::Medium).remedy(remedy!(
         "network/free-gossip-port",
         host,

@@ -52,7 +52,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let protocol = old.protocol.unwrap_or(Protocol::Tcp);
         let use_of = if port == GOSSIP_PORT { "gossip" } else { "the managers" };
         let summary = format!(
-            "{service} publishes {port}/{protocol}, the port of {use_of}: the routing mesh sends the connections of the nodes to {service}"
+            "the routing mesh sends traffic meant for {use_of} to {service} because {service} publishes {port}/{protocol}"
         );
         let finding = out.report(Subject::Service(service.clone()), summary, proof);
         finding.also_affects_all(&view.snapshot.hosts);

@@ -102,8 +102,8 @@ impl Scheduling<'_> {
         let reason = match (known, count) {
             _ if nowhere.is_none() => together,
             (false, _) => format!("swarm does not know the key of constraint {text}"),
-            (true, 1) => format!("constraint {text} does not hold on {nodes}"),
-            (true, _) => format!("constraint {text} holds on {nodes}"),
+            (true, 1) => format!("{nodes} does not match the constraint {text}"),
+            (true, _) => format!("{nodes} matches the constraint {text}"),
         };
         let is_bare_label = |constraint: &Constraint<'_>| {
             !known && self.nodes.iter().any(|node| node.labels.contains_key(constraint.key))
@@ -162,7 +162,7 @@ impl Scheduling<'_> {
             .collect();
         let constrained = !self.service.placement.constraints.is_empty();
         let reason = match constrained {
-            true => format!("the nodes that satisfy its constraints accept no tasks: {}", listed(&standing)),
+            true => format!("the nodes that satisfy its constraints accept no tasks ({})", listed(&standing)),
             false => listed(&standing),
         };
         let closed = fit.iter().filter(|node| node.availability != Availability::Active);
@@ -206,7 +206,7 @@ impl Scheduling<'_> {
             ));
         }
         let reason = match reason.is_empty() {
-            false => format!("each task reserves {}", reason.join("; ")),
+            false => format!("each task reserves {}", reason.join(", and ")),
             true => {
                 let asked = format!("{} and {} CPUs", bytes(asked.memory_bytes), cores(asked.nano_cpus));
                 format!(
@@ -314,7 +314,7 @@ impl Scheduling<'_> {
                 step!("scheduling/stop-old-task-first", Target::AnyManager, name),
             ),
             false => (
-                format!("{wanted} tasks are wanted, and {open} nodes may run {most} each{closed}"),
+                format!("it needs {wanted} tasks, but {open} nodes may run only {most} each{closed}"),
                 wanted.div_ceil(open.max(1) as u64),
                 step!("scheduling/run-fewer-tasks", Target::AnyManager, name, room),
             ),

@@ -143,12 +143,12 @@ pub fn is_in_gossip(host: &Host, reach: &Reach<'_>) -> Result<bool, Gap> {
 pub fn describe_outcome(outcome: &Outcome) -> &'static str {
     match outcome {
         Outcome::Open => "open",
-        Outcome::Refused { .. } => "refused: nothing listens on the port, or a firewall rejects it",
-        Outcome::Filtered => "dropped: no answer, while the host answers other probes",
+        Outcome::Refused { .. } => "refused because nothing listens on the port or a firewall rejects it",
+        Outcome::Filtered => "dropped, although the host answers other probes",
         Outcome::Unreachable { .. } => {
             "rejected on the path with an ICMP error, as firewalls do (icmp-host-prohibited)"
         }
         Outcome::NotSent { errno: EPERM } => "blocked by a firewall rule of this node (EPERM)",
-        Outcome::NotSent { .. } => "not sent: the kernel of this node refuses to send",
+        Outcome::NotSent { .. } => "blocked because the kernel of this node refuses to send",
     }
 }

@@ -150,11 +150,11 @@ impl Managers {
         self.silent().filter(|other| other.standing != Standing::Silent).count()
     }
 
-    /// `1 of 3 managers answer and 2 are needed; unreachable: node2, node3`.
+    /// `1 of 3 managers answer and 2 are needed, with no answer from node2, node3`.
     pub fn count(&self) -> String {
         let silent: Vec<_> = self.silent().map(|other| other.label.as_str()).collect();
         format!(
-            "{} of {} managers answer and {} are needed; unreachable: {}",
+            "{} of {} managers answer and {} are needed, with no answer from {}",
             self.present(),
             self.known(),
             self.needed(),

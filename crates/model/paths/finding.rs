@@ -152,28 +152,31 @@ fn summary(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> String 
         }
         Fault::NoSharedNetwork => match network_of(trace, view) {
             Some(network) => format!(
-                "{client} cannot reach {to}: {server} is on the network {network}, and {client} is not"
+                "{client} cannot reach {to} because {server} is on the network {network}, and {client} is not"
             ),
-            None => format!("{client} cannot reach {to}: {server} is on no overlay network"),
+            None => format!("{client} cannot reach {to} because {server} is on no overlay network"),
         },
         Fault::NoTask if is_scaled_down(trace) => {
-            format!("{client} cannot reach {to}: {server} is scaled to 0")
+            format!("{client} cannot reach {to} because {server} is scaled to 0")
         }
-        Fault::NoTask => format!("{client} cannot reach {to}: no task of {server} runs"),
+        Fault::NoTask => format!("{client} cannot reach {to} because no task of {server} runs"),
         Fault::NoRecord => {
             format!("{client} cannot resolve {host}, although {server} runs on a shared network")
         }
         Fault::Overridden(addr) => {
             format!(
-                "{client} cannot reach {to}: its /etc/hosts has {addr} for {host}, which is not an address of {server}"
+                "{client} cannot reach {to} because its /etc/hosts has {addr} for {host}, which is not an address of {server}"
             )
         }
         Fault::Gone(service, addr) => format!(
-            "{client} still connects to {addr}, an address that {} no longer has: it resolved the name only once",
+            "{client} still connects to {addr}, an address that {} no longer has, because it resolved the name only once",
             service.name
         ),
         Fault::Unanswered(task) => {
-            format!("{client} gets no answer from {to}: the task of {server}{} is unreachable", on(task))
+            format!(
+                "{client} gets no answer from {to} because the task of {server}{} is unreachable",
+                on(task)
+            )
         }
         Fault::Vip => {
             format!("{client} cannot reach {to} through the VIP of {server}, although its tasks answer")
@@ -182,13 +185,13 @@ fn summary(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> String 
             format!("{server} listens on port {port} {why}, so {client} cannot connect to {to}")
         }
         Fault::Refused(_, Some(why)) => {
-            format!("{client} connects to {to}, where nothing listens: {server} listens {why}")
+            format!("{client} connects to {to}, but {server} listens {why}")
         }
         Fault::Refused(task, None) => {
-            format!("{client} connects to {to}, and the task of {server}{} does not listen there", on(task))
+            format!("{client} connects to {to}, but the task of {server}{} does not listen there", on(task))
         }
         Fault::Shadowed(network, addr) => format!(
-            "{client} cannot reach {to}: the subnet {} of its network {} covers {addr}",
+            "{client} cannot reach {to} because the subnet {} of its network {} covers {addr}",
             network.subnets.join(", "),
             network.name
         ),
@@ -203,7 +206,7 @@ fn summary(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> String 
             )
         }
         Fault::Outside(_) if is_internal(trace, view) => {
-            format!("{client} cannot reach {to}: all its networks are internal")
+            format!("{client} cannot reach {to} because all its networks are internal")
         }
         Fault::Outside(None) => format!("{client} cannot resolve {host}"),
         Fault::Outside(Some(outcome)) => {

@@ -43,7 +43,7 @@ fn flaw(service: &Workload<'_>) -> Option<Flaw> {
     };
     let added = shell_quote(&format!("type={kind},src={source},dst={folder}"));
     Some(Flaw {
-        summary: format!("{name} mounts a volume at {target}: {effect}"),
+        summary: format!("{name} mounts a volume at {target}, but {effect}"),
         settings: vec![Setting {
             line: *line,
             value: format!("{} is mounted at {target}, and not at {folder}", mount.source),

@@ -66,7 +66,7 @@ fn socket(service: &Workload<'_>, access: &Access, all: &[Workload<'_>]) -> Opti
     let misplaced =
         misplaced.map(|(key, it)| Setting { line: it.line, value: format!("{key} names the socket") });
     Some(Flaw {
-        summary: format!("{name} runs {}, and {SOCKET} is not mounted", access.title),
+        summary: format!("{name} runs {} but does not mount {SOCKET}", access.title),
         settings: [service.shown(format!("no mount of {SOCKET}"))].into_iter().chain(misplaced).collect(),
         confidence: Confidence::High,
         title: format!("Mount the Docker socket in {name}"),

@@ -41,7 +41,7 @@ pub fn flaws(service: &Workload<'_>, _: &[Workload<'_>]) -> Vec<Flaw> {
             (None, _) => Some(format!("--secret-add {}", shell_quote(path))),
         };
         Flaw {
-            summary: format!("{name} reads {FOLDER}{path}, which is not in its containers: {given}"),
+            summary: format!("{name} reads {FOLDER}{path}, which does not exist in its containers ({given})"),
             settings: vec![Setting { line, value: format!("{place} names {FOLDER}{path}") }],
             confidence: Confidence::High,
             title: format!("Give {name} the secret that it reads"),

@@ -110,13 +110,15 @@ fn of_one_path(host: &Host, to: &NodeName, cut: &Cut<'_>, recent: i64) -> (Strin
     let unanswered = format!("datagrams from {here} get no reply");
     let verdict = cut.heard.map(|(_, verdict)| verdict);
     let summary = match verdict {
-        None => format!("{blocked}: memberlist logged it {} times in the last {recent} s", cut.lines.len()),
+        None => format!("{blocked} (memberlist logged it {} times in the last {recent} s)", cut.lines.len()),
         Some(Gossip::Refused) => {
             format!("{port} from {here} to {to} is rejected with an ICMP error {while_tcp}")
         }
-        Some(Gossip::DeafHere) => format!("{blocked}: datagrams from {to} arrive, and {here} sends no reply"),
-        Some(Gossip::Deaf) => format!("{blocked}: datagrams from {to} arrive, and {unanswered}"),
-        Some(_) => format!("{blocked}: no datagram from {to} arrives, and {unanswered}"),
+        Some(Gossip::DeafHere) => {
+            format!("{blocked} (datagrams from {to} arrive, but {here} sends no reply)")
+        }
+        Some(Gossip::Deaf) => format!("{blocked} (datagrams from {to} arrive, but {unanswered})"),
+        Some(_) => format!("{blocked} (no datagram from {to} arrives, and {unanswered})"),
     };
     let own = open_port(here.clone(), port, Direction::In, host);
     let theirs = open_port(to.clone(), port, Direction::InOnPeer, host);
