@@ -66,7 +66,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     let node = host.name.clone();
-    let summary = format!("dockerd's firewall rules are missing on {node} ({})", phrases.join(", "));
+    let summary = format!("dockerd's firewall rules are missing on {node}: {}", phrases.join(", "));
     let finding = out.report(host, summary, Evidence::value(firewall, phrases.join("\n")));
     // An engine that was started before firewalld is not notified of its reloads.
     let impact = if RuleOwner::runs_firewalld(&firewall.value) {

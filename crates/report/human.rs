@@ -63,15 +63,20 @@ fn one_screen(diagnosis: &Diagnosis, page: &Page) -> io::Result<Vec<u8>> {
         let mut text = Vec::new();
         let mut writer = ReportWriter::new(&mut text, page.terminal);
         verdict(&mut writer, diagnosis, None)?;
-        writer.blank()?;
+        if room > Room::Least {
+            writer.blank()?;
+        }
         screen::write(&mut writer, diagnosis, page, room)?;
         go_on(&mut writer, diagnosis).map(|()| text)
     };
     let plain =
         Page { terminal: terminal::Terminal { color: false, links: false, ..page.terminal }, ..*page };
     let height = |room| written(&plain, room).map_or(usize::MAX, |text| rows(&text, page));
-    let room = [Room::Plenty, Room::Some]
+    let has_many =
+        grouping::grouped(&diagnosis.findings).filter(|group| grouping::is_problem(group)).count() > 3;
+    let room = [Room::Plenty, Room::Some, Room::Little]
         .into_iter()
+        .chain(has_many.then_some(Room::Least))
         .find(|room| height(*room) <= SCREEN - HEAD)
         .unwrap_or(Room::Little);
     let mut text = written(page, room)?;
@@ -329,7 +334,7 @@ mod tests {
             )),
             "{shown}"
         );
-        assert!(shown.ends_with(" first:\n  swarm-doctor run --fix\n"), "{shown}");
+        assert!(shown.ends_with(" first): swarm-doctor run --fix\n"), "{shown}");
     }
 
     #[test]
@@ -347,7 +352,7 @@ mod tests {
             assert!(screen.contains(proof.split(' ').next().unwrap()), "{shown}");
             if let Some(step) = first.remedy.as_ref().and_then(|remedy| remedy.steps.first()) {
                 assert!(
-                    screen.ends_with(&words(&format!("{} {}", step.text(), step.commands().join(" ")))),
+                    screen.contains(&words(&format!("{} {}", step.text(), step.commands().join(" ")))),
                     "{shown}"
                 );
             }

@@ -10,9 +10,11 @@ use terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 const MOST_CAUSES: usize = 12;
 
-/// How much is written. A cause and a remedy are never cut.
+/// How much is written. No sentence is ever cut.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Room {
+    /// Only the title of the remedy, so that many causes stay on the screen.
+    Least,
     /// One piece of evidence.
     Little,
     /// More evidence, consequences and infos.
@@ -29,7 +31,7 @@ pub(super) fn write(
 ) -> io::Result<()> {
     let groups: Vec<&[Cause]> = grouped(&diagnosis.findings).collect();
     let problems = groups.iter().filter(|group| is_problem(group)).count();
-    let listed = if room == Room::Little && problems > 0 { problems } else { groups.len() }.min(MOST_CAUSES);
+    let listed = if room <= Room::Little && problems > 0 { problems } else { groups.len() }.min(MOST_CAUSES);
     for group in &groups[..listed] {
         line(writer, group)?;
     }
@@ -46,7 +48,9 @@ pub(super) fn write(
         service_map::write(writer, diagnosis, usize::MAX)?;
     }
     if let Some(first) = diagnosis.findings.first() {
-        writer.blank()?;
+        if room > Room::Least {
+            writer.blank()?;
+        }
         details(writer, first, groups.len() > 1, diagnosis, room)?;
     }
     if problems == 0 || room > Room::Little {
@@ -61,7 +65,11 @@ pub(super) fn write(
         Indent(0, 2),
         &[Span::new(
             Style::Faint,
-            format!("More: add -v, or run swarm-doctor explain {}", first.finding.check),
+            if room == Room::Least {
+                "Add -v for the commands of each remedy.".to_owned()
+            } else {
+                format!("More: add -v, or run swarm-doctor explain {}", first.finding.check)
+            },
         )],
     )?;
     if problems > 0 && page.here.is_some_and(|here| here.fixable) {
@@ -107,7 +115,7 @@ fn details(
         .evidence()
         .iter()
         .filter(is_new)
-        .take(if room == Room::Little { 1 } else { 3 })
+        .take(if room <= Room::Little { 1 } else { 3 })
         .cloned()
         .collect();
     let doubt = if finding.confidence == Confidence::High {
@@ -140,5 +148,11 @@ fn details(
             &[Span::new(Style::Bold, "Effect: "), Span::plain(summary::sentence(worst) + &more)],
         )?;
     }
-    finding.remedy.iter().try_for_each(|steps| remedy::write(writer, 0, steps))
+    match &finding.remedy {
+        Some(remedy) if room == Room::Least => {
+            writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Remedy: "), Span::plain(&*remedy.title)])
+        }
+        Some(remedy) => remedy::write(writer, 0, remedy),
+        None => Ok(()),
+    }
 }

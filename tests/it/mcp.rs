@@ -39,7 +39,7 @@ pub(crate) fn converse(mode: &str, server: &Command, calls: &[Call<'_>]) -> Opti
 
     let seen: Value = serde_json::from_slice(&output.stdout).unwrap();
     for (number, (tool, arguments, expected)) in calls.iter().enumerate() {
-        let (answer, (Ok(words) | Err(words))) = (&seen["answers"][number], expected);
+        let (answer, Ok(words) | Err(words)) = (&seen["answers"][number], expected);
         let text = answer["text"].as_str().unwrap();
         assert!(
             answer["is_error"] == expected.is_err() && text.contains(words) && text.len() < 16_000,

@@ -70,14 +70,14 @@ fn pages() -> anyhow::Result<BTreeMap<PathBuf, String>> {
 fn readme() -> anyhow::Result<String> {
     let text = std::fs::read_to_string(crate::root().join("README.md"))?;
     let measurements = std::fs::read_to_string(crate::root().join("docs/measurements.md"))?;
-    let site = demo::site()?;
+    let site = demo::site().map_err(anyhow::Error::msg)?;
     let (mut map, mut answer) = (Vec::new(), Vec::new());
-    Human { page: Page::PLAIN }.render(&site.diagnosis, &mut map)?;
+    Human { page: Page { verbose: true, ..Page::PLAIN } }.render(&site.diagnosis, &mut map)?;
     let map = String::from_utf8(map)?;
     let map =
         map.split("\n\n").find(|part| part.contains(":443")).context("the report of the site has no map")?;
     report::why(
-        &why::explain(demo::URL, None, &site.snapshot, &site.diagnosis)?,
+        &why::explain(demo::URL, None, &site.snapshot, &site.diagnosis).map_err(anyhow::Error::msg)?,
         Page::PLAIN.terminal,
         &mut answer,
     )?;

@@ -34,7 +34,7 @@ fn reported_by(program: Program) -> &'static str {
     match program {
         Program::Containerd => "the last message of containerd is",
         Program::Systemd => "systemd reports",
-        Program::Engine | Program::Kernel => "its last message is",
+        Program::Engine | Program::Kernel => "last message",
     }
 }
 

@@ -46,7 +46,7 @@ pub(super) fn stuck_start(
     out: &mut Findings<'_>,
 ) {
     let summary = format!(
-        "dockerd (pid {pid}) is still starting after {} min, and its last message is: {}",
+        "dockerd (pid {pid}) is still starting after {} min, and last message: {}",
         since.as_mins(),
         last.message
     );

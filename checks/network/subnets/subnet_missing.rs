@@ -67,10 +67,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 " because it has an IPv6 subnet, and the managers assign only IPv4 subnets".to_owned()
             }
             Some(error) => format!(": {error}"),
-            None => {
-                " because its subnet overlaps the subnet of another network, or the address pool is exhausted"
-                    .to_owned()
-            }
+            None => " because it overlaps another network or the address pool is exhausted".to_owned(),
         };
         let stay = if waiting.is_empty() {
             String::new()

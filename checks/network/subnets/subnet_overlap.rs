@@ -145,7 +145,7 @@ fn report(
     let (kind, affected) =
         if is_overlay { ("overlay", "attached containers") } else { ("bridge", host.name.as_str()) };
     let summary = format!(
-        "{affected} cannot reach the host's network ({}) because subnet {subnets} of the {kind} network {} overlaps it",
+        "{affected} cannot reach the host's network ({}) because the {kind} network {} uses {subnets}",
         what[..what.len().min(2)].join(", "),
         network.name
     );

@@ -96,7 +96,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     for (reason, cut) in &cases {
         let names: Vec<NodeName> = cut.iter().map(|reach| view.name_of_peer(reach.peer)).collect();
         let list = joined(names.iter());
-        let summary = format!("{} has no route to {list} because {}", host.name, describe(reason));
+        let summary = format!("{} has no route to {list}: {}", host.name, describe(reason));
         let Some(first) = cut.first() else { continue };
         let finding = out.report(host, summary, Evidence::value(probes, first.describe()));
         let shown = describe(reason);

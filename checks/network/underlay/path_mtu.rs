@@ -138,6 +138,12 @@ fn remedy(
     let first = silent.map(|(it, passes)| {
         step!("network/lower-interface-mtu", Target::EachNode, interface = it.name, mtu = passes + OVERHEAD)
     });
+    // Tasks reach the outside through docker_gwbridge, which keeps its MTU whatever the overlays have.
+    let outside = narrow
+        .filter(|interface| !is_tunnel(interface) && limit.passes.is_some())
+        .map(|_| remedy!("network/clamp-tcp-mss", host).steps);
+    let main = steps.len().min(1);
+    steps.splice(main..main, outside.unwrap_or_default());
     remedy!("network/align-mtu", host, names = names.join(", ")).then(first).then(steps)
 }
 

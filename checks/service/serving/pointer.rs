@@ -6,7 +6,7 @@ use model::paths::Caller;
 use model::remedies::roll_back::or_roll_back;
 use model::tasks::last_update::edits;
 use model::tasks::last_words::is_error;
-use model::{Finding, View, shell_quote};
+use model::{Finding, Step, View, shell_quote};
 
 /// Names the setting or the server that the error of the service points to, and the values that its last update changed.
 /// `is_refused` says that it refused the connection.
@@ -26,7 +26,9 @@ pub fn point<'a>(finding: &mut Finding, caller: &Caller<'a>, is_refused: bool, v
     let remedy = finding.remedy.insert(or_roll_back(remedy, service, view));
     let rollback = format!("docker service rollback {}", shell_quote(&service.name));
     for step in remedy.steps.iter_mut().filter(|step| step.commands().contains(&rollback)) {
-        step.text += &format!(". The update {}", edits[..edits.len().min(2)].join(" and "));
+        if let Step::Manual(instruction) | Step::Alternative(instruction) = step {
+            instruction.text += &format!(". The update {}", edits[..edits.len().min(2)].join(" and "));
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 use super::init::TEMPLATE;
 use super::*;
 use facts::Need;
-use model::{Check, Meta};
+use model::Meta;
 
 fn parsed(text: &str) -> Result<File, String> {
     File::parse(text, Path::new("/etc/swarm-doctor.toml"), &Catalogue::default())

@@ -73,7 +73,7 @@ impl Showing<'_> {
             let time = at.map(|at| at.strftime("%H:%M:%S").to_string()).unwrap_or_default();
             rows.push(row(if count > 1 { format!("{time} {count} x") } else { time }, line));
         }
-        rows.extend(rows.is_empty().then(|| row("", "(no lines)")));
+        rows.extend(rows.is_empty().then(|| row("", "(no lines, apart from requests)")));
         Section { omitted, ..Section::up_to(most, title, rows.into_iter().skip(to_drop)).untrusted() }
     }
 }

@@ -190,12 +190,34 @@ impl<'a> Asking<'a, '_> {
                     .iter()
                     .any(|known| matches!(known.origin, Origin::Label | Origin::File { proxy: Some(_), .. }))
             };
-            return if proxy.is_some_and(forwards) {
+            // The request from the proxy's own node got through, so this 500 comes and goes; a proxy only passes those on.
+            let is_passed_on = front.reply == Reply::Status(500)
+                && sent.request.other_node.is_some()
+                && proxy.is_some_and(|proxy| proxy.container.is_some());
+            return if proxy.is_some_and(forwards) && !is_passed_on {
                 self.blame(sent, server, symptom)
             } else {
                 self.blame_last(sent, server, symptom)
             };
         };
+        let behind = proxy.and_then(|proxy| {
+            self.caller(model::paths::Server::behind(&working.host, proxy, self.view)?.name)
+        });
+        // A proxy only passes a 500 on, so a backend that logs errors fails some of its requests.
+        if let Some(backend) = behind.filter(|backend| {
+            front.reply == Reply::Status(500)
+                && backend.read.is_some_and(|(client, _)| {
+                    client.present_errors().next().is_some()
+                        || client.dependencies.iter().any(|known| known.failure.is_some())
+                })
+        }) {
+            self.backend_hop(working, State::Unknown);
+            return self.blame_last(
+                sent,
+                backend.name,
+                format!("some requests to {} get HTTP 500", backend.name),
+            );
+        }
         self.backend_hop(working, State::Holds);
         // The labels of a backend are settings of the proxy.
         self.relate(|finding| {

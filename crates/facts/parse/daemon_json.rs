@@ -81,7 +81,7 @@ fn kind(value: &Value) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    use super::{decoded, read};
+    use super::{decode, read};
 
     #[test]
     fn gives_line_and_column_of_a_trailing_comma() {

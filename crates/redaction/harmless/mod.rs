@@ -158,6 +158,9 @@ impl Harmless {
                     kept.push_str(&rest[..start]);
                     kept.push_str(&chunk);
                 }
+                // A block of nginx on one line: `location / { proxy_pass http://api; }`.
+                context.is_first |=
+                    syntax == Syntax::File && chunk == "{" && line.trim_start().starts_with("location ");
                 rest = &rest[end..];
             }
             kept.push_str(rest);

@@ -61,7 +61,7 @@ fn expected(scenario: &str, node: &str, ipvs: bool) -> Result<&'static [Finding<
 fn words(scenario: &str, node: &str) -> &'static [&'static str] {
     match (scenario, node) {
         ("esp-in" | "esp-out", "node1") => {
-            &["network sealed between node1 and node2", "none comes from there"]
+            &["network sealed is blocked between node1 and node2", "none arrives from the peer"]
         }
         ("esp-in", "node2") => &["ESP (IP protocol 50) from ", "-A INPUT -p esp -j DROP"],
         ("esp-out", "node2") => &["ESP (IP protocol 50) to ", "inet site out"],
