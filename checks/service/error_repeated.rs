@@ -55,7 +55,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             false if lasts => {
                 ("runs without a file that it refuses", format!("{}: {}", client.name, cause.line))
             }
-            false => ("runs, and its clients fail", format!("{}: {}", client.name, cause.line)),
+            false => ("runs, but its clients fail", format!("{}: {}", client.name, cause.line)),
         };
         let found = caller.service.and_then(|service| reason(&cause, service, view));
         // A server writes the same words about its clients.
@@ -63,8 +63,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             continue;
         }
         let is_explained = found.is_some() && cause.error.is(Kind::RefusedLogin);
+        let has_reason = found.is_some();
         let because = found.as_ref().map(|it| format!(", because {}", it.clause)).unwrap_or_default();
-        let summary = format!("{name} {state}: {}{because}", cause.error.cause());
+        let summary = format!("{name} {state}{}", model::phrase::because(&(cause.error.cause() + &because)));
         let finding = out.report(Subject::Service(name.to_owned()), summary, caller.evidence(shown));
         let own = || {
             cause.remedy(format!("Fix the error that {name} logs"), name, caller.service, caller.node(), view)
@@ -84,6 +85,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             finding.with(other.evidence(repeated(client))).severity(Severity::Error);
             finding.also_affects(Subject::Service(other.name.to_owned()));
             explained.push(other.name);
+        }
+        if is_repeated && !has_reason {
+            super::serving::point(finding, caller, false, view);
         }
         explained.push(name);
     }

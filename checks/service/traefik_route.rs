@@ -82,7 +82,11 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             flaw(labels.clone(), on_containers.filter(|_| !by_containers))
                 .or_else(|| proxy_flaw(labels.clone(), &proxies))
                 .or_else(|| {
-                    named.as_ref().ok().and_then(|()| network_flaw(labels, &networks_of(service), &proxies))
+                    // Traefik may also pick the address on the ingress network, which takes only published ports.
+                    let mut networks = networks_of(service);
+                    networks
+                        .extend(service.ports.iter().any(|port| port.ingress).then(|| "ingress".to_owned()));
+                    named.as_ref().ok().and_then(|()| network_flaw(labels, &networks, &proxies))
                 })
         };
         let Some(found) = found else {

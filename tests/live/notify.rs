@@ -63,7 +63,7 @@ fn each_change_arrives_once_despite_a_restart_and_receivers_that_are_down() {
     shell(&format!(
         "{CREATE} bad --restart-delay 1s lab/busybox:1 sh -c 'echo \"$0\"; exit 1' 'error: <!channel> ``` @everyone'"
     ));
-    until("swarm-doctor run -o short | grep -q 'crashing-container.*everyone'");
+    until("swarm-doctor run -o short | grep -q 'error.*crash-loop.*everyone'");
 
     // The cause comes and goes while no receiver runs.
     shell(SERVE);
@@ -91,6 +91,6 @@ fn each_change_arrives_once_despite_a_restart_and_receivers_that_are_down() {
     }
     assert!(slack.contains("&lt;!channel&gt;") && discord.matches("```").count() == 2, "{slack} {discord}");
     assert_eq!(texts(node, "cat /srv/discord", "allowed_mentions"), r#"{"parse":[]}"#);
-    assert_eq!(texts(node, "cat /srv/hook", "events").matches("service/crashing-container").count(), 2);
+    assert_eq!(texts(node, "cat /srv/hook", "events").matches("service/crash-loop").count(), 2);
     shell("[ ! -e /srv/violations ] && ! grep -r hidden /srv/log /srv/state");
 }

@@ -107,7 +107,7 @@ fn the_answer_agrees_with_curl_and_names_the_service() {
         ("https://shop.example:8443/large", "200", 0, "gets HTTP 200"),
         ("https://shop.example:8443/moved", "302", 0, "not followed"),
         ("https://shop.example:8443/login", "401", 3, "no login was sent"),
-        ("https://shop.example:8443/cart", "404", 1, "although its backend api serves it"),
+        ("https://shop.example:8443/cart", "404", 1, "front forwards the request to files (line 11"),
         ("https://shop.example:8443/old/", "502", 1, "files listens on 8000"),
         ("https://shop.example:9443/", "000", 1, "front serves expired on 2020-04-01"),
         ("https://blog.example:8443/large", "000", 1, "is not valid for blog.example"),

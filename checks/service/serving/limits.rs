@@ -103,7 +103,7 @@ pub(in crate::service) fn raise(name: &str, gauge: &Gauge) -> Remedy {
             ("space", format!("--mount-add {}", shell_quote(&mount)))
         }
     };
-    let text = "lift the limit, in the stack file too; if it is reached again, look for a leak or a flood of requests";
+    let text = "relax the limit here and in the stack file; if the service reaches it again, look for a leak or a flood of requests";
     Remedy::restarting_tasks(
         format!("Give {name} more {what}"),
         vec![Step::update_by_hand(name, text, option)],

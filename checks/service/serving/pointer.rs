@@ -1,12 +1,12 @@
-//! Adds to the finding of another check which setting is behind it, once a failed request has led to its service.
+//! Adds to the finding of another check which setting of its service is behind it.
 
 use super::{answering, setting};
 use facts::connection::sockets;
 use model::paths::Caller;
-use model::remedies::roll_back::or_roll_back;
+use model::remedies::roll_back::{has_way_back, or_roll_back, roll_back};
 use model::tasks::last_update::edits;
 use model::tasks::last_words::is_error;
-use model::{Finding, Step, View, shell_quote};
+use model::{Finding, Risk, Step, View, shell_quote};
 
 /// Names the setting or the server that the error of the service points to, and the values that its last update changed.
 /// `is_refused` says that it refused the connection.
@@ -23,11 +23,25 @@ pub fn point<'a>(finding: &mut Finding, caller: &Caller<'a>, is_refused: bool, v
     };
     let edits = edits(service, view);
     let Some(remedy) = finding.remedy.take_if(|_| !edits.is_empty()) else { return };
-    let remedy = finding.remedy.insert(or_roll_back(remedy, service, view));
+    // The error quotes a value that the update brought in.
+    let is_tied =
+        caller.read.and_then(|(client, _)| client.present_errors().find(|line| is_error(line))).is_some_and(
+            |error| setting::was_edited(error, setting::quoted_by(error, caller).as_ref(), service, view),
+        );
+    let is_only_advice = remedy.risk() == Risk::Manual;
+    let remedy = if is_tied && is_only_advice && has_way_back(service, view) {
+        roll_back(service)
+    } else {
+        or_roll_back(remedy, service, view)
+    };
+    let remedy = finding.remedy.insert(remedy);
+    let change = format!(". The update {}", edits[..edits.len().min(2)].join(" and "));
     let rollback = format!("docker service rollback {}", shell_quote(&service.name));
     for step in remedy.steps.iter_mut().filter(|step| step.commands().contains(&rollback)) {
-        if let Step::Manual(instruction) | Step::Alternative(instruction) = step {
-            instruction.text += &format!(". The update {}", edits[..edits.len().min(2)].join(" and "));
+        if let Step::Manual(instruction) | Step::Alternative(instruction) = step
+            && !instruction.text.ends_with(&change)
+        {
+            instruction.text += &change;
         }
     }
 }

@@ -200,11 +200,17 @@ async fn ask_backends(
         if let Some(router) = Router::taking(&url, directory.services()) {
             upstreams.retain(|upstream| upstream.host == router.service.name);
         }
+        let own = directory.services().iter().filter(|service| service.name == proxy.service_name);
+        let published = own
+            .flat_map(|service| &service.ports)
+            .chain(&proxy.ports)
+            .find(|port| port.published == url.port);
+        let inside = Url { port: published.map_or(url.port, |port| port.target), ..url.clone() };
         let mut routing = None;
         for (proxy, files) in files::of_proxies(&process) {
             upstreams.extend(facts::connection::upstreams(proxy, &files));
             if proxy == Proxy::Nginx {
-                routing = routing.or_else(|| nginx_route(&files, &url, &mut upstreams));
+                routing = routing.or_else(|| nginx_route(&files, &inside, &mut upstreams));
             }
         }
         let (args, variable) =

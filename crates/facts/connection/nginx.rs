@@ -70,6 +70,16 @@ impl<'a> Configuration<'a> {
         let mut servers: Vec<usize> =
             (0..self.0.len()).filter(|at| self.0[*at].words == ["server"]).collect();
         servers.retain(|server| listens(*server, "ssl") || !url.tls);
+        let port = url.port.to_string();
+        let has_port = |server: &usize| {
+            let mut addresses =
+                self.inside(*server, "listen").filter_map(|(_, words)| words.first()).peekable();
+            addresses.peek().is_none() && url.port == 80
+                || addresses.any(|address| address.rsplit(':').next() == Some(&port))
+        };
+        if servers.iter().any(has_port) {
+            servers.retain(has_port);
+        }
         let names = |server: &usize| {
             self.inside(*server, "server_name")
                 .flat_map(|(at, names)| names.iter().map(move |name| (at, *name)))
@@ -144,7 +154,8 @@ impl<'a> Configuration<'a> {
     }
 }
 
-/// Where nginx sends a request; `None` where its files do not settle that. Upstream servers of other routes are removed.
+/// Where nginx sends a request whose port is that inside the container; `None` where its files do not settle that.
+/// Upstream servers of other routes are removed.
 pub fn nginx_route(
     files: &[(String, String)],
     url: &Url,

@@ -16,6 +16,7 @@ pub struct Proxy {
     pub version: Option<u32>,
     /// Whether it sees an address of the ingress network in place of each client.
     pub(crate) sees_no_clients: bool,
+    pub(crate) ignores_swarm_labels: bool,
 }
 
 impl Proxy {
@@ -30,6 +31,7 @@ impl Proxy {
             network: provider.network,
             networks,
             version: provider.version,
+            ignores_swarm_labels: provider.ignores_swarm_labels,
             sees_no_clients: first && through_mesh.all(|port| port) && !provider.reads_clients,
         }
     }
@@ -50,6 +52,8 @@ pub struct Provider {
     pub version: Option<u32>,
     /// Whether a proxy in front of it passes the addresses of clients on.
     pub(crate) reads_clients: bool,
+    /// Whether it is older than 3.2.2, which added the labels `traefik.swarm.*`.
+    pub(crate) ignores_swarm_labels: bool,
 }
 
 /// The provider of a Traefik, from its image, arguments and environment; `None` where it has none for Docker.
@@ -78,6 +82,14 @@ pub fn provider<'a>(
         swarm,
         both: has("providers.swarm") && has("providers.docker"),
         remote,
+        // A tag without a minor version is the newest of its major version.
+        ignores_swarm_labels: image.split('@').next().and_then(|name| name.rsplit_once(':')).is_some_and(
+            |(_, tag)| {
+                let numbers =
+                    tag.trim_start_matches('v').split('.').map_while(|part| part.parse::<u32>().ok());
+                numbers.chain(std::iter::repeat(u32::MAX)).take(3).lt([3, 2, 2])
+            },
+        ),
         network: network.map(|(_, value)| value.clone()),
         version: version(image).map(|(major, _)| major).filter(|_| !has("core.defaultrulesyntax")),
         reads_clients: settings
@@ -275,7 +287,11 @@ pub fn proxy_flaw<'a>(
     if let Some((name, _)) = first.filter(|_| from(2) && !has("traefik.http.routers.")) {
         return Some(Flaw::FirstVersion(name.to_owned()));
     }
-    if from(3) && has("traefik.docker.") && has("traefik.swarm.") {
+    if from(3)
+        && !proxies.iter().any(|proxy| proxy.ignores_swarm_labels)
+        && has("traefik.docker.")
+        && has("traefik.swarm.")
+    {
         return Some(Flaw::BothProviders);
     }
     let keeps_syntax = labels.clone().any(|(name, _)| name.to_ascii_lowercase().ends_with(".rulesyntax"));
@@ -329,6 +345,8 @@ pub fn network_flaw<'a>(
     if networks.iter().all(reached) {
         return None;
     }
+    let is_old = proxies.iter().all(|proxy| proxy.ignores_swarm_labels);
+    let labels = labels.filter(move |(name, _)| !(is_old && name.starts_with("traefik.swarm.")));
     let label = labels.clone().find(|(name, _)| NETWORK.contains(name));
     let new_label = network_label(labels.map(|(name, _)| name));
     let default = proxies.iter().find_map(|proxy| proxy.network.as_deref());
@@ -376,18 +394,16 @@ impl Flaw {
                     .to_owned()
             }
             Self::NoPort(_) => {
-                "asks Traefik for a route without a port, which the swarm provider requires: Traefik ignores it".to_owned()
+                "is ignored by Traefik because its labels define a route without a port".to_owned()
             }
             Self::Apart(network) => {
-                format!("asks Traefik for a route, and shares no network with it (Traefik is on {network})")
+                format!("cannot be reached by Traefik because it shares no network with the proxy (Traefik is on {network})")
             }
             Self::NoNetwork(_, network) => format!(
-                "is on several networks, of which Traefik is on {network}, and no label names it: Traefik may connect to an \
-                 address that it does not reach"
+                "is on several networks and no label selects {network}, so Traefik may pick an address that it cannot reach"
             ),
             Self::WrongNetwork(label, value, network) => format!(
-                "has {label}={value}, which is no network that it shares with Traefik: Traefik takes any of its networks; the \
-                 common one is {network}"
+                "has {label}={value}, but the network that it shares with Traefik is {network}"
             ),
             Self::OldRule(label, _) => format!(
                 "has several values in one matcher of {label}, and Traefik 3 takes one in each: it ignores the route"
