@@ -89,7 +89,7 @@ fn wrong(host_setting: &HostSetting, member: &Member<'_>, view: &View<'_>) -> Op
     let (what, confidence) = match scope_inside(&host_setting.host, member, view) {
         // A single task is reachable at its VIP; of several, any answers.
         HostScope::Vip { what, own: true } if member.has_twins() => {
-            (format!("{what}, where any of its tasks answers"), Confidence::High)
+            (format!("{what}, which reaches any of its tasks"), Confidence::High)
         }
         HostScope::Vip { what, own: false } => (what, Confidence::Medium),
         HostScope::Foreign { what, addrs }
@@ -131,7 +131,7 @@ fn shared(host: &str, member: &Member<'_>) -> Option<String> {
     let own = addrs.iter().any(held);
     match (own && !twins.is_empty(), (round_robin && member.goes_by(bare)) || fixed) {
         (true, _) => Some(format!("also {}, another task of the service", twins.join(", "))),
-        (false, true) => Some("the name of all its tasks, any of which answers".to_owned()),
+        (false, true) => Some("a name that can reach any of its tasks".to_owned()),
         (false, false) => None,
     }
 }

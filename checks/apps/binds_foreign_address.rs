@@ -90,7 +90,7 @@ fn reason(host_setting: &HostSetting, member: &Member<'_>, view: &View<'_>) -> O
             Some(match line.split_once(&format!("{}/", host_setting.host)) {
                 Some((_, rest)) if rest.starts_with('<') => "a name that does not resolve".into(),
                 Some((_, rest)) => {
-                    format!("{}, which cannot be bound", rest.split([':', ' ']).next().unwrap_or_default())
+                    format!("{} and cannot be bound", rest.split([':', ' ']).next().unwrap_or_default())
                 }
                 None => "not an address that can be bound".into(),
             })

@@ -51,7 +51,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         );
         let ndots = refused_ndots(conf);
         if ndots.is_some() {
-            summary.push_str("; the option ndots has no valid number");
+            summary.push_str("; ndots is not a valid number");
         }
         let finding = out.report(subject, summary, Evidence::value(conf, format!("nameserver {servers}")));
         if ndots.is_some() {

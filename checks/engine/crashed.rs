@@ -66,7 +66,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         .date_of(last)
         .map(|at| at.strftime(", last at %Y-%m-%d %H:%M:%S UTC").to_string())
         .unwrap_or_default();
-    let times = if exits.len() == 1 { "once".to_owned() } else { format!("{} times", exits.len()) };
+    let times = model::phrase::times(exits.len());
     let version = EngineVersion::of_log(log);
     let package = package(&log.lines, reason);
     let summary = if oom {

@@ -175,7 +175,7 @@ fn refusal(
         Some(Refusal { key: key.to_owned(), what, advice, reason, edits })
     };
     let remove = || vec![(pointer(key), None)];
-    let unknown = || format!("\"{key}\" is not an option of dockerd");
+    let unknown = || format!("\"{key}\" is not a dockerd option");
     let Some(directive) = directive(key) else {
         if known(key) {
             return None;

@@ -44,8 +44,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let firewall = host.firewall.get()?;
     for packet in &forwarding.outward() {
         let traffic = match packet.flow {
-            Flow::Answer => format!("replies to containers of {GATEWAY}"),
-            Flow::New | Flow::Further => format!("outgoing traffic of containers of {GATEWAY}"),
+            Flow::Answer => format!("replies to containers on {GATEWAY}"),
+            Flow::New | Flow::Further => format!("outgoing traffic from containers on {GATEWAY}"),
         };
         // Rules for bridges mostly name the ports of virtual machines, so only a certain drop counts.
         let side = if packet.flow == Flow::Answer { Direction::Out } else { Direction::In };

@@ -57,7 +57,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let text = "run a kernel that is built with CONFIG_IP_VS_NFCT, such as the one of the distribution";
         (
             line,
-            "IPVS of this kernel has no connection tracking".to_owned(),
+            "this kernel's IPVS has no connection tracking".to_owned(),
             vec![manual(text, vec!["uname -r".into()])],
         )
     } else if contains(last, "operation not permitted") {

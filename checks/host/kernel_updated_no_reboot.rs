@@ -49,8 +49,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     let summary = format!(
-        "{} cannot be loaded until the host reboots because the modules of the running kernel {} are no longer installed",
-        gone.join(", "),
+        "{} cannot be loaded until the host reboots because modules for the running kernel {} are no longer installed",
+        model::tasks::task_slots::listed(&gone),
         os.kernel
     );
     let first = Evidence::value(os, format!("/lib/modules/{} does not exist", os.kernel));

@@ -117,9 +117,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 fn describe(effect: &Effect) -> String {
     match effect {
         Effect::Port(port) => format!("published port {port} does not answer on this node"),
-        Effect::Vip => "service VIPs do not answer in containers of this node".to_owned(),
+        Effect::Vip => "service VIPs do not answer in containers on this node".to_owned(),
         Effect::Redirect => "published ports do not reach the tasks of this node".to_owned(),
-        Effect::Names => "service names do not resolve in containers of this node".to_owned(),
+        Effect::Names => "service names do not resolve in containers on this node".to_owned(),
     }
 }
 

@@ -38,8 +38,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let node = &host.name;
     let longest = lines.iter().filter_map(|line| seconds(&line.message)).max().unwrap_or(20);
     let summary = format!(
-        "CPUs on {node} stalled {} times in the last hour, for up to {longest} s (soft lockup)",
-        lines.len()
+        "CPUs on {node} stalled {} in the last hour, for up to {longest} s (soft lockup)",
+        model::phrase::times(lines.len())
     );
     let finding = out.report(host, summary, Evidence::log(log, last)).counts_lines("");
     finding.with_all(others.iter().take(2).map(|line| Evidence::log(log, line)));

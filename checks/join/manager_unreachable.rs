@@ -36,7 +36,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let manager = match &join.found {
         Found::Resolved(manager) => manager,
         Found::Unresolved { what } => {
-            let summary = format!("the hostname of the manager, {}, cannot be resolved", join.target);
+            let summary = format!("the manager's hostname {} cannot be resolved", join.target);
             let shown = format!("looking up {}: {what}", join.target);
             out.report(super::link(host, join), summary, Evidence::value(join, shown))
                 .remedy(name_a_manager());
@@ -68,7 +68,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             name_a_manager(),
         ),
         (Outcome::Refused { .. }, Outcome::Refused { .. }) => (
-            "refused, and so is 7946/tcp: dockerd is stopped or in no swarm there, or a firewall rejects both",
+            "refused, and so is 7946/tcp: dockerd is stopped or not in a swarm, or a firewall rejects both",
             restore(manager),
         ),
         (Outcome::Filtered, _) if !answers => (

@@ -23,7 +23,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let cluster = view.snapshot.cluster.get()?;
     for ca in cluster.external_cas.iter().filter(|ca| !ca.pinned || !ca.url.starts_with("https://")) {
         let why =
-            if ca.url.starts_with("https://") { "without its root certificate" } else { "by plain HTTP" };
+            if ca.url.starts_with("https://") { "without its root certificate" } else { "over plain HTTP" };
         let summary = format!("the swarm uses the external CA {} {why}", ca.url);
         let shown = format!("ExternalCAs: {}, CACert {}", ca.url, if ca.pinned { "set" } else { "not set" });
         out.report(Subject::Cluster, summary, Evidence::value(cluster, shown))

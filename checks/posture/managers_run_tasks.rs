@@ -52,7 +52,11 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let public = run.iter().any(|service| !service.ports.is_empty());
         let names: Vec<&str> = run.iter().take(8).map(|service| service.name.as_str()).collect();
         let what = if public { ", one of which publishes a port" } else { "" };
-        let summary = format!("manager {} runs tasks of {} services{what}", node.name, run.len());
+        let summary = format!(
+            "manager {} runs tasks of {}{what}",
+            node.name,
+            model::phrase::counted(run.len(), "service")
+        );
         out.report(node, summary, Evidence::value(tasks, names.join(", "))).remedy(
             remedy!("posture/move-tasks-to-workers", Target::AnyManager)
                 .running(run.iter().filter(fits_worker).take(8).map(constrain)),

@@ -25,7 +25,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if let Some((election, heartbeat)) =
         cluster.raft_ticks.filter(|ticks| *ticks != (10, 1) && *ticks != (3, 1))
     {
-        let summary = format!("raft has the election tick {election} and the heartbeat tick {heartbeat}");
+        let summary = format!("raft's election tick is {election} and its heartbeat tick is {heartbeat}");
         let shown = format!("Raft.ElectionTick: {election}, Raft.HeartbeatTick: {heartbeat}");
         out.report(Subject::Cluster, summary, Evidence::value(cluster, shown))
             .remedy(remedy!("posture/default-raft-timing", Target::AnyManager));

@@ -28,7 +28,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if nodes.len() < 2 {
         return Ok(());
     }
-    let summary = format!("{} is the only manager of {} nodes", manager.name, nodes.len());
+    let summary = format!("{} is the only manager among {} nodes", manager.name, nodes.len());
     let workers: Vec<String> = nodes
         .iter()
         .filter(|node| node.manager.is_none())

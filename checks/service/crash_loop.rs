@@ -64,7 +64,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let span = seconds_since(first.created, view) - seconds_since(last.since, view);
         let times = match worst.len() {
             1 => "once".to_owned(),
-            many => format!("{many} times in {span} s"),
+            many => format!("{} in {span} s", model::phrase::times(many)),
         };
         let slots = match looping.len() {
             1 => String::new(),

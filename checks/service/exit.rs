@@ -1,6 +1,6 @@
 //! Why the program of a task exited, and what to do about it: by its last lines, and by the specifications.
 
-use super::reasons::{Needed, Reason, correct_file, needed, reason, refusing};
+use super::reasons::{Needed, Reason, correct_file, needed, reason, refusing, with_reason};
 use catalogue::claim::Writer;
 use facts::Seen;
 use facts::app::{Apps, Exited};
@@ -50,8 +50,8 @@ impl<'a> Exit<'a> {
     /// The known cause, with its reason.
     pub(super) fn known(&self) -> Option<String> {
         let reason = self.reason.as_ref().map(|it| it.clause.clone());
-        let because = reason.or_else(|| self.needed.as_ref()?.state()).map(|it| format!(", because {it}"));
-        Some(self.cause.as_ref()?.error.cause() + &because.unwrap_or_default())
+        let reason = reason.or_else(|| self.needed.as_ref()?.state());
+        Some(with_reason(&self.cause.as_ref()?.error.cause(), reason.as_deref()))
     }
 
     /// The same, else what the program wrote last, as it follows the exit code.

@@ -31,7 +31,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         let mib = |bytes: i64| bytes >> 20;
         let summary = format!(
-            "the Java heap of {} may grow to {} MiB ({variable}), and its memory limit is {} MiB",
+            "the Java heap of {} may grow to {} MiB ({variable}), but its memory limit is {} MiB",
             service.name,
             mib(heap),
             mib(limit)

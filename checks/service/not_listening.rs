@@ -1,4 +1,4 @@
-use super::reasons::{correct_file, reason, refusing};
+use super::reasons::{correct_file, reason, refusing, with_reason};
 use catalogue::claim::Writer;
 use facts::Order as _;
 use facts::connection::Client;
@@ -49,9 +49,9 @@ fn judge<'a>(caller: &Caller<'a>, client: &Client, view: &View<'a>, out: &mut Fi
     let (name, service) = (caller.name, caller.service);
     let cause = explained(&client.errors, Writer::Running, view.errors);
     let found = cause.as_ref().zip(service).and_then(|(cause, service)| reason(cause, service, view));
-    let because = found.as_ref().map(|it| format!(", because {}", it.clause)).unwrap_or_default();
+    let clause = found.as_ref().map(|it| it.clause.as_str());
     let why = match (&cause, last_error(&client.errors)) {
-        (Some(cause), _) => format!(": {}{because}", cause.error.cause()),
+        (Some(cause), _) => format!(": {}", with_reason(&cause.error.cause(), clause)),
         // After a failed connection, `service/dependency-unreachable` knows more than an unknown error says.
         (None, Some(line)) if caller.dependencies.iter().all(|it| it.failure.is_none()) => {
             format!("; its last error: {line}")
@@ -60,7 +60,7 @@ fn judge<'a>(caller: &Caller<'a>, client: &Client, view: &View<'a>, out: &mut Fi
     };
     let silent = seconds_since(client.silent_since, view);
     let shown = format!("{}: no TCP socket, and no output for {silent} s", client.name);
-    let summary = format!("{name} runs, and has opened no port{why}");
+    let summary = format!("{name} is running but has opened no port{why}");
     let finding = out.report(Subject::Service(name.to_owned()), summary, caller.evidence(shown));
     let line = cause.as_ref().map(|it| it.line).or(client.errors.last().map(String::as_str));
     finding.with(caller.evidence(format!("its log: {}", line.unwrap_or_default())));

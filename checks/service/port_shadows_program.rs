@@ -44,7 +44,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Owner::Process { pid, name } = &listener.owner else { continue };
         let service = &port.service;
         let summary = format!(
-            "{name} (pid {pid}) on {} listens on {}/tcp, and connections from outside go to {service}, which publishes it",
+            "{name} (pid {pid}) on {} listens on {}/tcp, but connections from outside go to {service}, which publishes it",
             host.name, port.published
         );
         let shown = format!("{name} (pid {pid}) listens on {}:{}", listener.addr, listener.port);
@@ -94,7 +94,7 @@ fn by_the_log(host: &Host, ingress: &Network, gap: Gap, out: &mut Findings<'_>) 
         found = true;
         let service = &port.service;
         let summary = format!(
-            "another program on {} listens on {}/tcp, and connections from outside go to {service}, which publishes it",
+            "another program on {} listens on {}/tcp, but connections from outside go to {service}, which publishes it",
             host.name, port.published
         );
         let mut remedy = publish_another_port(port, ingress);

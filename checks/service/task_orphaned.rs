@@ -134,7 +134,7 @@ fn report_unknown(
     let (summary, of_task) = match task {
         Some(task) => (
             format!(
-                "{service} runs once more than swarm knows: a container on {node} was started again by hand after its task had ended"
+                "{service} has an extra container on {node} that swarm does not know about: it was restarted by hand after its task had ended"
             ),
             Evidence::value(tasks, format!("task {}: {}", task.id, task.state)),
         ),

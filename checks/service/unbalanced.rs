@@ -57,7 +57,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             continue;
         }
         let names: Vec<&str> = free.iter().take(8).map(|node| node.name.as_str()).collect();
-        let summary = format!("all {} tasks of {} run on {}", running.len(), service.name, node.name);
+        let all = if running.len() == 2 { "both".to_owned() } else { format!("all {}", running.len()) };
+        let summary = format!("{all} tasks of {} run on {}", service.name, node.name);
         let shown = format!("{} running tasks on {}", running.len(), node.name);
         out.report(Subject::Service(service.name.clone()), summary, Evidence::value(tasks, shown))
             .with(Evidence::value(nodes, format!("nodes that could run a task: {}", names.join(", "))))

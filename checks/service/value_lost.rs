@@ -224,7 +224,7 @@ fn flawed<'a>(service: &Service, variable: &'a str, flaw: ValueFlaw) -> Wrong<'a
         ),
         ValueFlaw::CutHash => (
             format!(
-                "gets a cut password hash in {variable}: docker stack deploy reads what follows a single $ as a variable"
+                "gets a truncated password hash in {variable}: docker stack deploy reads what follows a single $ as a variable"
             ),
             "write $$ for each $ of the hash in the stack file, and deploy it again",
             None,

@@ -67,7 +67,7 @@ fn report(
     let source = &volume.source;
     let holder = before.node.as_ref().and_then(|id| view.node(id).ok().flatten());
     let summary =
-        format!("{} moved from {old} to {new}, and its local volume {source} stayed on {old}", service.name);
+        format!("{} moved from {old} to {new}, but its local volume {source} stayed on {old}", service.name);
     let shown = |task: &Task| format!("task {}: {} on {}", task.id, task.state, node(task));
     let finding =
         out.report(Subject::Service(service.name.clone()), summary, Evidence::value(tasks, shown(now)));

@@ -94,7 +94,7 @@ fn log_server(stack: &Seen<Stack>, service: &StackService, compose: &Compose, ou
         None => format!("write 127.0.0.1 instead of {host}, and publish the port of {host}"),
     };
     let summary = format!(
-        "the log driver of {name} sends to {host}, and the engine does not resolve the name of a service: the tasks of {name} do not start, \
+        "the log driver of {name} sends to {host}, but the engine cannot resolve service names: the tasks of {name} do not start, \
          or their messages are lost"
     );
     out.report(subject(service), summary, line(stack, server.line)).confidence(Confidence::Medium).remedy(

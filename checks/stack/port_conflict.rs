@@ -146,13 +146,13 @@ fn report(
         }
         Holder::Swarm => {
             let summary = format!(
-                "{name} publishes {what}, which the swarm uses: the routing mesh sends the connections of the nodes to {name}"
+                "{name} publishes {what}, which the swarm uses: the routing mesh sends node-to-node connections to {name}"
             );
             out.report(subject(service), summary, line(stack, number))
         }
         Holder::Service(other) => {
             let shown = Evidence::value(view.snapshot.services.get()?, format!("{other}: publishes {what}"));
-            let summary = format!("service {other} publishes {what}, which {name} publishes");
+            let summary = format!("service {other} publishes {what}, which {name} also publishes");
             out.report(subject(service), summary, line(stack, number)).with(shown)
         }
         Holder::Program(owner, addr) => {

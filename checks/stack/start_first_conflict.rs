@@ -33,7 +33,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let data = service.mounts.iter().find(|mount| is_stateful(image) && !mount.value.source.is_empty());
         let (number, what) = match (port, data) {
             (Some(port), _) => (port.line, format!("host port {}", port.value.published.unwrap_or_default())),
-            (None, Some(mount)) => (mount.line, format!("the data in {}", mount.value.source)),
+            (None, Some(mount)) => (mount.line, format!("the data stored in {}", mount.value.source)),
             (None, None) => continue,
         };
         // The two tasks then never share a node, and so neither a port nor a local volume.

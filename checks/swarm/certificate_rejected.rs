@@ -77,7 +77,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             (None, None) => addr.to_string(),
         };
         let summary = format!(
-            "{who} rejected this manager's certificate {times} times because that node has another root CA or a wrong clock"
+            "{who} rejected this manager's certificate {times} times because that node's root CA differs or its clock is wrong"
         );
         let target = || node.map_or_else(|| Target::Peer(addr.to_string()), |node| node.name.clone().into());
         out.report(Subject::Cluster, summary, Evidence::log(log, line))

@@ -42,7 +42,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             && engine.swarm != certificate.swarm
         {
             let summary = format!(
-                "the engine of {} names swarm {}, and its certificate names swarm {}",
+                "the engine of {} reports swarm {}, but its certificate is for swarm {}",
                 host.name, engine.swarm, certificate.swarm
             );
             out.report(host, summary, engine.evidence.clone())

@@ -57,7 +57,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             (format!("the managers elected a leader {} times in the last hour{range}", terms.len()), *last)
         }
         (_, Some(wedged)) => (
-            "the data store of the leader was locked too long, and it transferred the leadership".to_owned(),
+            "the leader transferred leadership because its data store was locked too long".to_owned(),
             *wedged,
         ),
         _ => return Ok(()),

@@ -122,7 +122,7 @@ fn never_connected(node: &Node) -> bool {
 
 fn report_unfinished_join(node: &Node, first: Evidence, out: &mut Findings<'_>) {
     let summary = format!(
-        "node {} received its certificate and never connected to the managers: the join of its host did not complete",
+        "node {} received its certificate but never connected to the managers, so its join did not complete",
         node.id
     );
     out.report(node, summary, first).severity(Severity::Warning).remedy(remedy!(

@@ -33,11 +33,11 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let down = node.state == NodeState::Down;
     let summary = match down {
         true => format!(
-            "{} has the role of a manager, is down, and raft does not list it: it left the swarm, or its promotion did not \
+            "{} has the manager role but is down and not listed in raft: it left the swarm, or its promotion did not \
              complete",
             node.name
         ),
-        false => format!("{} was promoted, and raft has not added it as a manager", node.name),
+        false => format!("{} was promoted, but raft has not added it as a manager", node.name),
     };
     let manager = Target::manager(view.manager());
     let shown = format!("{} {}: Spec.Role: manager; no ManagerStatus", node.name, node.id);

@@ -69,7 +69,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let registered = Losses::of(lines().filter(|line| registers(line, node)).filter(by_itself));
         if registered.are_many() {
             let summary = format!(
-                "{} connected to this manager again {}: it loses its session, or its dockerd restarts",
+                "{} reconnected to this manager {}: it keeps losing its session, or its dockerd keeps restarting",
                 node.name,
                 registered.count(now)
             );

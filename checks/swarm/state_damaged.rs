@@ -102,7 +102,7 @@ fn no_known_manager(host: &Host, info: &Seen<Info>, view: &View<'_>, out: &mut F
     let joins = host.swarm_state.get()?.value.as_ref().is_none_or(|state| state.join_in_progress);
     let (true, false, Some(holds)) = (managers.is_empty(), joins, &certificate.value) else { return Ok(()) };
     let summary = format!(
-        "{} lists no manager, so node {} cannot connect to one and waits permanently",
+        "{} lists no manager, so node {} cannot connect to one and waits indefinitely",
         StateFile::Managers.path(),
         holds.common_name
     );

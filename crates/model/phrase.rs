@@ -18,6 +18,15 @@ pub fn counted<N: Display + PartialEq + From<u8>>(number: N, noun: &str) -> Stri
     format!("{number} {noun}{}", if number == N::from(1) { "" } else { "s" })
 }
 
+/// `once`, `twice`, `3 times`.
+pub fn times(number: impl Display) -> String {
+    match number.to_string().as_str() {
+        "1" => "once".to_owned(),
+        "2" => "twice".to_owned(),
+        many => format!("{many} times"),
+    }
+}
+
 /// `2026-03-05 21:12 UTC`.
 pub fn minute(at: Timestamp) -> String {
     at.strftime("%Y-%m-%d %H:%M UTC").to_string()

@@ -195,7 +195,7 @@ fn an_error_is_known_inside_what_clients_and_jobs_put_around_it() {
     ] {
         let said = printed(text);
         assert!(
-            said.contains("does not find its network app") != said.contains("does not know the network app")
+            said.contains("cannot find its network app") != said.contains("does not know the network app")
                 && said.contains(text.trim()),
             "{said}"
         );

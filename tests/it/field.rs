@@ -79,7 +79,7 @@ fn the_true_cause_comes_first() {
             "replicas-missing.*last update removed /app/config.json.*rollback job_renamer",
         ),
         ("update-rolled-back", "update-paused.*mkdir -p /srv/"),
-        ("variable-required", "crash-loop.*requires the variable MODE.*--env-add .MODE="),
+        ("variable-required", "crash-loop.*because MODE is not set.*--env-add .MODE="),
         ("vpn-mtu", r"path-mtu.*driver\.mtu=1420"),
         ("worker-behind-nat", r"advertise-addr.*--advertise-addr 192\.0\.2\.2"),
     ] {

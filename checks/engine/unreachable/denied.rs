@@ -5,7 +5,7 @@ use facts::{Gap, Host, Seen};
 use model::{Evidence, Findings, Severity};
 
 pub(super) fn denied(host: &Host, gap: &Gap, engine: Option<&Seen<EngineProcess>>, out: &mut Findings<'_>) {
-    let summary = "most swarm checks are incomplete because this user may not access the engine";
+    let summary = "most swarm checks are incomplete because this user has no permission to access the engine";
     let finding = out.report(host, summary, Evidence::gap(gap));
     // The engine may work: what its log shows is no consequence of this.
     finding.severity(Severity::Warning).role = model::conditions::Role::NONE;

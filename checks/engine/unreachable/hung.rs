@@ -64,7 +64,7 @@ pub(super) fn no_endpoint(host: &Host, gap: &Gap, engine: &Seen<EngineProcess>, 
     let args = process.map(|process| process.args.join(" ")).unwrap_or_default();
     let configured = process.map(Process::endpoints).unwrap_or_default();
     let elsewhere = configured.iter().find(|addr| addr.contains("://") && !addr.starts_with("fd:"));
-    let state = format!("dockerd (pid {pid}) is running and does not answer at {}", engine.endpoint);
+    let state = format!("dockerd (pid {pid}) is running but does not answer at {}", engine.endpoint);
     let (summary, remedy) = match elsewhere {
         Some(elsewhere) if *elsewhere != engine.endpoint => (
             format!("{state}: it is configured to listen at {}", configured.join(" and ")),

@@ -175,8 +175,8 @@ fn report<'out>(
         host.name,
         match (effect, blocked.rejects) {
             (Effect::Redirect, _) => "redirects",
-            (Effect::BlockPart, _) if echo_passes(host) => "drops a part of",
-            (Effect::BlockPart, _) => "drops all or a part of",
+            (Effect::BlockPart, _) if echo_passes(host) => "drops part of the traffic to",
+            (Effect::BlockPart, _) => "drops all or part of the traffic to",
             (Effect::Block | Effect::BlockSilent, true) => "rejects",
             (Effect::Block | Effect::BlockSilent, false) => "drops",
         },

@@ -41,7 +41,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let own = nodes.iter().find(|it| Some(&it.id) == node && it.availability != Availability::Active)?;
         Some((nodes, own))
     });
-    let why = closed.map(|(_, own)| format!(": the node has the availability {}", own.availability));
+    let why = closed.map(|(_, own)| format!(": the node's availability is {}", own.availability));
     let summary = format!(
         "a container on {} got no address on its overlay network within 20 s{}",
         host.name,

@@ -46,7 +46,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             host.networks.get().ok().and_then(|all| all.iter().find(|it| it.name == network).cloned());
         let wanted = Network { name: network.to_owned(), attachable: true, ..listed.unwrap_or_default() };
         let summary = format!(
-            "a container on {} was refused on the network {network}, which is not attachable",
+            "a container on {} could not join the network {network}, which is not attachable",
             host.name
         );
         let remedy = remedy!(

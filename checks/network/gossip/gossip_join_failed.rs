@@ -179,7 +179,7 @@ impl Failure<'_> {
         let at = |line: &Line| line.at.map_or_else(|| "an unknown time".to_owned(), |at| format!("{at:.0}"));
         match self.times {
             1 => format!("once, at {}", at(self.last)),
-            times => format!("{times} times since {}", at(self.first)),
+            times => format!("{} since {}", model::phrase::times(times), at(self.first)),
         }
     }
 }

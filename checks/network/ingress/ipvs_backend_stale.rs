@@ -33,8 +33,10 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Some(first) = differences.iter().max_by_key(|it| it.stale.len()) else { continue };
         let service = &first.server.service;
         let flaw = match first.stale.as_slice() {
-            [] => format!("lacks the tasks of {service} at {}", listed(&first.missing)),
-            stale => format!("sends connections for {service} to {}, where it has no task", listed(stale)),
+            [] => format!("is missing the tasks of {service} at {}", listed(&first.missing)),
+            stale => {
+                format!("sends connections for {service} to {}, where {service} has no task", listed(stale))
+            }
         };
         let summary = format!("the load balancer of {} on {} {flaw}", network.name, host.name);
         let (mut table, mut records) = (Vec::new(), Vec::new());

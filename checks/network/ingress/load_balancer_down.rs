@@ -41,7 +41,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         ensure_set_up(network, networks, view)?;
         let lost = served(network);
         let summary = format!(
-            "{lost} do not answer on {} because interface {} of the load balancer of {} is down",
+            "{lost} do not answer on {} because interface {} of the {} load balancer is down",
             host.name, interface.name, network.name
         );
         let shown = format!("{}: {} state DOWN", sandbox.name, interface.name);
@@ -70,7 +70,7 @@ fn lost_address(host: &Host, sandbox: &Sandbox, view: &View<'_>, out: &mut Findi
     let Some(network) = networks.iter().find(|network| sandbox.serves(network)) else { return Ok(()) };
     ensure_set_up(network, networks, view)?;
     let summary = format!(
-        "{} do not answer on {} because interface {} of the load balancer of {} has lost its address",
+        "{} do not answer on {} because interface {} of the {} load balancer has lost its address",
         served(network),
         host.name,
         interface.name,

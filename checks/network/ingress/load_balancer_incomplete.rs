@@ -104,14 +104,14 @@ fn of_answers(sandbox: &Sandbox, network: &Network, rules: &Rules) -> Vec<Lack> 
     let mut addresses = sandbox.interfaces.iter().flat_map(|it| &it.addresses).filter(|it| it.prefix < 32);
     let own = addresses.find_map(|it| Some((it.addr, network.subnet_of(it.addr)?)));
     let snat = own.filter(|_| !rules.snat).map(|(addr, subnet)| Lack {
-        what: "the SNAT rule that brings answers back".to_owned(),
+        what: "the SNAT rule for replies".to_owned(),
         command: format!(
             "iptables -t nat -A POSTROUTING -d {}/{} -m ipvs --ipvs -j SNAT --to-source {addr}",
             subnet.addr, subnet.prefix
         ),
     });
     let conntrack = (!rules.conntrack).then(|| Lack {
-        what: "net.ipv4.vs.conntrack=1, which brings answers back".to_owned(),
+        what: "net.ipv4.vs.conntrack=1, which replies depend on".to_owned(),
         command: "sysctl -w net.ipv4.vs.conntrack=1".to_owned(),
     });
     snat.into_iter().chain(conntrack).filter(|_| !network.dsr).collect()

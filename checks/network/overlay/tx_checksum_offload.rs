@@ -68,8 +68,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     } else {
         String::new()
     };
-    let summary =
-        format!("TCP over the overlays of {} does not reach {names}, while ICMP does{reason}", host.name);
+    let summary = format!("overlay TCP from {} does not reach {names}, but ICMP does{reason}", host.name);
     let evidence = broken
         .iter()
         .flat_map(|node| node.echoes.iter().filter(|echo| echo.peer.drops_tcp_only()))

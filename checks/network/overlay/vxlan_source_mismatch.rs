@@ -70,7 +70,7 @@ fn own(
     let Some(echo) = peer.echoes.first() else { return Ok(false) };
     let interface = route.interface.as_deref().unwrap_or_default();
     let summary = format!(
-        "VXLAN packets to {} leave from {source}, and the other nodes accept packets of {} from {advertised} only",
+        "VXLAN packets to {} leave from {source}, but the other nodes accept {}'s packets only from {advertised}",
         peer.node, host.name
     );
     let network = format!("{}/{}", route.network, route.prefix);

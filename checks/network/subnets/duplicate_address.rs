@@ -181,8 +181,11 @@ fn report(
 ) {
     let network = network_name(id.as_str(), view);
     let texts: Vec<String> = holders.iter().map(|holder| holder.text(view)).collect();
-    let summary =
-        format!("{addr} on {network} is assigned {} times, to {}", holders.len(), texts.join(" and "));
+    let summary = format!(
+        "{addr} on {network} is assigned {}, to {}",
+        model::phrase::times(holders.len()),
+        texts.join(" and ")
+    );
     let assigned = |holder: &Holder<'_>| format!("{}: {addr} on {network}", holder.text(view));
     let evidence = |holder: &Holder<'_>| match holder {
         Holder::Task(..) => Some(Evidence::value(view.snapshot.tasks.get().ok()?, assigned(holder))),

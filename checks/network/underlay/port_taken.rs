@@ -66,7 +66,8 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 continue;
             }
             reported = true;
-            let summary = format!("{name} (pid {pid}) listens on {port}/{protocol}, the port of {purpose}");
+            let summary =
+                format!("{name} (pid {pid}) listens on {port}/{protocol}, the port used by {purpose}");
             let shown = format!("{protocol} {addr}:{port}: pid {pid}, {name}");
             let finding = out.report(host, summary, Evidence::value(listeners, shown));
             finding.about(Flow { protocol, port });

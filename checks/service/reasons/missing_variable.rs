@@ -40,7 +40,7 @@ pub(super) fn reason(claim: Claim<'_>, writer: Writer, service: &Service, view: 
     } else {
         let text =
             "write the value that the documentation of its image asks for in place of VALUE".to_owned();
-        ("the service does not set it".to_owned(), text, Some("VALUE".to_owned()))
+        (super::NOT_SET.to_owned(), text, Some("VALUE".to_owned()))
     };
     let confirmed = claim.at_exit(writer).zip(value);
     let option =

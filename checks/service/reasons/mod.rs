@@ -29,6 +29,19 @@ pub(super) struct Reason {
     pub(super) remedy: Remedy,
 }
 
+/// The clause for a variable that is simply missing.
+const NOT_SET: &str = "the service does not set it";
+
+/// The cause of an error and its reason, as one clause.
+pub(super) fn with_reason(cause: &str, reason: Option<&str>) -> String {
+    match (cause.strip_prefix("it requires the variable "), reason) {
+        (_, None) => cause.to_owned(),
+        (Some(variable), Some(NOT_SET)) => format!("{variable} is not set"),
+        (Some(_), Some(reason)) => format!("{cause}, but {reason}"),
+        (None, Some(reason)) => format!("{cause}, because {reason}"),
+    }
+}
+
 /// `None` where the specifications show no reason.
 pub(super) fn reason<'a>(cause: &Explained<'_>, service: &'a Service, view: &View<'a>) -> Option<Reason> {
     let removed = || last_update::removed(cause.claim().unconfirmed(), service);

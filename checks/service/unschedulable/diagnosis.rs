@@ -101,7 +101,7 @@ impl Scheduling<'_> {
         let known = constraint.as_ref().is_some_and(Constraint::is_known);
         let reason = match (known, count) {
             _ if nowhere.is_none() => together,
-            (false, _) => format!("swarm does not know the key of constraint {text}"),
+            (false, _) => format!("the constraint {text} has an unknown key"),
             (true, 1) => format!("{nodes} does not match the constraint {text}"),
             (true, _) => format!("{nodes} matches the constraint {text}"),
         };
@@ -452,7 +452,7 @@ impl Scheduling<'_> {
             ),
             (None, None, Some(manager)) => (
                 format!(
-                    "engine 17.09.0 on {} looks for a log plugin where the service names no log driver, or the driver none",
+                    "engine 17.09.0 on {} looks for a log plugin when the service's log driver is unset or none",
                     manager.name
                 ),
                 vec![step!("scheduling/name-log-driver", Target::AnyManager, name)],

@@ -26,7 +26,9 @@ impl<'a, 'v> Asking<'a, 'v> {
                     Some((_, node)) => (State::Holds, format!("on {node}")),
                     None => (State::Unknown, "its container is on a node that was not examined".to_owned()),
                 };
-                self.hop(state, format!("{} runs", caller.name), detail);
+                // Without the list of services, one container does not show that its service has all its tasks.
+                let part = if caller.is_plain() { "" } else { "a container of " };
+                self.hop(state, format!("{part}{} runs", caller.name), detail);
                 true
             }
         }

@@ -102,7 +102,7 @@ fn scope_of_address(addr: IpAddr, member: &Member<'_>, view: &View<'_>) -> HostS
     } else if held.is_empty() {
         HostScope::Unknown
     } else {
-        HostScope::Foreign { what: format!("{addr}, which its container does not hold"), addrs: vec![addr] }
+        HostScope::Foreign { what: format!("{addr}, not an address of its container"), addrs: vec![addr] }
     }
 }
 
@@ -120,7 +120,7 @@ fn scope_by_lookup(host: &str, member: &Member<'_>) -> Option<HostScope> {
             Some(HostScope::Vip { what, own: member.goes_by(host) })
         }
         (_, false) => Some(HostScope::Foreign {
-            what: format!("{}, which its container does not hold", joined(&addrs)),
+            what: format!("{}, not an address of its container", joined(&addrs)),
             addrs,
         }),
         (Err(error), true) if error == "NXDOMAIN" => {

@@ -149,6 +149,6 @@ pub fn describe_outcome(outcome: &Outcome) -> &'static str {
             "rejected on the path with an ICMP error, as firewalls do (icmp-host-prohibited)"
         }
         Outcome::NotSent { errno: EPERM } => "blocked by a firewall rule of this node (EPERM)",
-        Outcome::NotSent { .. } => "blocked because the kernel of this node refuses to send",
+        Outcome::NotSent { .. } => "blocked because this node's kernel refuses to send packets",
     }
 }

@@ -26,10 +26,10 @@ pub fn progress(join: &JoinProgress<'_>) -> &'static str {
     };
     let reached = join.reached.map(|(step, _)| step);
     match (reached, join.missing.map(|(step, _)| step)) {
-        (None | Some(Started), Some(_)) => "the node started to join and received no certificate",
+        (None | Some(Started), Some(_)) => "the node started to join but received no certificate",
         (Some(CertificateRequested), Some(_)) => "the node requested its certificate and no manager answered",
         (Some(CertificateReceived | ManagerSelected | VxlanConfigured), Some(AgentStarted)) => {
-            "the node received its certificate and gossip did not start"
+            "the node received its certificate but gossip did not start"
         }
         (_, Some(GossipStarted)) => "the node received the gossip keys and does not listen for gossip",
         (_, Some(_)) => "the node found a manager and received no assignment",

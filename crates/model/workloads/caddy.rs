@@ -28,7 +28,7 @@ fn flaw(service: &Workload<'_>, all: &[Workload<'_>]) -> Option<Flaw> {
     let network = caddy.networks.first()?;
     Some(Flaw {
         summary: format!(
-            "{name} asks Caddy for a route ({label}), and shares no network with it: {proxy} is on {theirs}"
+            "{name} asks Caddy for a route ({label}) but shares no network with it: {proxy} is on {theirs}"
         ),
         settings: vec![
             Setting { line: route.line, value: format!("label {label}={}", route.value) },

@@ -88,7 +88,7 @@ fn cluster(service: &Workload<'_>, all: &[Workload<'_>]) -> Option<Flaw> {
     let (name, wanted) = (service.name.value, format!("tasks.{}", service.name.value));
     Some(Flaw {
         summary: format!(
-            "{name} looks for the other agents at {value} ({CLUSTER}), and its tasks answer at {wanted}"
+            "{name} looks for the other agents at {value} ({CLUSTER}), but its tasks answer at {wanted}"
         ),
         settings: vec![Setting { line, value: format!("{CLUSTER}={value}") }],
         confidence: Confidence::High,

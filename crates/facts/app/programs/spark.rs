@@ -42,7 +42,7 @@ fn underscore(settings: &Settings) -> Option<Malformed> {
         .find(|(_, host)| host.contains('_') && !host.contains("{{"))?;
     Some(Malformed {
         setting: setting.clone(),
-        why: format!("exits at startup: Java takes no host with an underscore, such as {host}"),
+        why: format!("exits at startup: Java rejects hostnames with an underscore, such as {host}"),
         meant: None,
         advice: format!(
             "give the master an alias without an underscore on the common network, such as {}, and use that in the URL",

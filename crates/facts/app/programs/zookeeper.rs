@@ -94,7 +94,7 @@ fn unlisted(id: Option<&Setting>, servers: &[(String, String, Setting)]) -> Opti
     let numbers: Vec<&str> = servers.iter().map(|(number, ..)| number.as_str()).collect();
     (!numbers.contains(&id.value.as_str())).then(|| Malformed {
         setting: id.clone(),
-        why: format!("is server {}, and its list of servers has only {}", id.value, numbers.join(", ")),
+        why: format!("is server {}, but its server list has only {}", id.value, numbers.join(", ")),
         meant: None,
         advice: "set the number of its own entry in the list of servers, or add an entry for it".into(),
     })
@@ -117,7 +117,7 @@ fn without_client_port(
     let meant = format!("{};2181", own.value);
     (makers && version >= Some(CLIENT_PORT_IN_ENTRY) && !elsewhere && !own.value.contains(';')).then(|| {
         Malformed {
-            why: "opens no client port, because its own entry names none".into(),
+            why: "opens no client port because its own server entry has none".into(),
             advice: format!("replace {} with {meant}, and each entry likewise", own.value),
             setting: own.clone(),
             meant: None,

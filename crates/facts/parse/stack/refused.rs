@@ -41,7 +41,7 @@ pub(super) fn of_service(name: &str, line: u32, yaml: &Yaml) -> Vec<Refused> {
     } else if !is_image_reference(&image.value) {
         let lower = image.value.to_lowercase();
         let problem = match lower != image.value && is_image_reference(&lower) {
-            true => format!("is {:?}, but docker takes an image in lower case only: {lower}", image.value),
+            true => format!("is {:?}, but image names must be lower case: {lower}", image.value),
             false if image.value.contains('\r') => {
                 "has a carriage return; a variable was probably loaded from a file with CRLF".to_owned()
             }
@@ -135,7 +135,7 @@ fn of_mounts(name: &str, yaml: &Yaml) -> Vec<Refused> {
         let problem = match kind.as_ref().map(|kind| kind.value.as_str()) {
             Some(kind) if !known.contains(&kind) => {
                 format!(
-                    "has the type {kind:?}, but docker takes volume, bind or tmpfs; a network file system is an option of a \
+                    "has the type {kind:?}, but must be volume, bind or tmpfs; a network file system is an option of a \
                      volume"
                 )
             }
@@ -230,8 +230,7 @@ fn of_logging(name: &str, yaml: &Yaml) -> Vec<Refused> {
     let options = logging.and_then(|logging| logging.get("options")).map(Yaml::entries).unwrap_or_default();
     let foreign = options.iter().filter(|(option, ..)| is_foreign(option));
     let refused = foreign.map(|(option, line, _)| {
-        let problem =
-            format!("is not an option of the log driver {driver}, and the nodes start no task with it");
+        let problem = format!("is not an option of the log driver {driver}, so no task can start");
         refused_at(*line, path(&["services", name, "logging", "options", option]), &problem)
     });
     refused.collect()
@@ -249,7 +248,7 @@ fn of_deploy(name: &str, yaml: &Yaml) -> Vec<Refused> {
     if let Some(mode) = text(&["mode"]) {
         let known = ["", "replicated", "global", "replicated-job", "global-job"];
         if !known.contains(&mode.value.as_str()) {
-            let problem = format!("is {:?}, but docker takes replicated or global", mode.value);
+            let problem = format!("is {:?}, but must be replicated or global", mode.value);
             refuse(mode.line, &["mode"], &problem);
         }
         if let Some(replicas) = within(&["replicas"]).filter(|_| mode.value.starts_with("global")) {
@@ -259,11 +258,7 @@ fn of_deploy(name: &str, yaml: &Yaml) -> Vec<Refused> {
     if let Some(mode) = text(&["endpoint_mode"]) {
         let known = ["", "vip", "dnsrr"];
         if !known.contains(&mode.value.to_ascii_lowercase().as_str()) {
-            refuse(
-                mode.line,
-                &["endpoint_mode"],
-                &format!("is {:?}, but docker takes vip or dnsrr", mode.value),
-            );
+            refuse(mode.line, &["endpoint_mode"], &format!("is {:?}, but must be vip or dnsrr", mode.value));
         }
     }
     if let Some(config) = within(&["update_config"])
@@ -274,7 +269,7 @@ fn of_deploy(name: &str, yaml: &Yaml) -> Vec<Refused> {
     if let Some(condition) = text(&["restart_policy", "condition"]) {
         let known = ["", "none", "on-failure", "any"];
         if !known.contains(&condition.value.as_str()) {
-            let problem = format!("is {:?}, but docker takes any, on-failure or none", condition.value);
+            let problem = format!("is {:?}, but must be any, on-failure or none", condition.value);
             refuse(condition.line, &["restart_policy", "condition"], &problem);
         }
     }
@@ -283,14 +278,14 @@ fn of_deploy(name: &str, yaml: &Yaml) -> Vec<Refused> {
         if let Some(action) =
             text(&[config, "failure_action"]).filter(|it| !known.contains(&it.value.as_str()))
         {
-            let problem = format!("is {:?}, but docker takes pause, continue or rollback", action.value);
+            let problem = format!("is {:?}, but must be pause, continue or rollback", action.value);
             refuse(action.line, &[config, "failure_action"], &problem);
         }
         let ratio = text(&[config, "max_failure_ratio"]);
         if let Some(ratio) =
             ratio.filter(|it| it.value.parse().is_ok_and(|it: f64| !(0.0..=1.0).contains(&it)))
         {
-            let problem = format!("is {}, but docker takes 0 to 1, such as 0.2", ratio.value);
+            let problem = format!("is {}, but must be 0 to 1, such as 0.2", ratio.value);
             refuse(ratio.line, &[config, "max_failure_ratio"], &problem);
         }
     }
@@ -353,7 +348,8 @@ pub(super) fn of_resource(kind: Kind, key: &str, line: u32, yaml: &Yaml) -> Opti
         return (kind == Kind::Network && own == "ingress").then(|| Refused {
             line,
             path: path(&["networks", key]),
-            what: "services cannot name the network ingress; one that publishes a port is attached to it by itself".to_owned(),
+            what: "services cannot name the network ingress; publishing a port attaches them automatically"
+                .to_owned(),
         });
     }
     match kind {

@@ -439,13 +439,13 @@ fn scalar(value: &Yaml, shape: &Shape) -> Option<String> {
         }
         Size => {
             if is_text && !hides(text) && size(text).is_none() {
-                return Some(format!("is {text:?}, but docker takes a size such as 512M or 1.5GiB"));
+                return Some(format!("is {text:?}, but must be a size such as 512M or 1.5GiB"));
             }
             is_text
         }
         OneOf(texts) => {
             if is_text && !texts.contains(&text.as_str()) {
-                return Some(format!("is {text:?}, but docker takes {}", texts.join(" or ")));
+                return Some(format!("is {text:?}, but must be {}", texts.join(" or ")));
             }
             is_text
         }
