@@ -21,7 +21,7 @@ check! {
     /// Source: moby `daemon/cluster/listen_addr.go` (`resolveDataPathAddr` saves the address and does not check it again).
     "swarm/data-path-addr-missing": Error, "the data path address is on no interface";
     healthy "the data path address is on an interface of the node";
-    needs SwarmState, Info, Interfaces, Nodes;
+    needs SwarmState, Info, Interfaces;
     explains DataPort;
     for each Host: run
 }

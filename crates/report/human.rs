@@ -56,22 +56,30 @@ impl Format for Human {
     }
 }
 
-/// As much as fits below the head. Where a long remedy pushes its cause off the screen, the cause follows it again.
+/// As much as fits below the head. Where a long remedy pushes its cause off the screen, the cause and the first step
+/// follow it again: the last step of a remedy is often its last resort.
 fn one_screen(diagnosis: &Diagnosis, page: &Page) -> io::Result<Vec<u8>> {
     const HEAD: usize = 2;
-    let written = |page: &Page, room| {
+    let written = |page: &Page, room, repeats_cause: bool| -> io::Result<Vec<u8>> {
         let mut text = Vec::new();
         let mut writer = ReportWriter::new(&mut text, page.terminal);
         verdict(&mut writer, diagnosis, None)?;
-        if room > Room::Least {
+        if room > Room::Least && !diagnosis.findings.is_empty() {
             writer.blank()?;
         }
-        screen::write(&mut writer, diagnosis, page, room)?;
-        go_on(&mut writer, diagnosis).map(|()| text)
+        screen::write(&mut writer, diagnosis, room)?;
+        go_on(&mut writer, diagnosis)?;
+        if repeats_cause {
+            writer.blank()?;
+            summary::write(&mut writer, diagnosis, page, true)?;
+        } else {
+            screen::end(&mut writer, diagnosis, page, room)?;
+        }
+        Ok(text)
     };
     let plain =
         Page { terminal: terminal::Terminal { color: false, links: false, ..page.terminal }, ..*page };
-    let height = |room| written(&plain, room).map_or(usize::MAX, |text| rows(&text, page));
+    let height = |room| written(&plain, room, false).map_or(usize::MAX, |text| rows(&text, page));
     let has_many =
         grouping::grouped(&diagnosis.findings).filter(|group| grouping::is_problem(group)).count() > 3;
     let room = [Room::Plenty, Room::Some, Room::Little]
@@ -79,14 +87,7 @@ fn one_screen(diagnosis: &Diagnosis, page: &Page) -> io::Result<Vec<u8>> {
         .chain(has_many.then_some(Room::Least))
         .find(|room| height(*room) <= SCREEN - HEAD)
         .unwrap_or(Room::Little);
-    let mut text = written(page, room)?;
-    if height(room) > SCREEN + HEAD {
-        screen::line(
-            &mut ReportWriter::new(&mut text, page.terminal),
-            diagnosis.findings.get(..1).unwrap_or_default(),
-        )?;
-    }
-    Ok(text)
+    written(page, room, height(room) > SCREEN + HEAD)
 }
 
 /// How many rows of the terminal a text takes: commands are not wrapped, and the terminal breaks them.
@@ -290,6 +291,7 @@ mod tests {
         Page { terminal: Terminal { width, ..Terminal::PLAIN }, ..PLAIN }
     }
 
+    const VERBOSE: Page = Page { verbose: true, ..PLAIN };
     const ASCII: Page = Page { terminal: Terminal { ascii: true, ..Terminal::PLAIN }, ..PLAIN };
 
     fn shown(page: Page, diagnosis: &Diagnosis) -> String {
@@ -334,7 +336,7 @@ mod tests {
             )),
             "{shown}"
         );
-        assert!(shown.ends_with(" first): swarm-doctor run --fix\n"), "{shown}");
+        assert!(shown.ends_with(" swarm-doctor run --fix\n"), "{shown}");
     }
 
     #[test]
@@ -360,16 +362,16 @@ mod tests {
     }
 
     #[test]
-    fn the_demo_is_a_closed_port_with_its_rule_on_two_screens() {
+    fn the_demo_is_a_closed_port_with_its_rule_on_one_screen() {
         let shown = shown(PLAIN, &diagnosis::demo::diagnosis().unwrap());
-        assert!(shown.lines().count() <= 48, "{shown}");
-        assert!(shown.ends_with("iptables -D INPUT -p udp --dport 7946 -j DROP\n"), "{shown}");
+        assert!(shown.lines().count() <= SCREEN, "{shown}");
+        assert!(shown.contains("iptables -D INPUT -p udp --dport 7946 -j DROP\n"), "{shown}");
     }
 
     #[test]
     fn a_node_has_its_name_although_no_leader_lists_it() {
         let shown = shown(PLAIN, &diagnosis::diagnose(&diagnosis::demo::without_leader().unwrap()));
-        assert!(shown.contains("node1 -> node2 ") && shown.contains("Next, on node2 "), "{shown}");
+        assert!(shown.contains("node2 (192.0.2.2)") && shown.contains("Next, on node2 "), "{shown}");
     }
 
     #[test]
@@ -398,15 +400,15 @@ mod tests {
 
     #[test]
     fn every_number_of_the_report_agrees() {
-        let shown = shown(PLAIN, &sample::rich());
+        let shown = shown(VERBOSE, &sample::rich());
         assert!(shown.contains("2 root causes (9 findings)"), "{shown}");
         assert!(shown.replace("\n  ", " ").contains(" 2 checks incomplete."), "{shown}");
-        assert!(shown.contains("\nIncomplete: 2 checks (-v"), "{shown}");
+        assert!(shown.contains("\nIncomplete: 2 checks"), "{shown}");
     }
 
     #[test]
     fn the_cause_comes_with_evidence_remedy_and_consequences() {
-        let shown = shown(PLAIN, &sample::rich());
+        let shown = shown(VERBOSE, &sample::rich());
         for part in [
             "\n1 ✗ error · swarm/stale-advertise-addr · m3 · confidence high\n",
             "\n  raft knows this manager as 192.0.2.3:2377, which no interface holds\n",
@@ -416,7 +418,7 @@ mod tests {
             "\n    On m1:\n      1. demote the node, from a manager that answers\n",
             "\n           docker node demote m3\n    On m3:\n",
             "\n  Consequences:\n    ✗ swarm/lost-quorum · the swarm: ",
-            "and 3 more findings of network/port-closed (-v shows all)",
+            "network/port-closed",
             "! warning · dns/upstream-dead · service evil",
             "\n  confidence medium\n",
         ] {
@@ -444,7 +446,7 @@ mod tests {
     #[test]
     fn commands_stand_whole_on_lines_of_their_own() {
         let diagnosis = sample::rich();
-        let shown = shown(PLAIN, &diagnosis);
+        let shown = shown(VERBOSE, &diagnosis);
         assert!(shown.lines().any(|line| line.trim() == sample::LONG_COMMAND), "{shown}");
     }
 

@@ -23,12 +23,7 @@ pub(super) enum Room {
     Plenty,
 }
 
-pub(super) fn write(
-    writer: &mut ReportWriter<'_>,
-    diagnosis: &Diagnosis,
-    page: &Page,
-    room: Room,
-) -> io::Result<()> {
+pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, room: Room) -> io::Result<()> {
     let groups: Vec<&[Cause]> = grouped(&diagnosis.findings).collect();
     let problems = groups.iter().filter(|group| is_problem(group)).count();
     let listed = if room <= Room::Little && problems > 0 { problems } else { groups.len() }.min(MOST_CAUSES);
@@ -55,11 +50,25 @@ pub(super) fn write(
     }
     if problems == 0 || room > Room::Little {
         verdicts::unknown(writer, diagnosis, false)?;
+    }
+    if room > Room::Least {
         timeline::mention(writer, diagnosis.timeline.as_ref())?;
     }
-    ignored::write(writer, diagnosis)?;
+    ignored::write(writer, diagnosis)
+}
+
+/// The last lines: the counts, and where to go on.
+pub(super) fn end(
+    writer: &mut ReportWriter<'_>,
+    diagnosis: &Diagnosis,
+    page: &Page,
+    room: Room,
+) -> io::Result<()> {
     summary::other_nodes(writer, diagnosis)?;
     summary::as_root(writer, diagnosis)?;
+    if room > Room::Least {
+        writer.items(Indent(0, 2), summary::tally(diagnosis, page.elapsed_ms))?;
+    }
     let Some(first) = diagnosis.findings.first() else { return Ok(()) };
     writer.flow(
         Indent(0, 2),
@@ -72,7 +81,7 @@ pub(super) fn write(
             },
         )],
     )?;
-    if problems > 0 && page.here.is_some_and(|here| here.fixable) {
+    if is_problem(std::slice::from_ref(first)) && page.here.is_some_and(|here| here.fixable) {
         let command =
             format!("{}swarm-doctor run --fix", if diagnosis.header.unprivileged { "sudo " } else { "" });
         writer.flow(
@@ -84,7 +93,7 @@ pub(super) fn write(
 }
 
 /// The sentence of a root cause.
-pub(super) fn line(writer: &mut ReportWriter<'_>, group: &[Cause]) -> io::Result<()> {
+fn line(writer: &mut ReportWriter<'_>, group: &[Cause]) -> io::Result<()> {
     let Some(cause) = group.first() else { return Ok(()) };
     let symbol = Span::new(
         Style::of(cause.severity()),

@@ -89,7 +89,7 @@ fn each_fault_of_a_file_has_its_place_and_what_may_have_been_meant() {
         5,
         "message = \"{host.disk.inode}\"",
         "rule.toml:5:23: host.disk has no field \"inode\"; did you mean inodes?; it has available_bytes, file_system, inodes, \
-         inodes_free, largest_logs, path, read_only, size_bytes, task_database_bytes",
+         inodes_free, largest, largest_logs, path, read_only, size_bytes, task_database_bytes",
     );
     with_line(
         5,
@@ -132,8 +132,8 @@ fn each_fault_of_a_condition_has_its_place_and_what_may_have_been_meant() {
     condition(
         "host",
         "host.interfaces.filter(i, i.up)[0].addreses.size() > 0",
-        "rule.toml:6:44: host.interfaces[] has no field \"addreses\"; did you mean addresses?; it has addresses, driver, index, \
-         kind, mac, master, mtu, name, network_file, no_arp, offloads, peer, ...",
+        "rule.toml:6:44: host.interfaces[] has no field \"addreses\"; did you mean addresses?; it has addresses, blocked, driver, index, \
+         kind, mac, master, mtu, name, network_file, no_arp, offloads, ...",
     );
     condition(
         "host",

@@ -14,7 +14,6 @@ mod version;
 mod why;
 
 pub use rules::trial::test as test_rules;
-pub(crate) use timeline::window;
 
 use crate::cli::{Command, Document, When};
 use crate::report::{MATRIX_SCHEMA, SCHEMA};

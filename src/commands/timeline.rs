@@ -5,7 +5,7 @@ use crate::cli::{self, Layout, Source};
 use crate::report;
 use diagnosis::judge::Member;
 use diagnosis::policy::Policy;
-use diagnosis::timeline::{self, Hole, Timeline, Window};
+use diagnosis::timeline::{self, DAY, Hole, Timeline, window};
 use examine::fleet;
 use examine::request::Asked;
 use facts::{SignedDuration, Timestamp};
@@ -15,7 +15,6 @@ use terminal::Terminal;
 use terminal::error::ExpectedError;
 use terminal::exit::ExitCode;
 
-const DAY: SignedDuration = SignedDuration::from_hours(24);
 /// How much more of the log is read, for the beginning of an episode that reaches into the window.
 const BEFORE: SignedDuration = SignedDuration::from_hours(1);
 
@@ -71,26 +70,4 @@ async fn examined(asked: &cli::Timeline) -> Result<(Vec<Member>, Vec<fleet::Miss
         return Ok((gathered.members, gathered.missing));
     }
     Ok((vec![examine::live(&source, save, &Policy::default(), Asked::default()).await?], Vec::new()))
-}
-
-/// The period between two moments; a day where its start is not given.
-pub(crate) fn window(
-    from: Option<cli::Moment>,
-    until: Option<cli::Moment>,
-    now: Timestamp,
-    zone: &TimeZone,
-) -> Result<Window, ExpectedError> {
-    let beyond = || ExpectedError::usage("--since or --until is outside the range of dates");
-    let since = from.map(|it| it.resolve(now, zone, None).ok_or_else(beyond)).transpose()?;
-    let until = until.map_or(Ok(now), |it| it.resolve(now, zone, since).ok_or_else(beyond))?.min(now);
-    let since = since.or(until.checked_sub(DAY).ok()).ok_or_else(beyond)?;
-    if since >= until {
-        let shown = |at: Timestamp| zone.to_datetime(at).strftime("%Y-%m-%d %H:%M:%S");
-        return Err(ExpectedError::usage(format!(
-            "--since ({}) is not before the end ({})",
-            shown(since),
-            shown(until)
-        )));
-    }
-    Ok(Window { since, until })
 }

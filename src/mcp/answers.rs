@@ -74,7 +74,7 @@ impl Answers {
                     text.map(|text| text.parse::<Moment>().map_err(ExpectedError::usage)).transpose()
                 };
                 let (since, until, seen) = (moment(since)?, moment(until)?, self.examine(None).await?);
-                let window = crate::commands::window(since, until, seen.snapshot.taken, &TimeZone::UTC)?;
+                let window = diagnosis::timeline::window(since, until, seen.snapshot.taken, &TimeZone::UTC)?;
                 report::timeline(
                     &Timeline::of(&Vec::from_iter(seen.nodes()), window),
                     &TimeZone::UTC,

@@ -53,10 +53,10 @@ fn the_true_cause_comes_first() {
         ("managers-renumbered", "stale-advertise-addr.*ip addr add.*swarm-doctor run"),
         ("name-in-brackets", r"cannot resolve dokploy-postgres: no running service"),
         ("name-only-in-hosts", r"only its /etc/hosts.*=http://172\.17\.0\.1:8080"),
-        ("next-healthcheck-localhost", r"admin_studio.*health check.*localhost.*HOSTNAME=0\.0\.0\.0"),
+        ("next-healthcheck-localhost", r"health check of admin_studio.*localhost.*HOSTNAME=0\.0\.0\.0"),
         (
             "next-healthcheck-localhost-early",
-            r"admin_studio.*health check.*listens only on.*HOSTNAME=0\.0\.0\.0",
+            r"health check of admin_studio.*listens only on.*HOSTNAME=0\.0\.0\.0",
         ),
         ("node-firewall", r"the firewall of node1.*ufw allow in on docker_gwbridge to any port 9323"),
         ("own-domain-inside", "cannot resolve auth.*alias=auth.docker.domain.com app_proxy"),

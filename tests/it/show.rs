@@ -26,7 +26,7 @@ fn each_kind_has_its_facts_in_each_format() {
         ("shop_default", "10.0.1.0/24"),
         ("shop_spool", "/spool"),
     ] {
-        for format in ["human", "markdown", "json"] {
+        for format in ["table", "markdown", "json"] {
             let (exit, text) = show(&[name, "-o", format]);
             assert!(exit == Some(0) && text.contains(fact), "{name}: {text}");
             assert!(format != "json" || schema.is_valid(&serde_json::from_str(&text).unwrap()), "{text}");

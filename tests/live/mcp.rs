@@ -11,13 +11,13 @@ use serde_json::json;
 const SERVICE: &str = r#"
 echo planted-in-a-file > /root/private
 printf planted-in-a-secret | docker secret create key -
-printf 'color = blue\npassword = planted-in-a-config\n' | docker config create settings -
+printf 'port = 8080\npassword = planted-in-a-config\n' | docker config create settings -
 docker network create -d overlay app
-docker service create -q --no-resolve-image --name web --network app --endpoint-mode dnsrr -p mode=host,published=80,target=80 \
+docker service create -d -q --no-resolve-image --name web --replicas 0 --network app --endpoint-mode dnsrr -p mode=host,published=80,target=80 \
     --stop-grace-period 1s --update-monitor 1s --secret key --config src=settings,target=/app.conf -l api_token=planted-in-a-label \
     -e DB_PASSWORD=planted-before -e QUEUE=amqp://app:planted-in-a-url@web:80/ lab/busybox:1 \
     sh -c 'echo "starting with $DB_PASSWORD and $(cat /run/secrets/key)"; echo hello > /var/www/index.html; httpd -f -p 80 -h /var/www' sh --token=planted-in-a-flag
-docker service update -q --no-resolve-image --env-add DB_PASSWORD=planted-after web"#;
+docker service update -q --no-resolve-image --replicas 1 --env-add DB_PASSWORD=planted-after web"#;
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
@@ -33,7 +33,7 @@ fn a_conversation_shows_no_secret_and_changes_nothing() {
         ("why", json!({"what": format!("http://{outsider}/")}), Ok("port 80")),
         ("why", json!({"what": "http://shop.example/"}), Ok("HTTP 200")),
         ("why", json!({"what": "web", "target": format!("{outsider}:22")}), Err("neither in this swarm")),
-        ("show", json!({"name": "web"}), Ok("color = blue")),
+        ("show", json!({"name": "web"}), Ok("port = 8080")),
         ("show", json!({"name": "node1"}), Ok("docker_gwbridge")),
         ("show", json!({"name": "../../root/private"}), Err("web")),
         ("logs", json!({"name": "web"}), Ok("starting with")),
@@ -42,7 +42,10 @@ fn a_conversation_shows_no_secret_and_changes_nothing() {
         ("preflight", json!({"change": "drain", "target": "node1"}), Ok("web")),
     ];
     run(node);
-    let before = node.shell(SNAPSHOT, &[]).unwrap();
+    // To list the files that a container has written, the engine mounts its layers, which touches their folders.
+    let state =
+        || node.shell(&format!("({SNAPSHOT}\n) | sed -E '/overlay2.* d /s/ [0-9.]+$//'"), &[]).unwrap();
+    let before = state();
     // The delay makes each examination long enough to report progress and to be cancelled.
     let traced = "strace -f --seccomp-bpf -o /run/lab/trace -e trace=%file,connect,sendto,write,writev -e inject=connect:delay_exit=100000 swarm-doctor mcp --timeout 20s";
     let server = node.command(&Vec::from_iter(traced.split(' '))).unwrap().into_std();
@@ -50,7 +53,7 @@ fn a_conversation_shows_no_secret_and_changes_nothing() {
 
     assert!(!seen.to_string().contains("planted"), "{seen:#}");
     assert_eq!(seen["answers"][0]["progress"][0], 1.0);
-    same(&before, &node.shell(SNAPSHOT, &[]).unwrap());
+    same(&before, &state());
     let trace = node.shell("grep -v ' write(1,' /run/lab/trace", &[]).unwrap();
     assert!(trace.contains("\"GET /"));
     let outsider = format!("inet_addr(\"{outsider}\")");

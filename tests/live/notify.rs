@@ -58,10 +58,11 @@ fn each_change_arrives_once_despite_a_restart_and_receivers_that_are_down() {
     install(node);
     node.install(&ntfy).unwrap();
     node.install("/bin/busybox".as_ref()).unwrap();
+    node.write_file("/srv/said", "error: <!channel> ``` @everyone\n").unwrap();
     node.write_file("/srv/receiver", RECEIVER).unwrap();
     shell(&format!("{CREATE} good lab/busybox:1 sleep 9999"));
     shell(&format!(
-        "{CREATE} bad --restart-delay 1s lab/busybox:1 sh -c 'echo \"$0\"; exit 1' 'error: <!channel> ``` @everyone'"
+        "{CREATE} bad --restart-delay 1s --mount type=bind,src=/srv/said,dst=/said lab/busybox:1 sh -c 'cat /said; exit 1'"
     ));
     until("swarm-doctor run -o short | grep -q 'error.*crash-loop.*everyone'");
 

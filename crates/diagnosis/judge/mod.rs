@@ -4,7 +4,6 @@ mod config_drift;
 mod gather;
 mod header;
 mod map;
-mod requested;
 mod scattered;
 mod service_map;
 mod swarm;

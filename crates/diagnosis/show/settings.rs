@@ -107,7 +107,7 @@ pub(super) fn resources(Resources { nano_cpus, memory_bytes }: Resources) -> Str
 }
 
 pub(super) fn mount(mount: &Mount) -> String {
-    let size = (mount.size_bytes > 0).then(|| bytes(mount.size_bytes)).unwrap_or_default();
+    let size = if mount.size_bytes > 0 { bytes(mount.size_bytes) } else { String::new() };
     let kind = mount.options.get("type").map_or("", String::as_str);
     joined([
         format!("{} {}", mount.kind, mount.source).trim(),

@@ -4,6 +4,7 @@
 //! and `outages` tell of nodes, `elections` of the leader, `changes` of updates, `tasks` of what became of tasks.
 
 mod absences;
+mod asked;
 mod changes;
 mod elections;
 mod holes;
@@ -12,6 +13,8 @@ mod period;
 mod records;
 mod signs;
 mod tasks;
+
+pub use asked::{DAY, window};
 
 use facts::Order as _;
 use facts::{Fact, Need, Snapshot, Timestamp};

@@ -3,6 +3,7 @@
 mod app;
 mod balancer;
 mod blame;
+mod configured;
 mod connection;
 mod data;
 mod deployment;

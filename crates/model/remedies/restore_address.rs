@@ -59,7 +59,9 @@ pub fn restore_address(host: &Host, addr: IpAddr, device: Option<&str>, view: &V
 /// A second address in one subnet is not the source of packets, and the other nodes accept overlay packets only from this one.
 fn has_to_be_source(host: &Host, addr: IpAddr, view: &View<'_>) -> bool {
     let mut addresses = host.interfaces.items().iter().flat_map(|interface| &interface.addresses);
-    view.snapshot.nodes.items().len() > 1 && addr.is_ipv4() && addresses.any(|own| own.covers(addr))
+    view.snapshot.nodes.peek().is_some_and(|nodes| nodes.len() > 1)
+        && addr.is_ipv4()
+        && addresses.any(|own| own.covers(addr))
 }
 
 /// Connects the host to the network of the nodes again, in which it had `addr`; `stopped` is the interface that is down.

@@ -29,6 +29,8 @@ impl State {
                     self.addresses.remove(&addr)
                 };
             }
+            // The kernel removes this route with its source address.
+            ["ip", "route", "prepend", ..] => {}
             ["nft", rest @ ..] => return self.nft(argv, rest),
             ["firewall-cmd", ..] => return self.firewall_cmd(argv),
             ["ufw", "show", "added"] => {

@@ -1,7 +1,7 @@
 //! The outcomes of the requests that the configuration asks for, as a part of a run.
 
-use super::{Cause, Diagnosis, Status, Verdict};
-use crate::why::{Explanation, State};
+use super::{Explanation, State};
+use crate::judge::{Cause, Diagnosis, Status, Verdict};
 use checks::request_failed::META;
 use facts::connection::request::Url;
 use facts::{Gap, Need, Source, Why};

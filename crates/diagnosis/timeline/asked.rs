@@ -1,0 +1,32 @@
+//! The period that the user asks about.
+
+use super::Window;
+use facts::{SignedDuration, Timestamp};
+use jiff::tz::TimeZone;
+use options::Moment;
+use terminal::error::ExpectedError;
+
+/// The length of a period whose start is not given.
+pub const DAY: SignedDuration = SignedDuration::from_hours(24);
+
+/// The period between two moments; a day where its start is not given.
+pub fn window(
+    from: Option<Moment>,
+    until: Option<Moment>,
+    now: Timestamp,
+    zone: &TimeZone,
+) -> Result<Window, ExpectedError> {
+    let beyond = || ExpectedError::usage("--since or --until is outside the range of dates");
+    let since = from.map(|it| it.resolve(now, zone, None).ok_or_else(beyond)).transpose()?;
+    let until = until.map_or(Ok(now), |it| it.resolve(now, zone, since).ok_or_else(beyond))?.min(now);
+    let since = since.or(until.checked_sub(DAY).ok()).ok_or_else(beyond)?;
+    if since >= until {
+        let shown = |at: Timestamp| zone.to_datetime(at).strftime("%Y-%m-%d %H:%M:%S");
+        return Err(ExpectedError::usage(format!(
+            "--since ({}) is not before the end ({})",
+            shown(since),
+            shown(until)
+        )));
+    }
+    Ok(Window { since, until })
+}
