@@ -81,6 +81,10 @@ impl<'a> Line<'a> {
 }
 
 fn error_in(lower: &str) -> Option<Error> {
+    // In lower case, FileNotFoundError and ModuleNotFoundError have the ENOTFOUND of a failed lookup in them.
+    if lower.match_indices("enotfound").any(|(at, _)| lower[..at].ends_with(char::is_alphabetic)) {
+        return None;
+    }
     WORDS.failure.iter().find(|row| row.words.are_in(lower)).map(|row| row.means)
 }
 
@@ -225,6 +229,15 @@ mod tests {
         });
         let shown = |it: &Dependency| Some(format!("{it} {:?}", it.failure.as_ref()?.error));
         all.iter().filter_map(shown).collect::<Vec<_>>().join(", ")
+    }
+
+    #[test]
+    fn a_missing_file_is_no_failed_lookup() {
+        assert!(!super::has_failure(
+            "FileNotFoundError: [Errno 2] No such file or directory: '/a'",
+            super::Error::Unresolved
+        ));
+        assert!(super::has_failure("Error: getaddrinfo ENOTFOUND db", super::Error::Unresolved));
     }
 
     #[test]
