@@ -154,3 +154,14 @@ fn a_question_ends_at_the_broken_hop_and_names_its_cause() {
     let misspelt = ask("shop_wbe", None).unwrap_err().to_string();
     assert!(misspelt.ends_with("did you mean shop_web?"), "{misspelt}");
 }
+
+#[test]
+fn a_proxy_that_found_the_new_task_has_no_stale_address() {
+    assert_eq!(causes(&examined("proxy-recovered").1).count(), 0);
+}
+
+#[test]
+fn an_unknown_user_is_no_reason_to_change_a_password() {
+    let first = said(&causes(&examined("user-renamed").1).next().unwrap().finding);
+    assert!(first.contains("shop_api") && !first.contains("ALTER USER"), "{first}");
+}

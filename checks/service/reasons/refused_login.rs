@@ -47,6 +47,8 @@ pub(super) fn reason<'a>(cause: &Explained<'_>, client: &'a Service, view: &View
     match client.secrets.iter().any(|(secret, _)| is_shared(secret))
         || client.hidden.logins.iter().any(is_same)
     {
+        // PostgreSQL answers an unknown user in the same words, and only its own log has the difference.
+        true if lacks_user(database, view) => None,
         true => older_in_data(&server, database),
         false => different(client, database),
     }
@@ -81,6 +83,13 @@ fn line_break(client: &Caller<'_>, secret: &str, file: &str) -> Reason {
             vec![step],
         ),
     }
+}
+
+fn lacks_user<'a>(database: &'a Service, view: &View<'a>) -> bool {
+    let log = Caller::of_service(database, view).and_then(|server| server.read);
+    log.is_some_and(|(log, _)| {
+        log.present_errors().any(|line| line.contains("Role \"") && line.contains("does not exist"))
+    })
 }
 
 /// An image sets the password only while the data folder is empty.

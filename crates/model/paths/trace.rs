@@ -113,7 +113,24 @@ impl<'a, 't> Trace<'a, 't> {
             Some(server) => trace.to_service(server, view),
             None => trace.to_other(view),
         };
+        if matches!(trace.fault, Some(Fault::Gone(..))) && trace.has_recovered() {
+            trace.fault = None;
+        }
         trace
+    }
+
+    /// Whether the access log of the client shows that each route that failed was served well after the last failure.
+    fn has_recovered(&self) -> bool {
+        let Some(failed_at) = self.dependency.failure.as_ref().and_then(|failure| failure.at) else {
+            return false;
+        };
+        let routes = self.caller.read.iter().flat_map(|(client, _)| &client.requests);
+        let mut affected = routes.filter(|route| route.failed > 0).peekable();
+        affected.peek().is_some()
+            && affected.all(|route| {
+                route.status < 400
+                    && route.at.is_some_and(|at| at.duration_since(failed_at).as_secs() > SETTLED)
+            })
     }
 
     fn probe(&self) -> Option<&'t Probe> {
