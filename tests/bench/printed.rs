@@ -120,8 +120,13 @@ fn type_remedy(
     may_follow: bool,
 ) -> Result<()> {
     // Between two tasks of a young service there may be nothing to see.
-    lab.wait("a finding", RECOVERY, || Ok(Report::of(from, run)?.findings().next().is_some()))?;
-    let report = Report::of(from, run)?;
+    let mut report = Report::of(from, run)?;
+    lab.wait("a finding", RECOVERY, || {
+        if report.findings().next().is_none() {
+            report = Report::of(from, run)?;
+        }
+        Ok(report.findings().next().is_some())
+    })?;
     let finding = report.findings().next().with_context(|| format!("no finding on {}", from.name()))?;
     let steps = finding["remedy"]["steps"].as_array().into_iter().flatten();
     // Whether the step before had no command, or asked another node that had nothing to say.

@@ -46,7 +46,7 @@ fn every_exit_code_occurs() {
         0,
         "",
     );
-    ends(node, &[&warned[..], &["--severity", "swarm/even-managers=error"]].concat(), 1, "✗ error");
+    ends(node, &[&warned[..], &["--severity", "swarm/even-managers=error"]].concat(), 1, "✗ Unhealthy");
     let ignored = "Ignored: 1 finding";
     ends(
         node,
