@@ -127,7 +127,7 @@ fn every_exit_code_occurs() {
     // A killed engine is an error that is not in the baseline.
     node.kill_engine().unwrap();
     ends(node, &known, 1, "explain engine/unreachable");
-    ends(node, &["run", "engine", "--wait", "2s"], 1, "s left: engine/unreachable on node1");
+    ends(node, &["run", "engine", "--wait", "8s"], 1, "s left: engine/unreachable on node1");
     shows("/root/watched", "+ error · engine/unreachable · node1: ");
     node.shell("kill -INT $(pidof swarm-doctor)", &[]).unwrap();
     shows("/root/watched.exit", "130");

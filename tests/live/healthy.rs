@@ -47,7 +47,12 @@ fn one_manager_and_two_workers_with_services() {
         assert_eq!(role, expected);
     }
     let table = manager.exec(&["swarm-doctor"]).unwrap();
-    assert!(table.stdout.contains("manager (leader)") && table.stdout.contains("Peers"), "{}", table.stdout);
+    assert!(
+        table.stdout.contains("manager (leader)") && table.stdout.contains("checks passed"),
+        "{}",
+        table.stdout
+    );
+    assert!(manager.exec(&["swarm-doctor", "run", "-v"]).unwrap().stdout.contains("Peers"));
 }
 
 #[test]
