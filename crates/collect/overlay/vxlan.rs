@@ -21,7 +21,7 @@ pub(super) fn read_all(
     namespaces: &BTreeMap<String, PathBuf>,
     rules: firewall::Reader,
 ) -> Result<EngineNamespaces, Why> {
-    let mut found = EngineNamespaces { names: namespaces.keys().cloned().collect(), ..Default::default() };
+    let mut found = EngineNamespaces::default();
     read(None, &mut found.vxlans)?;
     for (name, path) in namespaces.iter().take(MAX_NAMESPACES) {
         // A namespace may be removed meanwhile.
@@ -30,11 +30,17 @@ pub(super) fn read_all(
             Err(why @ Why::Denied { .. }) => return Err(why),
             Err(_) => continue,
         }
-        // `1-` and the start of the id of the overlay; others belong to containers and load balancers.
-        if name.split_once('-').is_some_and(|(number, _)| number.parse::<u32>().is_ok()) {
+if is_overlay(name) {
             read_overlay(name, rules, &mut found)?;
         }
     }
+
+    // When its last task ends, an overlay loses its device, and a moment later its namespace.
+    let has_device = |name: &String| found.vxlans.iter().any(|it| it.up && it.namespace.as_ref() == Some(name));
+    if namespaces.keys().any(|name| is_overlay(name) && !has_device(name)) {
+        thread::sleep(SET_UP);
+    }
+    found.names = namespaces.iter().filter(|(_, path)| path.exists()).map(|(name, _)| name.clone()).collect();
     Ok(found)
 }
 
@@ -60,6 +66,11 @@ fn read_overlay(namespace: &str, rules: firewall::Reader, found: &mut EngineName
         .filtered
         .extend(firewall.map(|firewall| FilteredOverlay { namespace: namespace.to_owned(), firewall }));
     Ok(())
+}
+
+/// Its name is `1-` and the start of the network's ID. Other namespaces belong to containers and load balancers.
+fn is_overlay(namespace: &str) -> bool {
+    namespace.split_once('-').is_some_and(|(number, _)| number.parse::<u32>().is_ok())
 }
 
 fn is_port(link: &Interface) -> bool {
