@@ -12,7 +12,7 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::engine::{Engine, PACKAGES};
 use crate::program::run;
-use crate::{cache, debian, image};
+use crate::{cache, debian, image, ssh};
 
 /// The Debian packages that a guest needs on the host.
 pub const GUEST_APT_PACKAGES: [&str; 4] = ["qemu-system-x86", "e2fsprogs", "tar", "util-linux"];
@@ -25,7 +25,8 @@ const RESULTS: u64 = 1 << 30;
 const QEMU: &str = "qemu-system-x86_64";
 
 /// Packages in the guest besides the engine: the small cloud kernel, and programs that the lab needs.
-const MORE_PACKAGES: &str = "linux-image-cloud-amd64 kmod busybox-static strace ipset";
+const MORE_PACKAGES: &str =
+    "linux-image-cloud-amd64 kmod busybox-static strace ipset openssh-client libc-bin";
 
 /// A kernel and a root file system to boot.
 #[derive(Clone, Debug)]
@@ -33,6 +34,8 @@ pub struct Guest {
     dir: PathBuf,
     /// The name of each further engine in the cache, and its disk.
     engines: Vec<(String, PathBuf)>,
+    /// What it takes along from the cache of the host, because it cannot download anything.
+    cached: Vec<PathBuf>,
 }
 
 impl Guest {
@@ -51,7 +54,7 @@ impl Guest {
         let name = debian::name_of(&format!("guest-{suite}"), &packages);
         let dir = cache::item(&name, |dir| build(suite, &packages, dir))
             .with_context(|| format!("failed to build the guest of Debian {suite}"))?;
-        Ok(Self { dir, engines: Vec::new() })
+        Ok(Self { dir, engines: Vec::new(), cached: vec![image::tar()?] })
     }
 
     /// The same guest, whose labs can use this engine too.
@@ -61,6 +64,18 @@ impl Guest {
         let Some(name) = root.file_name().and_then(|name| name.to_str()) else { return Ok(self) };
         let disk = cache::item(&format!("{name}.ext4"), |disk| file_system(root, disk, "1G"))?;
         self.engines.push((name.to_owned(), disk));
+        Ok(self)
+    }
+
+    /// The same guest, whose nodes can import an image of these packages.
+    pub fn with_image(mut self, packages: &str) -> Result<Self> {
+        self.cached.push(image::of_packages(packages)?);
+        Ok(self)
+    }
+
+    /// The same guest, whose nodes can run ssh if they have this engine.
+    pub fn with_ssh(mut self, engine: &Engine) -> Result<Self> {
+        self.cached.push(ssh::programs(engine)?);
         Ok(self)
     }
 
@@ -75,11 +90,9 @@ impl Guest {
         mut said: impl FnMut(&str) -> Result<()>,
     ) -> Result<()> {
         fs::write(payload.join("init"), include_str!("guest/init.sh"))?;
-        // The guest has no compiler, so the host builds the image of the lab.
-        let image = image::tar()?;
         let cache = payload.join("cache");
         fs::create_dir_all(&cache)?;
-        fs::copy(&image, cache.join(image.file_name().context("the image has no name")?))?;
+        run(Command::new("cp").arg("--archive").args(&self.cached).arg(&cache))?;
         let engines: Vec<&str> = self.engines.iter().map(|(name, _)| name.as_str()).collect();
         fs::write(payload.join("engines"), engines.join(" "))?;
         let (archive, results) = (payload.with_extension("tar"), payload.with_extension("out"));

@@ -39,14 +39,7 @@ impl Node {
     /// # Errors
     /// If a package cannot be fetched, or the engine does not answer.
     pub fn import_packages(&self, packages: &str, image: &str) -> Result<()> {
-        let packages = format!("{packages} dash coreutils procps");
-        let name = format!("{}.tar", debian::name_of("image", &packages));
-        let tar = cache::item(&name, |new| {
-            let root = new.with_extension("root");
-            unpack("bookworm", &packages, &root)?;
-            pack(&root, new)
-        });
-        self.import_root(&tar.with_context(|| format!("failed to make an image of {packages}"))?, image)
+        self.import_root(&of_packages(packages)?, image)
     }
 
     /// Imports a root file system as an image.
@@ -58,6 +51,17 @@ impl Node {
         ensure!(output.success(), "{}: failed to import {image}: {}", self.name(), output.stderr.trim());
         Ok(())
     }
+}
+
+/// The root file system of an image with these packages, as a tar file in the cache.
+pub(crate) fn of_packages(packages: &str) -> Result<PathBuf> {
+    let packages = format!("{packages} dash coreutils procps");
+    let tar = cache::item(&format!("{}.tar", debian::name_of("image", &packages)), |new| {
+        let root = new.with_extension("root");
+        unpack("bookworm", &packages, &root)?;
+        pack(&root, new)
+    });
+    tar.with_context(|| format!("failed to make an image of {packages}"))
 }
 
 /// Makes the root file system of an image from Debian packages.

@@ -1,6 +1,7 @@
 //! ssh between the nodes, for the tests that want it: the server of the node's own Debian suite, one host key and one user
 //! key per lab.
 
+use crate::engine::Engine;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -18,6 +19,13 @@ use crate::{cache, debian};
 
 const PACKAGES: &str = "openssh-server openssh-client gzip";
 const CONFIG: &str = "/etc/ssh/lab_config";
+
+/// The programs of ssh for the Debian release of an engine, unpacked in the cache.
+pub(crate) fn programs(engine: &Engine) -> Result<PathBuf> {
+    let suite = engine.suite()?;
+    let name = format!("ssh-{}", debian::name_of(&suite, PACKAGES));
+    cache::item(&name, |root| debian::unpack(&suite, PACKAGES, root))
+}
 
 /// Makes the keys of the lab in this directory.
 fn keys(dir: &Path) -> Result<PathBuf> {
@@ -49,9 +57,7 @@ impl Lab {
 
 impl Node {
     fn start_ssh(&self, keys: &Path) -> Result<()> {
-        let suite = self.engine().suite()?;
-        let name = format!("ssh-{}", debian::name_of(&suite, PACKAGES));
-        let packages = cache::item(&name, |root| debian::unpack(&suite, PACKAGES, root))?;
+        let packages = programs(self.engine())?;
         let pid1 = self.pid1().context("it is switched off")?;
         // What the node has stays as it is; only what is missing is added.
         for part in ["bin", "sbin", "lib"] {

@@ -80,7 +80,13 @@ impl Faults {
         };
         if self.guest {
             let results = [("--json", self.json.as_deref()), ("--record", self.record.as_deref())];
-            return crate::vm::bench::run(&doctor, &self.folder(), &self.engines, results);
+            return crate::vm::bench::run(
+                &doctor,
+                &self.folder(),
+                &self.engines,
+                self.generated.site,
+                results,
+            );
         }
         let missing = lab::missing();
         ensure!(missing.is_empty(), "no lab can run here: {}", missing.join(", "));

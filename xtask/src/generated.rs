@@ -28,7 +28,7 @@ pub(crate) struct Generated {
     deployments: bool,
     /// Change a site with a proxy, an API and databases instead, and compare `why URL` with curl
     #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "drains"])]
-    site: bool,
+    pub(crate) site: bool,
     /// Run the doctor for this time on that site, with deployments and without faults
     #[arg(long, value_name = "MINUTES", conflicts_with = "generate")]
     healthy_site: Option<u64>,

@@ -67,6 +67,10 @@ fn show(trial: &Trial) {
     };
     let repaired = if trial.is_repaired { ", repaired" } else { "" };
     let update = if trial.is_update { ", by an update" } else { "" };
+    let others = if answer.all_nodes { " on all nodes" } else { "" };
     let cause = answer.document["findings"][0]["summary"].as_str().unwrap_or("no cause");
-    eprintln!("{number:3} {grade}{repaired}, exit {} | {kind} of {change}{update} | {cause}", answer.exit);
+    eprintln!(
+        "{number:3} {grade}{repaired}, exit {}{others} | {kind} of {change}{update} | {cause}",
+        answer.exit
+    );
 }

@@ -16,12 +16,17 @@ pub(crate) fn run(
     doctor: &Path,
     faults: &Path,
     engines: &[String],
+    has_site: bool,
     results: [(&str, Option<&Path>); 2],
 ) -> Result<ExitCode> {
     let mut guest = Guest::find()?;
     for engine in engines {
         ensure!(!engine.contains('/'), "the guest takes an engine by its version, and not from {engine}");
         guest = guest.with_engine(&Engine::find(engine)?)?;
+    }
+    if has_site {
+        let engine = engines.first().map_or_else(Engine::host, |wanted| Engine::find(wanted))?;
+        guest = guest.with_ssh(&engine)?.with_image(bench::generated::site::PACKAGES)?;
     }
     let folder = tempfile::tempdir()?;
     let payload = folder.path().join("payload");

@@ -182,7 +182,8 @@ task="nsenter -t $pid -n"
 overlay="nsenter --net=$(ls /run/docker/netns/*-$(docker network ls -q -f name=shop_default | cut -c1-9)*)"
 address() { $task ip -o -4 addr show to $1 | awk '{sub("/.*", "", $4); print $'$2'}'; }
 peer() { $2 ip -o link | sed -n "s/^$($task ip -o link show $(address $1 2) | sed 's/.*@if\([0-9]*\):.*/\1/'): \([^@]*\)@.*/\1/p"; }
-addr=$(address 10.0.0.0/8 4); port=$(peer 10.0.0.0/8 "$overlay")
+subnet=$(docker network inspect -f '{{range .IPAM.Config}}{{.Subnet}}{{end}}' shop_default)
+addr=$(address $subnet 4); port=$(peer $subnet "$overlay")
 outer_addr=$(address 172.16.0.0/12 4); outer=$(peer 172.16.0.0/12 "")
 "#;
 

@@ -13,6 +13,9 @@ use std::time::Duration;
 pub(super) const URLS: [&str; 3] =
     ["https://shop.example/api/products", "https://shop.example/api/cart", "https://shop.example/api/report"];
 
+/// The Debian packages of its image.
+pub const PACKAGES: &str = "nginx postgresql-15 redis-server python3-psycopg2 python3-redis";
+
 const POSTGRES: &str = r#"set -e; export PATH=/usr/lib/postgresql/15/bin:$PATH PGDATA=/var/lib/postgresql/data PGHOST=/tmp
 if [ ! -s $PGDATA/PG_VERSION ]; then
     initdb -N -A trust; echo 'host all all all md5' >> $PGDATA/pg_hba.conf; pg_ctl -o '-k /tmp' -w start
@@ -49,10 +52,7 @@ impl Site {
         site.lab().start_ssh()?;
         site.lab().node("node3").stop_engine()?;
         for node in &site.lab().nodes()[..2] {
-            node.import_packages(
-                "nginx postgresql-15 redis-server python3-psycopg2 python3-redis",
-                "servers",
-            )?;
+            node.import_packages(PACKAGES, "servers")?;
             node.shell("mkdir -p /srv/site/app", &[])?;
             node.write_file("/srv/site/app/shop.py", include_str!("shop.py"))?;
             node.write_file("/srv/site/app/postgres.sh", POSTGRES)?;
@@ -106,7 +106,11 @@ impl Site {
 
     /// How curl fails at a URL, if it does.
     pub(super) fn failure(&self, url: &str) -> Option<String> {
-        let to_node = format!("::{}:", self.lab().node(self.layout.node_of("front")).address());
+        self.layout.entrances().into_iter().find_map(|node| self.failure_at(node, url))
+    }
+
+    fn failure_at(&self, node: &str, url: &str) -> Option<String> {
+        let to_node = format!("::{}:", self.lab().node(node).address());
         let curl =
             ["curl", "-fsS", "--noproxy", "*", "-m", "10", "-o", "/dev/null", "--connect-to", &to_node, url];
         match self.lab().node("node3").exec(&curl) {

@@ -7,6 +7,7 @@ mod soak;
 mod stack;
 
 pub use answer::Answer;
+pub use deployed::PACKAGES;
 pub use soak::soak;
 
 use super::Generate;
@@ -51,9 +52,9 @@ pub struct Trial {
 }
 
 impl Generate {
-    /// Runs trials on the site. An error is a trial that could not be carried out.
+    /// Runs trials on the site. Each lab keeps one layout, so it takes four to cover all. An error is a trial that could not be carried out.
     pub fn run_sites(&self, bench: &Bench, report: impl Fn(Result<Trial>) + Sync) {
-        let lanes = bench.jobs.max(1).next_multiple_of(LAYOUTS.len());
+        let lanes = bench.jobs.max(1);
         let work = |lane: usize| {
             let mut kept = None;
             for number in (lane as u64..self.count).step_by(lanes) {
@@ -98,6 +99,7 @@ impl Generate {
                 folder.join(format!("{number}.tar.zst")),
                 site.manager().read_file("/why.tar.zst")?,
             )?;
+            std::fs::write(folder.join(format!("{number}.json")), answer.document.to_string())?;
         }
         let baseline =
             self.baseline.as_ref().map(|_| Answer::ask(&site, BASELINE, url, &change)).transpose()?;

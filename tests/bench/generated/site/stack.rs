@@ -21,6 +21,11 @@ pub(super) const LAYOUTS: [Layout; 4] = [
 ];
 
 impl Layout {
+    /// The nodes that clients connect to: that of the proxy, or both with the routing mesh.
+    pub(super) fn entrances(self) -> Vec<&'static str> {
+        if lab::balances() { vec!["node1", "node2"] } else { vec![self.node_of("front")] }
+    }
+
     pub(super) fn node_of(self, service: &str) -> &'static str {
         SERVICES.iter().position(|name| *name == service).map_or("node1", |at| self.nodes[at])
     }
@@ -72,12 +77,13 @@ pub(super) struct Stack {
 
 impl Stack {
     pub(super) fn new(layout: Layout) -> Self {
+        let (publishing, endpoint) = if lab::balances() { ("ingress", "vip") } else { ("host", "dnsrr") };
         let mut services = json!({
             "front": {
                 "image": "nginx:1.22",
                 "command": ["nginx", "-e", "stderr", "-g", "daemon off; error_log stderr;"],
                 "secrets": [{"source": "site.crt", "target": "site.crt"}, "site.key"],
-                "ports": [{"target": 443, "published": 443, "mode": "host"}],
+                "ports": [{"target": 443, "published": 443, "mode": publishing}],
             },
             "api": {
                 "image": "example/shop:1",
@@ -105,7 +111,7 @@ impl Stack {
         for (name, service) in services.as_object_mut().into_iter().flatten() {
             service["stop_grace_period"] = json!("1s");
             service["deploy"] = json!({
-                "endpoint_mode": "dnsrr",
+                "endpoint_mode": endpoint,
                 "update_config": {"monitor": "1s"},
                 "restart_policy": {"delay": "2s"},
                 "placement": {"constraints": [format!("node.hostname=={}", layout.node_of(name))]},
