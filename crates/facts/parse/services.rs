@@ -1,23 +1,25 @@
 //! `GET /services`.
 
+mod changes;
+
 use super::or_default;
 use super::spec_parts::Digested;
 use crate::Order as _;
 use crate::hidden::{Hidden, ValueFlaw, password_in};
 use crate::host::Protocol;
 use crate::service::{
-    Changed, ConfigFile, Edit, Mount, Placement, Platform, PublishedPort, Resources, RestartCondition,
-    Service, UpdateConfig, UpdateStatus,
+    ConfigFile, Mount, Placement, Platform, PublishedPort, Resources, RestartCondition, Service,
+    UpdateConfig, UpdateStatus,
 };
 use crate::{NetworkId, ServiceId};
+use changes::edits;
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use serde_json::{Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use serde_json::Value;
+use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::net::IpAddr;
-use std::path::Path;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -272,79 +274,6 @@ struct ContainerSpec {
     /// The settings that are only compared, by key.
     #[serde(flatten)]
     rest: BTreeMap<String, Value>,
-}
-
-fn edits(mut before: BTreeMap<String, String>, now: BTreeMap<String, String>) -> Vec<Edit> {
-    let set = now.into_iter().map(|(name, new)| Edit { old: before.remove(&name), new: Some(new), name });
-    let set: Vec<Edit> = set.filter(|edit| edit.old != edit.new).collect();
-    before.into_iter().map(|(name, old)| Edit { name, old: Some(old), new: None }).chain(set).collect()
-}
-
-impl ContainerSpec {
-    /// The settings whose values are worth showing.
-    fn values(&self, labels: &BTreeMap<String, String>, limits: &Amount) -> BTreeMap<String, String> {
-        let mut values = labels.clone();
-        values.retain(|name, _| !name.starts_with("com.docker."));
-        values.extend(self.env.iter().map(|variable| named(variable)));
-        values.insert("image".to_owned(), self.image.split('@').next().unwrap_or_default().to_owned());
-        for (name, amount, unit) in [
-            ("cpus", limits.nano_cpus as f64 / 1e9, ""),
-            ("memory", (limits.memory_bytes >> 20) as f64, "M"),
-            ("pids", limits.pids as f64, ""),
-        ] {
-            values.extend((amount > 0.0).then(|| (format!("limits.{name}"), format!("{amount}{unit}"))));
-        }
-        for ulimit in self.rest.get("Ulimits").and_then(Value::as_array).into_iter().flatten() {
-            values.insert(
-                format!("ulimits.{}", ulimit["Name"].as_str().unwrap_or_default()),
-                ulimit["Soft"].to_string(),
-            );
-        }
-        values
-    }
-
-    fn changed_since(&self, previous: &Self) -> Vec<Changed> {
-        let (now, before) = (self.settings(), previous.settings());
-        let changed: BTreeSet<_> = now.symmetric_difference(&before).map(|(what, _)| what.clone()).collect();
-        changed.into_iter().collect()
-    }
-
-    /// The settings that a program depends on, each with its value.
-    fn settings(&self) -> BTreeSet<(Changed, String)> {
-        let variables =
-            self.env.iter().map(|it| named(it)).map(|(name, value)| (Changed::Variable(name), value));
-        let file = |folder: &str, Reference { name, file }: &Reference| {
-            let path = Path::new(folder).join(&file.name).display().to_string();
-            (Changed::File(path), format!("{name} {}:{} {}", file.uid, file.gid, file.mode))
-        };
-        let secrets = self.secrets.iter().map(|it| file("/run/secrets", it));
-        let configs = self.configs.iter().map(|it| file("/", it));
-        let mount = |mount: &MountSpec| {
-            let (driver, size) = (&mount.volume_options.driver_config, mount.tmpfs_options.size_bytes);
-            let settings =
-                json!([mount.kind, mount.source, mount.read_only, driver.name, driver.options, size]);
-            (Changed::File(mount.target.clone()), settings.to_string())
-        };
-        let mounts = self.mounts.iter().map(mount);
-        let others = [
-            (Changed::Image, self.image.clone()),
-            (Changed::Command, [self.command.join(" "), self.args.join(" ")].join("\n")),
-            (Changed::User, self.user.clone()),
-            (Changed::HealthCheck, json!([self.healthcheck.test, self.healthcheck.timing]).to_string()),
-        ];
-        let typed = [
-            ("CapabilityAdd", json!(self.capabilities)),
-            ("Hostname", json!(self.hostname)),
-            ("Hosts", json!(self.hosts)),
-            ("ReadOnly", json!(self.read_only)),
-            ("Sysctls", json!(self.sysctls)),
-        ];
-        let rest = self.rest.iter().map(|(key, value)| (key.as_str(), value.clone())).chain(typed);
-        // `Withheld` is a mark of bundles, not a setting.
-        let rest = rest.filter(|(key, value)| *key != "Withheld" && is_set(value));
-        let rest = rest.map(|(key, value)| (Changed::Setting(key.to_owned()), value.to_string()));
-        variables.chain(secrets).chain(configs).chain(mounts).chain(others).chain(rest).collect()
-    }
 }
 
 /// Whether a setting has a value. One client leaves out what another writes as `false` or `{}`.
