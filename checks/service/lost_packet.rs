@@ -1,6 +1,6 @@
 //! Where a probe that was followed ends, and what stands in its way there.
 
-use super::serving::Lead;
+use super::serving::{Lead, overload};
 use crate::host::firewall::rule_owner::{removal, render};
 use facts::Host;
 use facts::firewall::{Direction, Flow, Link, Outcome, Packet, Ruleset, evaluate, evaluate_before_routing};
@@ -20,6 +20,12 @@ pub fn losses<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a Host, &'a Loss)>
 pub fn locate(finding: &mut Finding, trace: &Trace<'_, '_>, view: &View<'_>) {
     if !matches!(trace.fault, Some(Fault::Unanswered(_) | Fault::Vip | Fault::Outside(Some(_)))) {
         return;
+    }
+    // The packets arrive, and the kernel of the server drops them.
+    let client = trace.caller.service.map(|service| service.name.as_str());
+    if let Some(lead) = trace.server.as_ref().and_then(|server| overload(server.name, client, view)) {
+        finding.summary = format!("{} gets no answer from {}", trace.caller.name, trace.dependency);
+        return lead.complete(finding);
     }
     let is_of_other =
         |loss: &Loss| matches!(&loss.origin, Namespace::Task { service, .. } if service != trace.caller.name);

@@ -16,6 +16,9 @@ pub struct Usage {
     pub gauges: Vec<Gauge>,
     /// Its processes that a signal has stopped.
     pub stopped: Vec<u32>,
+    /// Whether the kernel is dropping new connections because the program does not accept them fast enough.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_overloaded: bool,
     /// Its processes; only where the user asks about it, or a request fails.
     pub processes: Vec<Processes>,
     /// Its open TCP connections, on the same terms.

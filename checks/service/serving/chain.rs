@@ -10,7 +10,7 @@ use model::tasks::task_slots::seconds_since;
 /// Through how many services a failure is followed.
 const LONGEST: usize = 5;
 /// The age in seconds up to which a failure in a log may belong to the request.
-const FAILING_WITHIN: i64 = 15;
+pub(super) const FAILING_WITHIN: i64 = 15;
 
 /// The other services that one connects to.
 pub fn servers<'a>(caller: &Caller<'a>, view: &View<'a>) -> Vec<Server<'a>> {
@@ -56,7 +56,9 @@ pub fn chain<'a, 'c>(
 fn is_failing(server: &Caller<'_>, symptom: Symptom, view: &View<'_>) -> bool {
     let holds_back =
         |gauge: &Gauge| gauge.is_reached() && (gauge.resource != Resource::Cpu || symptom == Symptom::Delay);
-    if usage_of(server.name, view).any(|(_, usage)| usage.gauges.iter().any(holds_back)) {
+    if usage_of(server.name, view)
+        .any(|(_, usage)| usage.is_overloaded || usage.gauges.iter().any(holds_back))
+    {
         return true;
     }
     // A database also logs the errors of its clients.

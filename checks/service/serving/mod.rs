@@ -2,24 +2,28 @@
 
 mod chain;
 mod limits;
+mod overload;
 mod pointer;
 mod route;
 mod setting;
+mod waiting;
 
 pub use chain::{chain, servers};
 pub use limits::{describe as describe_gauge, usage_of};
 pub(super) use limits::{raise, state};
+pub use overload::overload;
 pub use pointer::point;
 pub use route::unrouted;
 
 use super::reasons::reason;
 use catalogue::claim::Writer;
 use facts::service::{Service, base_name};
-use model::paths::{Caller, Server};
+use model::paths::Caller;
 use model::remedies::roll_back::{has_way_back, reverts, roll_back};
-use model::tasks::last_update::edits;
+use model::tasks::last_update::main_edits;
 use model::tasks::last_words::{explained, is_error, last_error};
 use model::{Confidence, Finding, Remedy, Target, View};
+use waiting::{timing_out, waiting};
 
 /// How requests fail.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -60,10 +64,9 @@ impl Lead {
             has_way_back(service, view) || service.changed.is_empty() && !service.edits.is_empty()
         };
         let Some(service) = service.filter(is_recent).filter(can_return) else { return self };
-        let (name, edits) = (&service.name, edits(service, view));
-        let more = if edits.len() > 2 { ", and more" } else { "" };
-        self.clause +=
-            &format!("; the last update of {name} {}{more}", edits[..edits.len().min(2)].join(" and "));
+        let name = &service.name;
+        self.clause
+            .extend(main_edits(service, view).map(|edits| format!("; the last update of {name} {edits}")));
         if is_tied {
             return Self::reason(self.clause, roll_back(service));
         }
@@ -88,13 +91,18 @@ pub fn lead<'a>(caller: &Caller<'a>, symptom: Symptom, view: &View<'a>) -> Lead 
     if let Some(lead) = limits::lead(name, symptom, error.map(String::as_str), view) {
         return lead;
     }
+    if let Some(lead) = overload(name, None, view).filter(|_| symptom == Symptom::Delay) {
+        return lead;
+    }
     let mut lead = Lead {
         clause: String::new(),
         remedy: remedy!("paths/read-request-log", Target::AnyManager, name),
         is_reason: false,
     };
     let Some(error) = error else {
-        lead.clause = waiting(caller, view).filter(|_| symptom == Symptom::Delay).unwrap_or_default();
+        lead.clause = timing_out(caller, view)
+            .or_else(|| waiting(caller, view).filter(|_| symptom == Symptom::Delay))
+            .unwrap_or_default();
         return lead.with_update(caller.service, false, view);
     };
     lead.clause =
@@ -142,24 +150,6 @@ fn answering<'a>(error: &str, caller: &Caller<'a>, view: &View<'a>) -> Option<&'
         .into_iter()
         .filter_map(|server| server.service)
         .find(|server| has(base_name(&server.image)) || server.names().any(has))
-}
-
-/// The server to which a slow service has the most connections open.
-fn waiting<'a>(caller: &Caller<'a>, view: &View<'a>) -> Option<String> {
-    let open =
-        usage_of(caller.name, view).flat_map(|(_, usage)| &usage.connections).filter(|open| !open.is_inbound);
-    let most = open.max_by_key(|open| open.count)?;
-    let server = Server::behind(&most.peer.to_string(), caller, view)?.name;
-    let sessions = usage_of(server, view).flat_map(|(_, usage)| &usage.processes);
-    let locked = match sessions
-        .filter(|session| session.line.ends_with(" waiting"))
-        .map(|session| session.count)
-        .sum()
-    {
-        0usize => String::new(),
-        count => format!(", where sessions wait for a lock ({count})"),
-    };
-    Some(format!("; it has connections open to {server}:{} ({}){locked}", most.port, most.count))
 }
 
 /// A line of a log without the date and the time at its start.

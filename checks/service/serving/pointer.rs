@@ -4,7 +4,7 @@ use super::{answering, setting};
 use facts::connection::sockets;
 use model::paths::Caller;
 use model::remedies::roll_back::{has_way_back, or_roll_back, roll_back};
-use model::tasks::last_update::edits;
+use model::tasks::last_update::main_edits;
 use model::tasks::last_words::is_error;
 use model::{Finding, Risk, Step, View, shell_quote};
 
@@ -21,8 +21,8 @@ pub fn point<'a>(finding: &mut Finding, caller: &Caller<'a>, is_refused: bool, v
     let Some(service) = caller.service.filter(|service| service.was_just_updated(view.snapshot.taken)) else {
         return;
     };
-    let edits = edits(service, view);
-    let Some(remedy) = finding.remedy.take_if(|_| !edits.is_empty()) else { return };
+    let Some(edits) = main_edits(service, view) else { return };
+    let Some(remedy) = finding.remedy.take() else { return };
     // The error quotes a value that the update brought in.
     let is_tied =
         caller.read.and_then(|(client, _)| client.present_errors().find(|line| is_error(line))).is_some_and(
@@ -35,7 +35,7 @@ pub fn point<'a>(finding: &mut Finding, caller: &Caller<'a>, is_refused: bool, v
         or_roll_back(remedy, service, view)
     };
     let remedy = finding.remedy.insert(remedy);
-    let change = format!(". The update {}", edits[..edits.len().min(2)].join(" and "));
+    let change = format!(". The update {edits}");
     let rollback = format!("docker service rollback {}", shell_quote(&service.name));
     for step in remedy.steps.iter_mut().filter(|step| step.commands().contains(&rollback)) {
         if let Step::Manual(instruction) | Step::Alternative(instruction) = step

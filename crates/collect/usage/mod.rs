@@ -1,5 +1,6 @@
 //! What the tasks of this node use, beside their limits.
 
+mod backlog;
 mod cgroup;
 mod processes;
 
@@ -27,30 +28,34 @@ pub(super) async fn usage(session: &Session) -> Vec<Artifact> {
     }]
 }
 
-/// A task with the first reading of its CPU counters.
+/// A task with the first reading of its counters.
 struct Watched {
     container: Container,
     cgroup: Cgroup,
     before: Option<Throttling>,
+    overflows: u64,
 }
 
 impl Watched {
     fn start(container: Container) -> Option<Self> {
-        let cgroup = Cgroup::of(&Process::open(&container).ok()?, &container.id)?;
-        Some(Self { before: cgroup.throttling(), cgroup, container })
+        let process = Process::open(&container).ok()?;
+        let cgroup = Cgroup::of(&process, &container.id)?;
+        Some(Self { before: cgroup.throttling(), overflows: backlog::overflows(&process), cgroup, container })
     }
 
-    fn finish(self, is_listed: bool) -> Option<Usage> {
+    fn read(&self, is_listed: bool) -> Option<Usage> {
         let (process, pids) = (Process::open(&self.container).ok()?, self.cgroup.pids());
         let cpu = self.before.and_then(|before| Some(self.cgroup.throttling()?.since(before)));
         let limited = [cpu, self.cgroup.memory(), self.cgroup.processes(), processes::open_files(&pids)];
         Some(Usage {
             gauges: limited.into_iter().flatten().chain(processes::spaces(&process)).collect(),
+            is_overloaded: self.overflows > 0
+                && (backlog::overflows(&process) > self.overflows || backlog::is_queued(&process)),
             stopped: processes::stopped(&pids),
             processes: if is_listed { processes::by_name(&pids) } else { Vec::new() },
             connections: if is_listed { processes::connections(&process) } else { Vec::new() },
-            container: self.container.id,
-            service: self.container.service_name,
+            container: self.container.id.clone(),
+            service: self.container.service_name.clone(),
         })
     }
 }
@@ -61,7 +66,14 @@ async fn measure(session: &Session) -> Result<Vec<Usage>, Why> {
     }
     let containers = session.fact::<artifact::Containers>().await.get().map_err(|gap| gap.why)?.value.clone();
     let running = containers.into_iter().filter(|container| container.pid != 0).take(MAX_TASKS);
-    let watched: Vec<Watched> = apart(move || Ok(running.filter_map(Watched::start).collect())).await?;
+    let (watched, early) = apart(move || {
+        let watched: Vec<Watched> = running.filter_map(Watched::start).collect();
+        // The health check of an overloaded task may end it while the request is still waiting.
+        let early: Vec<Option<Usage>> =
+            watched.iter().map(|task| (task.overflows > 0).then(|| task.read(false))?).collect();
+        Ok((watched, early))
+    })
+    .await?;
     let began = Instant::now();
     let (may_fail, focus) = (request::may_have_failed(session).await, session.options.focus.clone());
     apart(move || {
@@ -73,13 +85,13 @@ async fn measure(session: &Session) -> Result<Vec<Usage>, Why> {
             std::thread::sleep(WATCHED.saturating_sub(began.elapsed()));
         }
         let (mut all, mut listed) = (Vec::new(), 0);
-        for task in watched {
+        for (task, early) in watched.iter().zip(early) {
             let is_asked = focus
                 .as_ref()
                 .is_some_and(|name| facts::service::is_meant(name, &task.container.service_name));
             let is_listed = (may_fail || is_asked) && listed < MAX_LISTED;
             listed += usize::from(is_listed);
-            all.extend(task.finish(is_listed));
+            all.extend(task.read(is_listed).or(early));
         }
         Ok(all)
     })

@@ -123,3 +123,12 @@ fn by_log(service: &Service, started: Timestamp, view: &View<'_>) -> Option<bool
     let first = failures.filter_map(|line| after(line.at)).filter(|it| *it > -near).min_by(f64::total_cmp)?;
     Some((0.0..=near).contains(&first))
 }
+
+/// The first [`edits`], as one clause.
+pub fn main_edits(service: &Service, view: &View<'_>) -> Option<String> {
+    match edits(service, view).as_slice() {
+        [] => None,
+        [first, second, _, ..] => Some(format!("{first} and {second}, and more")),
+        few => Some(few.join(" and ")),
+    }
+}

@@ -1,0 +1,30 @@
+//! A task that gets more connections than its program accepts.
+
+use super::{Lead, raise, state, usage_of};
+use facts::usage::Resource;
+use model::{Target, View};
+
+/// `client` is the service whose connections go unanswered, where it is known.
+pub fn overload(name: &str, client: Option<&str>, view: &View<'_>) -> Option<Lead> {
+    let (node, usage) =
+        usage_of(name, view).find(|(_, usage)| usage.is_overloaded && usage.stopped.is_empty())?;
+    let limit = usage
+        .gauges
+        .iter()
+        .find(|gauge| gauge.is_reached() || gauge.resource == Resource::Cpu && gauge.was_reached());
+    let mut clause = format!(" because the task of {name} on {node} is overloaded and drops new connections");
+    clause.extend(limit.map(|gauge| format!("; it {}", state(gauge))));
+
+    // A VIP spreads connections. Without one, a client that has resolved the name once stays with the tasks that it got then.
+    let has_no_vip = view.service_meant(name).is_some_and(|service| service.dnsrr);
+    let is_uneven = has_no_vip && usage_of(name, view).any(|(_, other)| !other.is_overloaded);
+    let remedy = match (client.filter(|_| is_uneven), limit) {
+        (Some(client), _) => {
+            clause += ", while other tasks keep up";
+            remedy!("paths/spread-requests", Target::AnyManager, service = client, server = name)
+        }
+        (None, Some(gauge)) => raise(name, gauge),
+        (None, None) => remedy!("paths/relieve-server", Target::AnyManager, name),
+    };
+    Some(Lead::reason(clause, remedy))
+}

@@ -1,0 +1,46 @@
+//! What a slow service waits for, by its open connections.
+
+use super::{chain, usage_of};
+use facts::connection::Error;
+use facts::usage::Connections;
+use model::View;
+use model::paths::{Caller, Server};
+use model::tasks::task_slots::seconds_since;
+
+/// The server to which a slow service has the most connections open.
+fn busiest<'a>(caller: &Caller<'a>, view: &View<'a>) -> Option<(&'a str, &'a Connections)> {
+    let open =
+        usage_of(caller.name, view).flat_map(|(_, usage)| &usage.connections).filter(|open| !open.is_inbound);
+    let most = open.max_by_key(|open| open.count)?;
+    Some((Server::behind(&most.peer.to_string(), caller, view)?.name, most))
+}
+
+/// A server that accepts the connections of a service, but answers later than that service is willing to wait.
+pub(super) fn timing_out<'a>(caller: &Caller<'a>, view: &View<'a>) -> Option<String> {
+    let (server, open) = busiest(caller, view)?;
+    let failure = caller
+        .dependencies
+        .iter()
+        .filter(|known| known.port == Some(open.port))
+        .find_map(|known| known.failure.as_ref())?;
+    let is_present =
+        failure.error == Error::Unanswered && seconds_since(failure.at, view) <= chain::FAILING_WITHIN;
+    is_present.then(|| {
+        format!("; its calls to {server}:{} keep timing out, although {server} accepts them", open.port)
+    })
+}
+
+/// The connections that it has open, and the locks that they wait for.
+pub(super) fn waiting<'a>(caller: &Caller<'a>, view: &View<'a>) -> Option<String> {
+    let (server, most) = busiest(caller, view)?;
+    let sessions = usage_of(server, view).flat_map(|(_, usage)| &usage.processes);
+    let locked = match sessions
+        .filter(|session| session.line.ends_with(" waiting"))
+        .map(|session| session.count)
+        .sum()
+    {
+        0usize => String::new(),
+        count => format!(", where sessions wait for a lock ({count})"),
+    };
+    Some(format!("; it has connections open to {server}:{} ({}){locked}", most.port, most.count))
+}
