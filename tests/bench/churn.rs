@@ -64,6 +64,8 @@ const WATCH: &str = "setsid swarm-doctor run '!host/ipvs-missing' --watch 10s --
     < /dev/null > /watch.log 2>&1 & echo $! > /watch.pid";
 /// Pause between two changes.
 const PAUSE: Duration = Duration::from_secs(2);
+/// Pause between two runs of the doctor, which leaves the engines CPU time.
+const BETWEEN_RUNS: Duration = Duration::from_secs(1);
 /// Time limit for the swarm to settle after the last change.
 const SETTLED: Duration = Duration::from_secs(120);
 
@@ -96,6 +98,7 @@ pub fn churn(bench: &Bench, time: Duration, progress: impl Fn(&str)) -> Result<(
             if changes.is_finished() {
                 break;
             }
+            thread::sleep(BETWEEN_RUNS);
             let before = now.load(Ordering::Relaxed);
             let report = Report::of(node, &[])?;
             runs += 1;

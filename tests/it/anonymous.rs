@@ -28,12 +28,17 @@ fn bundles() -> BTreeMap<String, Bundle> {
 }
 
 #[test]
-fn the_same_causes_are_named_on_the_pseudonyms() {
+fn no_name_is_left_and_the_same_causes_are_named_on_the_pseudonyms() {
     let mut differ = Vec::new();
     for (at, bundle) in bundles() {
         let pseudonyms = Pseudonyms::of(&bundle);
         let mut expected = said(&diagnose(&bundle), &|text| pseudonyms.text(text));
-        let anonymous = diagnose(&pseudonyms.bundle(bundle));
+        let bundle = pseudonyms.bundle(bundle);
+        // Near misses have the artifacts of the scenarios that fire.
+        if !at.contains("/near-miss") {
+            assert_nothing_is_left(&at, &bundle, &pseudonyms);
+        }
+        let anonymous = diagnose(&bundle);
         let mut now = said(&anonymous, &|text| text.to_owned());
         // These judge how a name is written, and say so where a pseudonym hides it.
         for check in ["stack/malformed", "stack/app-address"] {
@@ -50,26 +55,21 @@ fn the_same_causes_are_named_on_the_pseudonyms() {
     assert!(differ.is_empty(), "{} differ:\n{}", differ.len(), differ.join("\n"));
 }
 
-/// The names of the machines and the addresses they have, be they text or the bytes of a rule.
-#[test]
-fn no_name_and_no_address_is_left() {
-    // Near misses have the artifacts of the scenarios that fire.
-    for (at, bundle) in bundles().into_iter().filter(|(at, _)| !at.contains("/near-miss")) {
-        let pseudonyms = Pseudonyms::of(&bundle);
-        let mut telling: Vec<&str> = ["node1", "node2", "node3", "lab/busybox"].into();
-        telling.retain(|name| pseudonyms.text(name) != *name);
-        // By chance a subnet may keep its address.
-        if !pseudonyms.text("192.0.2.1").starts_with("192.0.2.") {
-            telling.extend(["192.0.2.", "\"c00002"]);
-        }
-        let bundle = pseudonyms.bundle(bundle);
-        let manifest = serde_json::to_string(&bundle.manifest).unwrap();
-        for telling in &telling {
-            assert!(!manifest.contains(telling), "{at}: the manifest has {telling}");
-            for (name, content) in &bundle.artifacts {
-                let text = String::from_utf8_lossy(content);
-                assert!(!text.contains(telling), "{at}: {name} has {telling}");
-            }
+/// The names of the machines and their addresses are gone, be they text or the bytes of a rule.
+#[expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
+fn assert_nothing_is_left(at: &str, bundle: &Bundle, pseudonyms: &Pseudonyms) {
+    let mut telling: Vec<&str> = ["node1", "node2", "node3", "lab/busybox"].into();
+    telling.retain(|name| pseudonyms.text(name) != *name);
+    // By chance a subnet may keep its address.
+    if !pseudonyms.text("192.0.2.1").starts_with("192.0.2.") {
+        telling.extend(["192.0.2.", "\"c00002"]);
+    }
+    let manifest = serde_json::to_string(&bundle.manifest).unwrap();
+    for telling in &telling {
+        assert!(!manifest.contains(telling), "{at}: the manifest has {telling}");
+        for (name, content) in &bundle.artifacts {
+            let text = String::from_utf8_lossy(content);
+            assert!(!text.contains(telling), "{at}: {name} has {telling}");
         }
     }
 }

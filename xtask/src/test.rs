@@ -7,6 +7,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 const LINTS: &[&str] = &["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"];
+/// The tests that judge each fixture again. They compute for minutes and have no time limits, so they run beside the live tests.
+const SWEEPS: [&str; 4] =
+    ["agreement::why_", "anonymous::", "contract::", "remedies::every_remedy_of_every_fixture"];
 const LIVE_TESTS: &str = "live tests";
 
 /// Runs the steps until the first failure; with `all` also the slow ones, with `quick` only those that need neither root nor
@@ -20,7 +23,11 @@ pub(crate) fn test(all: bool, quick: bool) -> anyhow::Result<()> {
     }
     let mut steps: Vec<(&str, &[&str])> =
         vec![("format", &["fmt", "--all", "--check"]), ("pages", &["xtask", "generate", "--check"])];
-    steps.push(("unit, contract and fixture tests", &["test", "--workspace", "--no-fail-fast"]));
+    let mut offline = vec!["test", "--workspace", "--no-fail-fast", "--"];
+    if !quick {
+        offline.extend(SWEEPS.iter().flat_map(|name| ["--skip", name]));
+    }
+    steps.push(("unit and fixture tests", &offline));
     let live = [steady::PROGRAMS_WITH_LABS, &["--ignored", "live::"]].concat();
     steps.push(if quick { ("lints", LINTS) } else { (LIVE_TESTS, &live) });
     if all {
@@ -39,7 +46,7 @@ pub(crate) fn test(all: bool, quick: bool) -> anyhow::Result<()> {
     for (name, arguments) in steps {
         println!("== {name}: cargo {}", arguments.join(" "));
         let began = Instant::now();
-        let builds = (name == LIVE_TESTS).then(|| thread::spawn(move || spare_builds(all)));
+        let builds = (name == LIVE_TESTS).then(|| thread::spawn(move || in_spare_time(all)));
         let passed = steady::cargo(arguments, &mut unsteady);
         if let Some(builds) = builds {
             builds.join().map_err(|_| anyhow!("the thread of the builds panicked"))??;
@@ -61,14 +68,21 @@ pub(crate) fn test(all: bool, quick: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The lints and the static binary, in the time in which the live tests wait for their engines.
-fn spare_builds(all: bool) -> anyhow::Result<()> {
+/// The lints, the sweeps and the static binary, in the time in which the live tests wait for their engines.
+fn in_spare_time(all: bool) -> anyhow::Result<()> {
     // `cargo test` needs the lock of the target directory until its first test starts.
     thread::sleep(Duration::from_secs(10));
     // The priority is that of this thread, and of the programs that it starts.
     rustix::process::setpriority_process(None, 19)?;
     ensure!(crate::cargo().args(LINTS).env("CARGO_BUILD_JOBS", "1").status()?.success(), "lints failed");
     println!("== lints: passed");
+    let sweeps =
+        ["test", "--workspace", "--lib", "--test", "it", "--no-fail-fast", "--", "--test-threads", "1"];
+    ensure!(
+        crate::cargo().args(sweeps).args(SWEEPS).status()?.success(),
+        "the sweeps over all fixtures failed"
+    );
+    println!("== sweeps: passed");
     if !all {
         dist::on_an_empty_root(&dist::build("dev")?)?;
         println!("== static binary, not optimised: passed");
