@@ -121,7 +121,7 @@ fn bare_token(text: &str) -> String {
     let mut token = String::new();
     for line in text[start..].lines() {
         let line = line.trim();
-        let end = line.find([' ', '\t', '"', '\'']);
+        let end = line.find([' ', '\t', '\u{a0}', '"', '\'']);
         token += &line[..end.unwrap_or(line.len())];
         if end.is_some() || token.len() >= WHOLE {
             break;

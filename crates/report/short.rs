@@ -1,4 +1,4 @@
-//! The short report: one line for each node that was not examined and for each root cause, and the tally.
+//! The short report: one line for each node that was not examined, each root cause and each note, and the tally.
 
 use super::{Format, Page, grouping, summary};
 use diagnosis::judge::Diagnosis;
@@ -39,6 +39,9 @@ impl Format for Short {
                 Span::plain(fix.0),
                 Span::new(Style::Cyan, fix.1),
             ])?;
+        }
+        for note in &diagnosis.notes {
+            writer.whole(&[Span::new(Style::Bold, "Note: "), Span::plain(note.as_str())])?;
         }
         let between = Span::plain(format!(" {} ", writer.symbol(Symbol::Between)));
         let tally = summary::tally(diagnosis, self.page.elapsed_ms);

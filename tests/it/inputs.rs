@@ -1,4 +1,6 @@
 //! Files as people bring them: each case of `fixtures/inputs`, as it is and in other encodings and line endings.
+//!
+//! Pastes are also read in another letter case. In the other files it has a meaning, for Docker as well.
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
@@ -45,6 +47,7 @@ fn each_file_gets_its_answer_in_each_encoding() {
         toml::from_str(&fs::read_to_string(inputs.join("cases.toml")).unwrap()).unwrap();
     let mut wrong = Vec::new();
     for (command, cases) in &commands {
+        let is_paste = command == "explain";
         for case in cases {
             let mut run = |file: Option<&std::path::Path>| {
                 let output = doctor()
@@ -56,7 +59,11 @@ fn each_file_gets_its_answer_in_each_encoding() {
                     .unwrap();
                 let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
                 let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
-                if !regex::Regex::new(&case.says).unwrap().is_match(&text)
+                if !regex::RegexBuilder::new(&case.says)
+                    .case_insensitive(is_paste)
+                    .build()
+                    .unwrap()
+                    .is_match(&text)
                     || case.not.as_ref().is_some_and(|not| text.contains(not))
                 {
                     wrong.push(format!("{:?} should say {:?}: {text}", case.file, case.says));
@@ -68,7 +75,9 @@ fn each_file_gets_its_answer_in_each_encoding() {
             };
             let folder = copy_of(path.parent().unwrap());
             let copy = folder.path().join(path.file_name().unwrap());
-            for content in variants(fs::read(&path).unwrap()) {
+            let original = fs::read(&path).unwrap();
+            let recased = is_paste.then(|| [original.to_ascii_lowercase(), original.to_ascii_uppercase()]);
+            for content in variants(original).into_iter().chain(recased.into_iter().flatten()) {
                 fs::write(&copy, content).unwrap();
                 run(Some(&copy));
             }

@@ -24,7 +24,8 @@ const INNER: (usize, usize) = (4, 8);
 /// What the docker command writes before an error of the engine.
 const ANSWER: &str = "Error response from daemon: ";
 
-const HTML_ESCAPES: [(&str, &str); 7] = [
+const HTML_ESCAPES: [(&str, &str); 8] = [
+    ("&QUOT;", "\""),
     ("&quot;", "\""),
     ("&#34;", "\""),
     ("&#39;", "'"),
@@ -151,7 +152,7 @@ impl Shapes {
         Ok(Self {
             colour: Regex::new(r"\x1b\[[0-9;]*[A-Za-z]")?,
             prompt: Regex::new(
-                r"^(?:\[?[\w.-]+@[\w.-]+[^$#|]*[$#]|PS [^>]+>|[A-Z]:\\[^>]*>|[~/]?[\w/.-]* ?[$#%❯➜]) *(?:sudo +)?((?:dockerd?|journalctl|systemctl|service|cat|tail|grep|dmesg|curl|ping|telnet|nc|mysql)\b.*)?$",
+                r"^(?:\[?[\w.-]+@[\w.-]+[^$#|]*[$#]|PS [^>]+>|[A-Z]:\\[^>]*>|[~/]?[\w/.-]* ?[$#%❯➜]) *(?:sudo +)?((?i-u:dockerd?|journalctl|systemctl|service|cat|tail|grep|dmesg|curl|ping|telnet|nc|mysql)\b.*)?$",
             )?,
             typed: Regex::new(
                 r"^(?:\+ |sudo )?(docker (?:swarm (?:init|join|leave) -|stack deploy -|service (?:create|update) -)[^:]*(?::\S[^:]*)*)$",
@@ -161,11 +162,11 @@ impl Shapes {
             )?,
             logrus: Regex::new(r#"(?:time="[^"]+" )?level=\w+ msg="#)?,
             task: Regex::new(
-                r#"(?:^|\s)([\w-]+)\.\w+(?:\.\w+)?\s.*\b[A-Z][a-z]+ [\w ]+ ago +"(.*?)"?(?: +\S+->\S+)?$"#,
+                r#"(?:^|\s)([\w-]+)\.\w+(?:\.\w+)?\s.*\b[A-Za-z]+ [\w ]+ (?:ago|AGO) +"(.*?)"?(?: +\S+->\S+)?$"#,
             )?,
             progress: Regex::new(r"^\d+/\d+: [a-zA-Z][^\[]+$")?,
             lead: Regex::new(
-                r"^(?:(?:\d{4}-[\dT:.-]+Z )?(?:([\w-]+)\.[\w.]+@[\w.-]+|[\w.-]+) +\| ?|\d+/\d+: )",
+                r"^(?:(?:\d{4}-[\dTt:.-]+[Zz] )?(?:([\w-]+)\.[\w.]+@[\w.-]+|[\w.-]+) +\| ?|\d+/\d+: )",
             )?,
             frame: Regex::new(
                 r"^(?:\d{4}-\d\d-\d\dT[\d:.]+Z +|\d{4}/\d\d/\d\d [\d:.]+ +|(?:err|out|stderr|remote): +|##\[error\]|Deployment error:? +|\*\* ?|<(?:head|title|center|h1)>)+|(?:\*\*|,|(?:</\w+>)+)$",
@@ -273,9 +274,10 @@ impl Paste {
                 command = typed[1].into();
                 line.clear();
             }
-            // A note of journalctl begins with a capital, unlike a command that was wrapped before its `--`.
-            is_note =
-                line.strip_prefix("-- ").is_some_and(|rest| is_note || !rest.starts_with(char::is_lowercase));
+            // A note of journalctl is a sentence, unlike a command that was wrapped before its `--`.
+            let is_sentence =
+                |text: &str| !text.starts_with(char::is_lowercase) && text.contains(char::is_lowercase);
+            is_note = line.strip_prefix("-- ").is_some_and(|rest| is_note || is_sentence(rest));
             if line.trim().is_empty() || is_note || line.contains("  CURRENT STATE  ") {
                 continue;
             }
@@ -385,11 +387,9 @@ fn join_wrapped(lines: &mut [String], shapes: &Shapes) {
         };
         let is_field = || line.starts_with("error=\"") || line.starts_with("msg=\"");
         // nginx ends each error about a request with its client.
+        let has_client = |line: &str| line.to_ascii_lowercase().contains(", client: ");
         let ends_nginx = |before: &str| {
-            before.contains(": *")
-                && !before.contains(", client: ")
-                && line.contains(", client: ")
-                && !line.contains(": *")
+            before.contains(": *") && !has_client(before) && has_client(line) && !line.contains(": *")
         };
         let joins = |first: &usize| {
             !line.is_empty()
