@@ -49,9 +49,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     view.snapshot.nodes.get()?;
     for service in services.iter() {
         let slots = slots(service, view);
-        // Tasks that fail their health check side by side say as much as one that fails it twice.
-        let is_down = slots.iter().all(|slot| slot.running().is_none())
-            && slots.iter().filter(|slot| slot.ended().next().is_some_and(unhealthy)).count() > 1;
+        let is_down = is_down_for_good(service, &slots, view);
         let looping: Vec<Vec<&Task>> =
             slots.iter().filter_map(|slot| deaths(service, slot, is_down, view)).collect();
         let Some(worst) = looping.iter().max_by_key(|deaths| deaths.len()) else { continue };
@@ -144,6 +142,18 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         finding.remedy(or_roll_back(remedy, service, view));
     }
     Ok(())
+}
+
+/// Whether no task runs, and a single exit in a slot already shows that restarts will not help.
+fn is_down_for_good<'a>(service: &'a Service, slots: &[Slot<'a>], view: &View<'a>) -> bool {
+    if slots.iter().any(|slot| slot.running().is_some()) {
+        return false;
+    }
+    let last: Vec<&Task> = slots.iter().filter_map(|slot| slot.ended().next()).collect();
+    let is_restarting = slots.iter().any(|slot| slot.current().is_some());
+    // Tasks that fail their health check side by side say as much as one that fails it twice.
+    last.iter().filter(|task| unhealthy(task)).count() > 1
+        || is_restarting && Exit::of(service, &last, |_| false, view).will_repeat()
 }
 
 /// The exits in a row that make a loop, the newest first.

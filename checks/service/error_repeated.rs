@@ -1,4 +1,4 @@
-use super::reasons::{reason, refusing};
+use super::reasons::{reason, refusing, with_reason};
 use catalogue::Kind;
 use catalogue::claim::Writer;
 use facts::Order as _;
@@ -64,8 +64,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let is_explained = found.is_some() && cause.error.is(Kind::RefusedLogin);
         let has_reason = found.is_some();
-        let because = found.as_ref().map(|it| format!(", because {}", it.clause)).unwrap_or_default();
-        let summary = format!("{name} {state}{}", model::phrase::because(&(cause.error.cause() + &because)));
+        let why = with_reason(&cause, found.as_ref().map(|it| it.clause.as_str()));
+        let summary = format!("{name} {state}{}", model::phrase::because(&why));
         let finding = out.report(Subject::Service(name.to_owned()), summary, caller.evidence(shown));
         let own = || {
             cause.remedy(format!("Fix the error that {name} logs"), name, caller.service, caller.node(), view)

@@ -51,10 +51,15 @@ impl<'a> Exit<'a> {
     pub(super) fn known(&self) -> Option<String> {
         let reason = self.reason.as_ref().map(|it| it.clause.clone());
         let reason = reason.or_else(|| self.needed.as_ref()?.state());
-        Some(with_reason(&self.cause.as_ref()?.error.cause(), reason.as_deref()))
+        Some(with_reason(self.cause.as_ref()?, reason.as_deref()))
     }
 
-    /// The same, else what the program wrote last, as it follows the exit code.
+    /// Whether the specifications confirm what the program wrote, so that its next task will end the same way.
+    pub(super) fn will_repeat(&self) -> bool {
+        self.reason.is_some()
+    }
+
+    /// The known cause, else what the program wrote last, as it follows the exit code.
     pub(super) fn why(&self) -> String {
         let quoted = || self.container.filter(|_| !self.is_killed).map(|(_, exited)| last_words(exited));
         self.known().map(|known| format!(": {known}")).or_else(quoted).unwrap_or_default()

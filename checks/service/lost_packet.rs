@@ -3,12 +3,13 @@
 use super::serving::{Lead, overload};
 use crate::host::firewall::rule_owner::{removal, render};
 use facts::Host;
+use facts::container::Container;
 use facts::firewall::{Direction, Flow, Link, Outcome, Packet, Ruleset, evaluate, evaluate_before_routing};
 use facts::host::Protocol;
 use facts::loss::{Loss, Namespace, Obstacle};
 use model::members::local_addresses::OUTSIDE;
 use model::paths::{Fault, Trace};
-use model::{Evidence, Finding, View, shell_quote};
+use model::{Evidence, Finding, Target, View, shell_quote};
 use std::net::SocketAddr;
 
 /// The losses on all examined nodes.
@@ -21,9 +22,7 @@ pub fn locate(finding: &mut Finding, trace: &Trace<'_, '_>, view: &View<'_>) {
     if !matches!(trace.fault, Some(Fault::Unanswered(_) | Fault::Vip | Fault::Outside(Some(_)))) {
         return;
     }
-    // The packets arrive, and the kernel of the server drops them.
-    let client = trace.caller.service.map(|service| service.name.as_str());
-    if let Some(lead) = trace.server.as_ref().and_then(|server| overload(server.name, client, view)) {
+    if let Some(lead) = at_server(trace, view) {
         finding.summary = format!("{} gets no answer from {}", trace.caller.name, trace.dependency);
         return lead.complete(finding);
     }
@@ -41,6 +40,28 @@ pub fn locate(finding: &mut Finding, trace: &Trace<'_, '_>, view: &View<'_>) {
     if lead.is_reason {
         finding.remedy(lead.remedy);
     }
+}
+
+/// A reason that lies with the server, and not with the network on the way.
+fn at_server(trace: &Trace<'_, '_>, view: &View<'_>) -> Option<Lead> {
+    let (Some(server), Some(Fault::Unanswered(task))) =
+        (trace.server.as_ref().map(|it| it.name), &trace.fault)
+    else {
+        return None;
+    };
+    if let Some(lead) = overload(server, trace.caller.service.map(|client| client.name.as_str()), view) {
+        return Some(lead);
+    }
+    // The managers list a task as running until its node has finished stopping it.
+    let host = view.snapshot.hosts.iter().find(|host| Some(&host.name) == task.node.as_ref())?;
+    let is_unhealthy = |own: &Container| {
+        own.service_name == server && own.health.as_ref().is_some_and(|health| health.streak > 0)
+    };
+    (task.netns.is_none() && host.containers.items().iter().any(is_unhealthy)).then(|| Lead {
+        clause: format!(" because the task of {server} on {} has failed its health check", host.name),
+        remedy: remedy!("paths/ask-about-server", Target::AnyManager, server),
+        is_reason: true,
+    })
 }
 
 /// The interfaces that it passed.

@@ -51,7 +51,7 @@ fn judge<'a>(caller: &Caller<'a>, client: &Client, view: &View<'a>, out: &mut Fi
     let found = cause.as_ref().zip(service).and_then(|(cause, service)| reason(cause, service, view));
     let clause = found.as_ref().map(|it| it.clause.as_str());
     let why = match (&cause, last_error(&client.errors)) {
-        (Some(cause), _) => format!(": {}", with_reason(&cause.error.cause(), clause)),
+        (Some(cause), _) => format!(": {}", with_reason(cause, clause)),
         // After a failed connection, `service/dependency-unreachable` knows more than an unknown error says.
         (None, Some(line)) if caller.dependencies.iter().all(|it| it.failure.is_none()) => {
             format!("; its last error: {line}")

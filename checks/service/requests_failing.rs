@@ -101,13 +101,8 @@ fn backend<'a, 'c>(
     callers: &'c [Caller<'a>],
     view: &View<'a>,
 ) -> Option<&'c Caller<'a>> {
-    use facts::connection::Origin;
     let caller = |server: Server<'_>| callers.iter().find(|caller| caller.name == server.name);
-    if !logger
-        .dependencies
-        .iter()
-        .any(|known| matches!(known.origin, Origin::Label | Origin::File { proxy: Some(_), .. }))
-    {
+    if !logger.is_proxy() {
         return Some(logger);
     }
     let behind: Vec<_> = servers(logger, view).into_iter().filter_map(caller).collect();

@@ -4,7 +4,7 @@ use super::traefik_remedy::remedy;
 use super::traefik_tasks::{closed_port, on_worker};
 use catalogue::quote::quote_word;
 use facts::Seen;
-use facts::host::{Listener, Owner};
+use facts::host::{Listener, Owner, Protocol};
 use facts::service::Service;
 use model::apps::traefik::{Flaw, Proxy, WrongOption, flaw, flaw_without_swarm, network_flaw, proxy_flaw};
 use model::networks::network_names::{names_are_known, network_name};
@@ -115,12 +115,21 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// Reports a Traefik that runs on a node itself, from where no route leads into an overlay.
 fn on_host(services: &Seen<Vec<Service>>, view: &View<'_>, out: &mut Findings<'_>) {
-    let is_traefik =
-        |socket: &Listener| matches!(&socket.owner, Owner::Process { name, .. } if name == "traefik");
-    let Some(host) = view.snapshot.hosts.iter().find(|host| host.listeners.items().iter().any(is_traefik))
+    let Some((host, pid)) = view
+        .snapshot
+        .hosts
+        .iter()
+        .find_map(|host| Some((host, host.listeners.items().iter().find_map(traefik_pid)?)))
     else {
         return;
     };
+    // A port that is bound to one address must not become public.
+    let public = host.listeners.items().iter().filter(|socket| {
+        traefik_pid(socket) == Some(pid) && socket.addr.is_unspecified() && socket.protocol == Protocol::Tcp
+    });
+    let mut ports: Vec<String> =
+        public.map(|socket| format!("-p mode=host,published={0},target={0}", socket.port)).collect();
+    ports.dedup();
     // A file of Traefik may lead to a published port.
     for service in services.iter().filter(|service| {
         service.traefik_port().is_some() && service.ports.is_empty() && service.replicas != Some(0)
@@ -141,7 +150,20 @@ fn on_host(services: &Seen<Vec<Service>>, view: &View<'_>, out: &mut Findings<'_
         )
         .also_affects(host)
         .confidence(Confidence::Medium)
-        .remedy(remedy!("service/run-traefik-as-service", host, network));
+        .remedy(remedy!(
+            "service/run-traefik-as-service",
+            host,
+            network,
+            pid,
+            shell_ports = ports.join(" ")
+        ));
+    }
+}
+
+fn traefik_pid(socket: &Listener) -> Option<u32> {
+    match &socket.owner {
+        Owner::Process { name, pid } if name == "traefik" => Some(*pid),
+        _ => None,
     }
 }
 

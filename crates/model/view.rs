@@ -23,6 +23,8 @@ pub struct View<'a> {
     pub names: Option<&'a BTreeMap<IpAddr, NodeName>>,
     /// The identities of all nodes, where several were examined and the snapshot has only one of them.
     pub roster: Option<&'a Roster>,
+    /// The names of all examined nodes, in the same case.
+    pub examined: &'a [NodeName],
     /// Look-ups in the lists of the snapshot.
     pub index: Index,
 }
@@ -31,7 +33,20 @@ impl<'a> View<'a> {
     /// A view of a snapshot.
     pub fn of(snapshot: &'a Snapshot) -> Self {
         let (thresholds, errors) = (Thresholds::default(), KnownErrors::BUILT_IN);
-        Self { snapshot, thresholds, errors, names: None, roster: None, index: Index::default() }
+        Self {
+            snapshot,
+            thresholds,
+            errors,
+            names: None,
+            roster: None,
+            examined: &[],
+            index: Index::default(),
+        }
+    }
+
+    /// Whether the checks also ran on this node.
+    pub fn is_examined(&self, node: &NodeName) -> bool {
+        self.examined.contains(node) || self.snapshot.hosts.iter().any(|host| host.name == *node)
     }
 
     /// Who the nodes are.

@@ -101,16 +101,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 let proof = Evidence::value(overlays, first.describe());
                 let finding = report(host, first, (extent, path), proof, out);
                 // A rule of a node that was examined has its own finding, which comes first. What remains is the network.
-                let is_examined = |name: &NodeName| {
-                    view.snapshot
-                        .hosts
-                        .iter()
-                        .any(|other| other.name == *name && other.firewall.peek().is_some())
-                };
-                if path == Some(EchoPath::Lost) && names.iter().all(is_examined) {
-                    finding.remedy(
-                        open_on_the_way(&host.name, first.port()).then(reserved_port(first, is_vmware(host))),
-                    );
+                if path == Some(EchoPath::Lost) && names.iter().all(|name| view.is_examined(name)) {
+                    finding.remedy(past_the_network(first, &names));
                 }
                 // A single silent endpoint may be at fault itself; two overlays or two nodes are not.
                 let certain = names.len() > 1 || node.echoes.len() > 1;
@@ -236,6 +228,16 @@ fn report<'f>(
 /// What to do where packets are lost before they reach the interface: no rule for incoming packets and no other node can be the cause.
 fn let_out(here: &NodeName, echo: &OverlayEcho<'_>) -> Remedy {
     remedy!("network/allow-outgoing-vxlan", here, port = echo.port())
+}
+
+/// What to do where the packets are lost between the hosts.
+fn past_the_network(echo: &OverlayEcho<'_>, others: &[NodeName]) -> Remedy {
+    let reason = "an earlier rule or bridge network may have changed the addresses of open flows";
+    let flows = others.iter().take(LISTED).map(|node| forget_flows(node.clone(), [echo.plane.port], reason));
+    let other_port = step!("network/take-other-data-path-port", Target::AnyManager);
+    remedy!("network/open-port-in-network", Target::EachNode, port = echo.port())
+        .then(flows)
+        .then((echo.plane.port == DATA_PATH_PORT).then_some(other_port))
 }
 
 fn is_vmware(host: &Host) -> bool {

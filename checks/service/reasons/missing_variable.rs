@@ -1,14 +1,18 @@
 //! Why a program lacks a variable: it has another name, it is in a file, or another service of the stack has it.
 
 use super::Reason;
-use catalogue::claim::{Claim, Writer};
 use facts::service::Service;
 use model::remedies::spec_value;
+use model::tasks::last_words::Explained;
 use model::{Effect, Remedy, Step, View};
 
 /// `None` where the service sets it, or where its value is empty, which `service/value-lost` reports.
-pub(super) fn reason(claim: Claim<'_>, writer: Writer, service: &Service, view: &View<'_>) -> Option<Reason> {
+pub(super) fn reason(cause: &Explained<'_>, service: &Service, view: &View<'_>) -> Option<Reason> {
+    let (claim, required) = (cause.claim(), cause.error.cause());
     let variable = claim.unconfirmed();
+    if let Some(removed) = super::last_update::removed(variable, service) {
+        return Some(Reason { clause: format!("{required}, but {}", removed.clause), ..removed });
+    }
     if variable.is_empty() || service.env.contains_key(variable) {
         return None;
     }
@@ -23,16 +27,20 @@ pub(super) fn reason(claim: Claim<'_>, writer: Writer, service: &Service, view: 
     let all = view.snapshot.services.get().ok()?;
     let mut of_stack = all.iter().filter(|it| it.stack().is_some() && it.stack() == service.stack());
     let (clause, text, value) = if let Some(own) = service.env.keys().filter(is_plain).find(is_near) {
-        (format!("the service calls it {own}"), "correct the name".to_owned(), Some(copied(own)))
+        (
+            format!("{required}, but the service calls it {own}"),
+            "correct the name".to_owned(),
+            Some(copied(own)),
+        )
     } else if let Some(given) = service.env.keys().find(is_file).or(secret.map(|(secret, _)| secret)) {
         let text = format!(
             "let the command of the service read it: sh -c 'export {variable}=\"$(cat FILE)\"; exec PROGRAM'"
         );
-        (format!("it does not read the file of {given}"), text, None)
+        (format!("{required}, but it does not read the file of {given}"), text, None)
     } else if let Some(other) =
         of_stack.find(|it| it.env.get(variable).is_some_and(|value| !value.is_empty()))
     {
-        let clause = format!("only {} has it", other.name);
+        let clause = format!("{required}, but only {} has it", other.name);
         let text = format!("if {name} is meant to have it, give it the value that {} has", other.name);
         // The value may be a secret of the neighbour.
         let step = Step::on_manager(Effect::GrantsAccess, text, None);
@@ -40,9 +48,9 @@ pub(super) fn reason(claim: Claim<'_>, writer: Writer, service: &Service, view: 
     } else {
         let text =
             "write the value that the documentation of its image asks for in place of VALUE".to_owned();
-        (super::NOT_SET.to_owned(), text, Some("VALUE".to_owned()))
+        (format!("{variable} is not set"), text, Some("VALUE".to_owned()))
     };
-    let confirmed = claim.at_exit(writer).zip(value);
+    let confirmed = claim.at_exit(cause.writer).zip(value);
     let option =
         confirmed.as_ref().map(|(variable, value)| format!("--env-add \"{}={value}\"", variable.as_str()));
     let step = Step::update_by_hand(name, format!("{text}, in the stack file too"), option);

@@ -29,16 +29,13 @@ pub(super) struct Reason {
     pub(super) remedy: Remedy,
 }
 
-/// The clause for a variable that is simply missing.
-const NOT_SET: &str = "the service does not set it";
-
 /// The cause of an error and its reason, as one clause.
-pub(super) fn with_reason(cause: &str, reason: Option<&str>) -> String {
-    match (cause.strip_prefix("it requires the variable "), reason) {
-        (_, None) => cause.to_owned(),
-        (Some(variable), Some(NOT_SET)) => format!("{variable} is not set"),
-        (Some(_), Some(reason)) => format!("{cause}, but {reason}"),
-        (None, Some(reason)) => format!("{cause}, because {reason}"),
+pub(super) fn with_reason(cause: &Explained<'_>, reason: Option<&str>) -> String {
+    match reason {
+        None => cause.error.cause(),
+        // This reason names the variable itself.
+        Some(reason) if cause.error.is(Kind::MissingVariable) => reason.to_owned(),
+        Some(reason) => format!("{}, because {reason}", cause.error.cause()),
     }
 }
 
@@ -53,9 +50,7 @@ pub(super) fn reason<'a>(cause: &Explained<'_>, service: &'a Service, view: &Vie
             .or_else(|| denied_path::reason(cause.claim(), service)),
         Kind::DamagedData => shared_folder::reason(cause, service, view),
         Kind::LowPort => Some(low_port::reason(service, view)),
-        Kind::MissingVariable => {
-            removed().or_else(|| missing_variable::reason(cause.claim(), cause.writer, service, view))
-        }
+        Kind::MissingVariable => missing_variable::reason(cause, service, view),
         Kind::AsksWorker => socket_proxy::reason(service, view),
         Kind::Underscore => underscore::reason(service, view),
         _ => None,

@@ -1,9 +1,11 @@
 //! Data that was damaged because the old and the new task of an update both wrote to it.
 
 use super::Reason;
-use facts::service::Service;
+use facts::TaskState;
+use facts::service::{Mount, Service, base_name};
 use model::tasks::last_words::Explained;
 use model::{Step, Target, View};
+use std::path::Path;
 
 pub(super) fn reason(cause: &Explained<'_>, service: &Service, view: &View<'_>) -> Option<Reason> {
     let is_shared = service.update_config.start_first && service.previous_image.is_some();
@@ -26,8 +28,29 @@ pub(super) fn reason(cause: &Explained<'_>, service: &Service, view: &View<'_>) 
             "-d --update-order stop-first --rollback-order stop-first".to_owned(),
         ),
     );
+    remedy.steps.extend(reset_postgres(service, mount, view).into_iter().flatten());
     Some(Reason {
         clause: format!("its update order start-first runs two tasks on {}", mount.source),
         remedy,
     })
+}
+
+/// The steps that start PostgreSQL again where there is no backup.
+fn reset_postgres(service: &Service, mount: &Mount, view: &View<'_>) -> Option<[Step; 3]> {
+    let data = service.env.get("PGDATA").map_or("/var/lib/postgresql/data", String::as_str);
+    if base_name(&service.image) != "postgres" || !Path::new(data).starts_with(&mount.target) {
+        return None;
+    }
+    let last = view
+        .tasks_of(service)
+        .filter(|task| task.state == TaskState::Failed)
+        .max_by_key(|task| task.created)?;
+    let node = &view.node(last.node.as_ref()?).ok()??.name;
+    let (volume, image) = (format!("{}:{}", mount.source, mount.target), &service.image);
+    let copy = format!("{}-{}", service.name, last.id);
+    Some([
+        step!("service/copy-data", node, volume, image, data, copy),
+        step!("service/reset-postgres", node, volume, image, data, copy),
+        step!("service/start-restored", Target::AnyManager, service = service.name),
+    ])
 }

@@ -355,6 +355,7 @@ fn view<'a>(snapshot: &'a Snapshot, gathered: &'a Gathered, policy: &Policy) -> 
     View {
         names: Some(&gathered.names),
         roster: Some(&gathered.roster),
+        examined: &gathered.hosts,
         thresholds: policy.thresholds,
         errors: policy.catalogue.errors,
         ..View::of(snapshot)

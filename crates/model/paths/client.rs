@@ -28,6 +28,13 @@ pub struct Caller<'a> {
 }
 
 impl<'a> Caller<'a> {
+    /// Whether its settings or the labels of other services give it backends.
+    pub fn is_proxy(&self) -> bool {
+        self.dependencies
+            .iter()
+            .any(|known| matches!(known.origin, Origin::Label | Origin::File { proxy: Some(_), .. }))
+    }
+
     /// A container that the node `seen_from` examined.
     fn of(client: &'a Client, seen_from: &'a NodeName, source: &Source, view: &View<'a>) -> Self {
         let task = client.elsewhere.as_ref().and_then(|task| view.task(task));
