@@ -9,6 +9,7 @@ mod bpf;
 mod bulk;
 mod clock;
 mod clocks;
+mod concurrency;
 mod connections;
 mod details;
 mod disk;
@@ -43,13 +44,14 @@ mod tls;
 mod trace;
 mod usage;
 
+use concurrency::{apart, join_all, join_at_most};
 use facts::artifact::{self, Id};
 use facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest};
 use facts::connection::request::{Request, Url};
 use facts::link::Peer;
 use facts::redact::redacted;
 use facts::{Fact, Need, NodeName, Snapshot, Timestamp, Why};
-use futures_util::future::{join, join_all};
+use futures_util::future::join;
 use namespaces::{Foreign, Scope};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -529,19 +531,6 @@ async fn collect(id: Id, session: &Session) -> Vec<Artifact> {
 /// The dockerd that runs on this machine now.
 pub fn dockerd() -> Option<facts::engine::Process> {
     engine_process::running()
-}
-
-/// Runs blocking work on a separate thread, so that a hanging read, for example from a dead NFS server, delays neither other
-/// work nor the exit of the program.
-async fn apart<T, R>(read: R) -> Result<T, Why>
-where
-    T: Send + 'static,
-    R: FnOnce() -> Result<T, Why> + Send + 'static,
-{
-    let (send, received) = tokio::sync::oneshot::channel();
-    let thread = std::thread::Builder::new().spawn(move || drop(send.send(read())));
-    thread.map_err(|error| why(&error, "start a thread"))?;
-    received.await.unwrap_or_else(|_| Err(Why::Unreachable { what: "the thread that read it died".into() }))
 }
 
 /// A gap in words for an error of the operating system.

@@ -3,11 +3,10 @@
 //! No shell runs them. Each has a process group of its own, an empty environment, a timeout and limited output.
 
 use super::{Artifact, Place, Session, apart, millis, why};
+use crate::join_at_most;
 use facts::program::{HOST, Program};
 use facts::program::{ProgramEnd, ProgramRun};
 use facts::{Fact, FactVisitor, Need, NodeName, Snapshot, Timestamp, Why, artifact};
-use futures_util::StreamExt as _;
-use futures_util::stream;
 use nix::unistd::{Uid, User};
 use os::process_group::ProcessGroup;
 use serde::Serialize;
@@ -55,7 +54,7 @@ pub(super) async fn programs(session: &Session) -> Vec<Artifact> {
         }
     };
     let runs: Vec<_> = session.options.programs.iter().map(run).collect();
-    let runs: Vec<ProgramRun> = stream::iter(runs).buffered(AT_ONCE).collect().await;
+    let runs: Vec<ProgramRun> = join_at_most(AT_ONCE, runs).await;
     vec![place.kept_as_json(&runs)]
 }
 

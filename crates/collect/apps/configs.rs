@@ -1,10 +1,10 @@
 //! Settings in the configs of the swarm, where no running container shows them.
 
 use crate::Session;
+use crate::join_all;
 use crate::swarm_config::config;
 use facts::app::{App, Program, Settings};
 use facts::{ServiceId, Why, artifact};
-use futures_util::future::join_all;
 use std::collections::BTreeMap;
 
 /// The most services whose configs are read.

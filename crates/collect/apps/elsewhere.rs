@@ -3,11 +3,11 @@
 use super::log;
 use crate::Session;
 use crate::engine_api::is_container_gone;
+use crate::join_all;
 use facts::TaskState;
 use facts::app::Exited;
 use facts::artifact;
 use facts::service::Task;
-use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -1,12 +1,11 @@
 //! HTTP requests to NiFi, from inside the network namespace that this thread is in.
 
-use crate::{sockets, tls, why};
+use crate::{join_all, sockets, tls, why};
 use facts::Order as _;
 use facts::Why;
 use facts::app::{Config, HttpProbe, Reply, Resolved};
 use facts::container::Container;
 use facts::host::Protocol;
-use futures_util::future::join_all;
 use reqwest::Client;
 use reqwest::header::HOST;
 use std::error::Error;

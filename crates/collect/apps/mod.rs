@@ -9,6 +9,7 @@ mod inspected;
 mod log;
 
 use super::{Artifact, Place, Session, apart, netns};
+use crate::join_at_most;
 use facts::Order as _;
 use facts::app::{App, Apps, Config, Program, Resolved, version};
 use facts::artifact::{self, Artifact as _};
@@ -53,7 +54,7 @@ pub(super) async fn apps(session: &Session) -> Vec<Artifact> {
         let container = containers.iter().find(|container| container.id == it.id).cloned();
         examine(session, program, it, container)
     });
-    let apps: Vec<App> = stream::iter(known).buffered(AT_ONCE).collect().await;
+    let apps: Vec<App> = join_at_most(AT_ONCE, known).await;
     let configured = configs::elsewhere(session, &apps).await;
     vec![place.kept_as_json(&Apps { named, apps, exited: crashed, configured })]
 }

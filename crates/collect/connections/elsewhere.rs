@@ -7,7 +7,7 @@ use super::loopback_ports;
 use super::output::{LAST_LINES, failures, is_readable, note_requests};
 use crate::engine_api::is_container_gone;
 use crate::swarm_config::config;
-use crate::{Session, apart};
+use crate::{Session, apart, join_all};
 use facts::Order as _;
 use facts::connection::{
     self, Client, Line, Proxy, add_failures, announced, errors, loopback_line, of_files,
@@ -15,7 +15,6 @@ use facts::connection::{
 use facts::service::{Service, Task};
 use facts::swarm::NodeState;
 use facts::{NodeId, TaskState, Timestamp, artifact};
-use futures_util::future::join_all;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -137,7 +136,8 @@ async fn client(
     if !paths.is_empty() {
         texts.extend(apart(move || Ok(paths.into_iter().filter_map(bound).collect::<Vec<_>>())).await.ok()?);
     }
-    client.quoted_setting = connection::quoted_setting(client.present_errors().chain(&last_error), &texts);
+    client.quoted_setting = connection::quoted_setting(client.present_errors().chain(&last_error), &texts)
+        .or_else(|| last_error.and_then(|_| connection::echoed_setting(&output, &texts)));
     let read = |path: &str| texts.iter().find(|(own, _)| own == path).map(|(_, text)| text.clone());
     client.traefik =
         files::traefik(&service.image, &service.args, |name| service.env.get(name).cloned(), read);

@@ -3,13 +3,12 @@
 use super::directory::Directory;
 use crate::netns::{Process, ask};
 use crate::probe::tcp;
-use crate::{sockets, why};
+use crate::{join_all, sockets, why};
 use facts::Order as _;
 use facts::Why;
 use facts::connection::{Client, Dependency, Error, Failure, Origin, Probe};
 use facts::container::{Attachment, Connect, HostsFile};
 use facts::host::Listener;
-use futures_util::future::join_all;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};

@@ -13,6 +13,7 @@ mod output;
 pub(super) mod request;
 
 use super::{Artifact, Place, Session, apart};
+use crate::join_at_most;
 pub(crate) use directory::Directory;
 use facts::Order as _;
 use facts::connection::{
@@ -23,7 +24,6 @@ use facts::container::Attachment;
 use facts::host::{Listener, Protocol};
 use facts::swarm::LocalState;
 use facts::{ContainerId, Why, artifact};
-use futures_util::stream::{self, StreamExt};
 use inspected::{Endpoint, existing_tag, inspected, is_image_id};
 pub(crate) use output::is_readable;
 use output::{failures, output};
@@ -112,7 +112,7 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, Why> {
         };
         Client { unseen: Some(unseen), ..client }
     };
-    let here = stream::iter(clients.into_iter().enumerate()).map(one).buffered(PARALLEL).collect::<Vec<_>>();
+    let here = join_at_most(PARALLEL, clients.into_iter().enumerate().map(one));
     let (mut clients, others) = tokio::join!(here, elsewhere::clients(session, directory, &labels));
     clients.extend(others);
     Ok(clients)

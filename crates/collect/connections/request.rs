@@ -7,7 +7,7 @@ use super::files;
 use super::get::get;
 use super::inspected::inspected;
 use crate::netns::Process;
-use crate::{Artifact, Place, Session, apart, why};
+use crate::{Artifact, Place, Session, apart, join_all, why};
 use facts::connection::request::{Backend, Request, Routing, Url};
 use facts::connection::router::Router;
 use facts::connection::{Client, Dependency, Origin, Proxy, nginx_route};
@@ -16,7 +16,6 @@ use facts::host::Protocol;
 use facts::service::PublishedPort;
 use facts::swarm::{Node, NodeState};
 use facts::{Need, NodeName, Snapshot, TaskState, Why, artifact};
-use futures_util::future::join_all;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -58,9 +57,15 @@ pub(crate) async fn may_have_failed(session: &Session) -> bool {
     })
 }
 
-/// The address of a node that serves the port of the request. Nothing is sent.
+/// The address of a node that serves the port of the request, for the other nodes to try. Nothing is sent.
 pub async fn entrance(session: &Session) -> Option<IpAddr> {
     let (url, snapshot) = (session.options.request.as_ref()?, surroundings(session).await.ok()?);
+    // This node tries another entrance of the routing mesh, so the others try this one.
+    let host = snapshot.hosts.first()?;
+    if host.networks.items().iter().flat_map(|network| &network.ports).any(|port| port.published == url.port)
+    {
+        return host.info.peek()?.swarm.node_addr;
+    }
     Some(Entrance::find(url, &snapshot, session.peers().await, None).ok()?.addr)
 }
 
@@ -170,7 +175,7 @@ impl<'a> Entrance<'a> {
                 }
             }
         }
-        if let Some(peer) = peers.iter().find(|peer| Some(peer.addr) == serving && service.is_none()) {
+        if let Some(peer) = peers.iter().find(|peer| Some(peer.addr) == serving && of_task.is_none()) {
             return at(peer.addr, Some(NodeName(peer.label())));
         }
         let is_held = host

@@ -3,12 +3,12 @@
 use crate::Session;
 use crate::connections::is_readable;
 use crate::engine_api::is_container_gone;
+use crate::join_all;
 use facts::connection::Line;
 use facts::container::Container;
 use facts::detail::{Folded, folded};
 use facts::service::{Service, Task};
 use facts::{Order as _, TaskState, artifact};
-use futures_util::future::join_all;
 use std::time::Duration;
 
 const LAST_LINES: u32 = 300;

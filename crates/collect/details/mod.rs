@@ -5,11 +5,10 @@ mod data;
 mod log;
 
 use crate::connections::Directory;
-use crate::{Artifact, Place, Session};
+use crate::{Artifact, Place, Session, join_all};
 use facts::Order as _;
 use facts::artifact;
 use facts::detail::Detail;
-use futures_util::future::join_all;
 
 /// The most services that are read.
 const MOST: usize = 8;

@@ -8,12 +8,12 @@ mod transport;
 mod tests;
 
 use super::{Artifact, Place, Session};
+use crate::join_at_most;
 use facts::Order as _;
 use facts::bundle::ArtifactStatus;
 use facts::engine::Ping;
 use facts::service::{Service, Task};
 use facts::{Fact, Need, Why, artifact};
-use futures_util::{StreamExt, stream};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
@@ -235,8 +235,7 @@ async fn each<F: Future<Output = Artifact>>(
     let ids: Vec<_> =
         ids.filter(|id| !id.is_empty() && id.bytes().all(|b| b.is_ascii_alphanumeric())).collect();
     let left = ids.len().saturating_sub(most);
-    let mut artifacts: Vec<_> =
-        stream::iter(ids.into_iter().take(most)).map(inspect).buffered(AT_ONCE).collect().await;
+    let mut artifacts: Vec<_> = join_at_most(AT_ONCE, ids.into_iter().take(most).map(inspect)).await;
     if left > 0 {
         let reason = format!("{left} of {} are left out; this run inspects no more than {most}", left + most);
         artifacts.push(rest.missed(Why::NotAsked { reason }));

@@ -1,11 +1,11 @@
 //! Questions to DNS servers, asked from inside a network namespace.
 
 use super::{Duration, Instant};
+use crate::join_all;
 use crate::probe::tcp;
 use facts::Order as _;
 use facts::container::{Answer, NameServer};
 use facts::link::Outcome;
-use futures_util::future::join_all;
 use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{NameServerConfig, ResolveHosts, ResolverConfig, ResolverOpts};
 use hickory_resolver::net::runtime::TokioRuntimeProvider;

@@ -1,10 +1,10 @@
 //! TCP probes of the VIP and the tasks of a service, from inside one of its tasks.
 
 use super::{Duration, Instant};
+use crate::join_all;
 use crate::probe::tcp;
 use facts::container::{Connect, Netns};
 use facts::host::Protocol;
-use futures_util::future::join_all;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -40,7 +40,7 @@ pub(crate) fn connect_all(targets: Vec<SocketAddr>) -> io::Result<Vec<Connect>> 
         return Ok(Vec::new());
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let one = async |target: SocketAddr| {
+    let one = |target: SocketAddr| async move {
         let began = Instant::now();
         let outcome = tcp::connect(target, TIMEOUT).await;
         let took_us = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);

@@ -13,12 +13,12 @@ mod tables;
 mod vxlan;
 
 use super::{Artifact, Place, Session, apart, files, netlink, netns, why};
+use crate::join_all;
 use facts::Order as _;
 use facts::container::Container;
 use facts::network::Network;
 use facts::overlay::{DataPlane, Overlay};
 use facts::{Fact, Why, artifact};
-use futures_util::future::join_all;
 use nix::sched::{CloneFlags, setns};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;

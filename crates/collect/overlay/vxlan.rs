@@ -30,13 +30,14 @@ pub(super) fn read_all(
             Err(why @ Why::Denied { .. }) => return Err(why),
             Err(_) => continue,
         }
-if is_overlay(name) {
+        if is_overlay(name) {
             read_overlay(name, rules, &mut found)?;
         }
     }
 
     // When its last task ends, an overlay loses its device, and a moment later its namespace.
-    let has_device = |name: &String| found.vxlans.iter().any(|it| it.up && it.namespace.as_ref() == Some(name));
+    let has_device =
+        |name: &String| found.vxlans.iter().any(|it| it.up && it.namespace.as_ref() == Some(name));
     if namespaces.keys().any(|name| is_overlay(name) && !has_device(name)) {
         thread::sleep(SET_UP);
     }

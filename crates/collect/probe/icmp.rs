@@ -1,8 +1,8 @@
 //! ICMP echoes.
 
 use super::{BURST_ECHOES, BURST_INTERVAL, outcome};
+use crate::join_all;
 use facts::link::{Burst, Outcome};
-use futures_util::future::join_all;
 use std::net::IpAddr;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU16, Ordering};

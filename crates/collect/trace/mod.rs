@@ -5,7 +5,7 @@ mod routing;
 mod tap;
 
 use crate::connections::request;
-use crate::{Artifact, Place, Session, apart, firewall, overlay};
+use crate::{Artifact, Place, Session, apart, firewall, join_all, overlay};
 use facts::connection::request::Reply;
 use facts::connection::{Client, sockets};
 use facts::container::Container;
@@ -13,7 +13,6 @@ use facts::link::Outcome;
 use facts::loss::{Loss, Namespace};
 use facts::network::Network;
 use facts::{Host, Need, Snapshot, artifact};
-use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;

@@ -20,7 +20,7 @@ pub use files::{FileLine, is_settings_file, loopback_line, of_files};
 pub use nginx::nginx_route;
 pub use output::{Line, add_failures, has_failure};
 pub use proxy::{PROXY_FILES, Proxy, includes, upstreams};
-pub use quoted::{quoted, quoted_setting};
+pub use quoted::{echoed_setting, quoted, quoted_setting};
 pub use settings::of_settings;
 pub use traefik::{traefik_files, traefik_options, traefik_routes};
 

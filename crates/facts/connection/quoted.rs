@@ -26,8 +26,7 @@ pub fn quoted_setting<'a>(
                 let words: Vec<&str> = super::output::words(line).collect();
                 if let [name, own] = words[..]
                     && own == value
-                    && !redaction::is_secret(name)
-                    && name.bytes().all(|byte| byte.is_ascii_alphabetic() || b"._-".contains(&byte))
+                    && is_plain(name)
                 {
                     return Some(FileLine::new(path, number, name));
                 }
@@ -37,8 +36,38 @@ pub fn quoted_setting<'a>(
     None
 }
 
+/// The setting that a program repeats as a whole line, in quotes, when it refuses its configuration.
+pub fn echoed_setting(output: &str, files: &[(String, String)]) -> Option<FileLine> {
+    const LAST_LINES: usize = 5;
+    for echoed in output.lines().rev().take(LAST_LINES).filter_map(|line| line.split(['\'', '"']).nth(1)) {
+        let Some((name, _)) = echoed.split_once([' ', '=', ':']).filter(|(name, _)| is_plain(name)) else {
+            continue;
+        };
+        for (path, text) in files {
+            if let Some((number, _)) = (1..).zip(text.lines()).find(|(_, line)| line.trim() == echoed) {
+                return Some(FileLine::new(path, number, name));
+            }
+        }
+    }
+    None
+}
+
+fn is_plain(name: &str) -> bool {
+    !redaction::is_secret(name)
+        && name.bytes().all(|byte| byte.is_ascii_alphabetic() || b"._-".contains(&byte))
+}
+
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn a_line_that_the_program_repeats_is_found() {
+        let files = [("/redis.conf".to_owned(), "port 6379\nprotected-mode nos\n".to_owned())];
+        let found =
+            super::echoed_setting(">>> 'protected-mode nos'\nargument must be 'yes' or 'no'\n", &files)
+                .unwrap();
+        assert_eq!((found.line, found.written.as_str()), (2, "protected-mode"));
+    }
+
     #[test]
     fn the_last_quoted_value_leads_to_its_line() {
         let error =
