@@ -56,7 +56,9 @@ pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io
         } else {
             "The exact cause is not known"
         };
-        writer.flow(Indent(0, 2), &[Span::plain(format!("{verdict}; the ticks above are ruled out."))])?;
+        let has_ticks = answer.hops.iter().any(|hop| hop.state == State::Holds);
+        let excluded = if has_ticks { "; the ticks above are ruled out" } else { "" };
+        writer.flow(Indent(0, 2), &[Span::plain(format!("{verdict}{excluded}."))])?;
         answer.leads.iter().try_for_each(|lead| {
             writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Lead: "), Span::plain(lead.as_str())])
         })?;

@@ -5,7 +5,8 @@ use crate::live::needs_a_lab;
 use lab::Lab;
 use std::time::Duration;
 
-/// nginx with a valid certificate on 8443 and an expired one on 9443, before a CGI program and a server of files.
+/// nginx with a valid certificate on 8443 and an expired one on 9443, before a CGI program, a server of files and one whose
+/// queue of connections is full.
 const SITE: &str = r#"
 set -e
 mkdir -p /srv/site/www/cgi-bin; cd /srv/site
@@ -29,9 +30,11 @@ http { access_log /site/access.log; resolver 127.0.0.11 valid=1s ipv6=off; ssl_c
   server { listen 8443 ssl; ssl_certificate /site/site.crt;
     set $api api;
     set $files files;
+    set $busy busy;
     location /login { return 401; }
     location /moved { return 302 /redirected; }
     location /cgi-bin/ { proxy_pass http://$api:8000; }
+    location /busy/ { proxy_connect_timeout 2s; proxy_pass http://$busy:8000; }
     location /old/ { proxy_pass http://$files:81; }
     location / { proxy_pass http://$files:8000; } } }
 END
@@ -40,6 +43,10 @@ create='docker service create -d -q --no-resolve-image --stop-grace-period 1s --
     --constraint node.hostname==node1 --mount type=bind,src=/srv/site,dst=/site'
 $create --name api -e CURRENCY=EUR lab/busybox:1 httpd -f -p 8000 -h /site/www
 $create --name files lab/busybox:1 sh -c 'head -c 900000 /dev/zero > /var/www/large; exec httpd -f -p 8000 -h /var/www'
+$create --name busy python:3 python3 -c 'import socket, time
+server = socket.create_server(("", 8000), backlog=1)
+waiting = [socket.create_connection(("127.0.0.1", 8000)) for _ in range(2)]
+time.sleep(9999)'
 $create --name front -p mode=host,published=8443,target=8443 -p mode=host,published=9443,target=9443 \
     --mount type=bind,src=/srv/site/nginx.conf,dst=/etc/nginx/nginx.conf nginx:1.22 sh -c 'echo root:x:0: > /etc/group; exec nginx -e stderr'
 "#;
@@ -70,6 +77,7 @@ fn the_answer_agrees_with_curl_and_names_the_service() {
     let manager = lab.node("node1");
     install(manager);
     manager.import_packages("nginx", "nginx:1.22").unwrap();
+    manager.import_packages("python3-minimal", "python:3").unwrap();
     manager.shell(SITE, &[]).unwrap();
     lab.node("node2").write_file("/ca.pem", manager.read_file("/srv/site/ca.pem").unwrap()).unwrap();
     let access_log = || String::from_utf8(manager.read_file("/srv/site/access.log").unwrap()).unwrap();
@@ -107,8 +115,9 @@ fn the_answer_agrees_with_curl_and_names_the_service() {
         ("https://shop.example:8443/large", "200", 0, "gets HTTP 200"),
         ("https://shop.example:8443/moved", "302", 0, "not followed"),
         ("https://shop.example:8443/login", "401", 3, "no login was sent"),
-        ("https://shop.example:8443/cart", "404", 1, "front forwards the request to files (line 11"),
+        ("https://shop.example:8443/cart", "404", 1, "front forwards the request to files (line 13"),
         ("https://shop.example:8443/old/", "502", 1, "files listens on 8000"),
+        ("https://shop.example:8443/busy/", "504", 1, "busy on node1 is overloaded"),
         ("https://shop.example:9443/", "000", 1, "front serves expired on 2020-04-01"),
         ("https://blog.example:8443/large", "000", 1, "is not valid for blog.example"),
     ] {

@@ -7,6 +7,7 @@ use checks::service::serving::{self, Lead, Symptom};
 use facts::NodeName;
 use facts::connection::request::{Backend, Exchange, Reply};
 use facts::loss::Namespace;
+use model::conditions::Layer;
 use model::paths::{Caller, Fault, Server, Trace};
 use model::remedies::roll_back::or_roll_back;
 use model::{Condition, Evidence, Finding, Findings, Severity, Subject, Target};
@@ -76,7 +77,12 @@ impl<'a> Asking<'a, '_> {
         // A page that is not found has nothing to do with the connections that the service makes for other pages.
         let is_not_found = matches!(sent.request.front.reply, Reply::Status(400..500));
         let mut may_lose_packets = sent.symptom() == Symptom::Delay || sent.has_unreached_backend();
-        if !is_not_found {
+        if is_not_found {
+            self.relate(|finding| {
+                is_reason_at(finding, name)
+                    && finding.broken().all(|condition| condition.layer() == Layer::Task)
+            });
+        } else {
             if let Some(trace) = caller.and_then(|caller| self.failed_path(caller)) {
                 may_lose_packets |= matches!(trace.fault, Some(Fault::Unanswered(_)));
                 let summary = self.explain(&trace);
@@ -97,7 +103,7 @@ impl<'a> Asking<'a, '_> {
             self.report(sent, name, symptom, lead);
         }
         if !is_settled {
-            nodes.retain(|node| self.view.snapshot.hosts.iter().all(|host| host.name != *node));
+            nodes.retain(|node| !self.view.is_examined(node));
             self.answer.elsewhere.extend(nodes);
         }
     }
@@ -135,6 +141,13 @@ impl<'a> Asking<'a, '_> {
             && !sent.request.backends.is_empty()
         {
             lead.remedy = model::remedies::roll_back::roll_back(proxy);
+        }
+        // A warning about the service is a better next step than reading its log.
+        let warning = self.answer.related.iter().find(|finding| is_reason_at(finding, caller.name));
+        if let Some(Finding { summary, remedy: Some(remedy), .. }) =
+            warning.filter(|_| lead.clause.is_empty() && !lead.is_reason)
+        {
+            (lead.clause, lead.remedy) = (format!("; {summary}"), remedy.clone());
         }
         lead
     }

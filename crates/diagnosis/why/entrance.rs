@@ -27,7 +27,14 @@ impl<'a> Asking<'a, '_> {
                 && !is_of_other_service
         });
         if let Some((_, summary)) = found {
-            self.hop(State::Broken, what, summary);
+            // A request that succeeded has passed the interface of the task, so that stops only some packets.
+            let is_partial = sent.request.front.succeeded()
+                && self
+                    .answer
+                    .related
+                    .iter()
+                    .all(|finding| finding.role.broken().all(|condition| condition == Egress));
+            self.hop(if is_partial { State::Unknown } else { State::Broken }, what, summary);
             return true;
         }
         let Some((lead, is_certain)) = self.obstacle(sent) else { return false };
@@ -39,11 +46,32 @@ impl<'a> Asking<'a, '_> {
         }
         // Only a request from another node shows what the rule or the route does to clients.
         self.hop(State::Unknown, what, detail);
-        let mut others = self.view.snapshot.nodes.items().iter().map(|other| &other.name);
-        self.answer.elsewhere.extend(
-            others.find(|other| self.view.snapshot.hosts.iter().all(|host| host.name != **other)).cloned(),
-        );
+        self.ask_from_elsewhere();
         false
+    }
+
+    /// Each node of the routing mesh is an entrance, and a request to one says nothing about the rules of another.
+    pub(super) fn untried_entrances(&mut self, all: &[Sent<'a>]) {
+        for sent in all.iter().filter(|sent| sent.request.other_node.is_some()) {
+            let host = sent.from;
+            let is_tried = all.iter().any(|other| other.node(self.view) == host.name);
+            let own = host.info.peek().and_then(|info| info.swarm.node_addr).filter(|_| !is_tried);
+            if let Some(lead) =
+                own.and_then(|addr| diverted(host, (addr, sent.request.front.addr.port()).into()))
+            {
+                self.hop(
+                    State::Unknown,
+                    format!("clients get through {}", host.name),
+                    lead.clause.trim_start_matches("; "),
+                );
+                self.ask_from_elsewhere();
+            }
+        }
+    }
+
+    fn ask_from_elsewhere(&mut self) {
+        let mut others = self.view.snapshot.nodes.items().iter().map(|other| &other.name);
+        self.answer.elsewhere.extend(others.find(|other| !self.view.is_examined(other)).cloned());
     }
 
     /// What is in the way, and whether it is certain to stop clients.

@@ -3,7 +3,6 @@
 
 use super::{Asking, State};
 use checks::service::serving::{self, Symptom, unrouted};
-use facts::connection::Origin;
 use facts::connection::request::{Backend, Exchange, Reply, Request, Served, Url};
 use facts::connection::router::Router;
 use facts::{Host, NodeName, Seen, Timestamp};
@@ -105,6 +104,9 @@ impl<'a> Asking<'a, '_> {
         } else if front.succeeded() && front.is_slow() {
             self.locate_delay(sent, &server);
         }
+        if front.succeeded() {
+            self.untried_entrances(all);
+        }
     }
 
     /// Finds the service that makes a request slow.
@@ -184,17 +186,11 @@ impl<'a> Asking<'a, '_> {
                 routed.is_some_and(|name| super::is_about(finding, name))
                     && !finding.role.shows.contains(&Condition::Serving)
             });
-            let forwards = |proxy: &Caller<'_>| {
-                proxy
-                    .dependencies
-                    .iter()
-                    .any(|known| matches!(known.origin, Origin::Label | Origin::File { proxy: Some(_), .. }))
-            };
             // The request from the proxy's own node got through, so this 500 comes and goes; a proxy only passes those on.
             let is_passed_on = front.reply == Reply::Status(500)
                 && sent.request.other_node.is_some()
                 && proxy.is_some_and(|proxy| proxy.container.is_some());
-            return if proxy.is_some_and(forwards) && !is_passed_on {
+            return if proxy.is_some_and(Caller::is_proxy) && !is_passed_on {
                 self.blame(sent, server, symptom)
             } else {
                 self.blame_last(sent, server, symptom)
