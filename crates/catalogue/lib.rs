@@ -66,7 +66,7 @@ impl KnownErrors {
             text.len() >= 2 * SHORTEST && text.rsplit(": ").next().is_some_and(|end| end.len() > 5);
         let mut rows = self.rows(place).filter(|row| {
             let mut phrases = row.patterns.iter().flat_map(|pattern| &pattern.phrases);
-            let has_all = |sample: &String| is_telling && sample.contains(text);
+            let has_all = |sample: &String| is_telling && sample.to_ascii_lowercase().contains(&lower);
             row.when.is_none()
                 && (phrases.any(|phrase| ends.iter().any(|end| phrase.starts_with(end)))
                     || row.samples.iter().any(has_all))
