@@ -25,6 +25,8 @@ pub struct View<'a> {
     pub roster: Option<&'a Roster>,
     /// The names of all examined nodes, in the same case.
     pub examined: &'a [NodeName],
+    /// Those of them whose firewall was read.
+    pub with_firewall: &'a [NodeName],
     /// Look-ups in the lists of the snapshot.
     pub index: Index,
 }
@@ -40,6 +42,7 @@ impl<'a> View<'a> {
             names: None,
             roster: None,
             examined: &[],
+            with_firewall: &[],
             index: Index::default(),
         }
     }
@@ -47,6 +50,12 @@ impl<'a> View<'a> {
     /// Whether the checks also ran on this node.
     pub fn is_examined(&self, node: &NodeName) -> bool {
         self.examined.contains(node) || self.snapshot.hosts.iter().any(|host| host.name == *node)
+    }
+
+    /// Whether the firewall rules of a node were read.
+    pub fn knows_firewall_of(&self, node: &NodeName) -> bool {
+        self.with_firewall.contains(node)
+            || self.snapshot.hosts.iter().any(|host| host.name == *node && host.firewall.get().is_ok())
     }
 
     /// Who the nodes are.

@@ -46,7 +46,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         });
         let Some((what, location)) = blocked else { continue };
         let (name, rule) = (&container.name, render(&location));
-        let summary = format!("a firewall rule inside {name} on {} drops {what}: {rule}", host.name);
+        let summary = format!("a firewall rule inside {name} on {} blocks {what}: {rule}", host.name);
         out.report(subject, summary, Evidence::value(netns, rule)).on_nodes([host.name.clone()]).remedy(
             remedy!(
                 "network/allow-in-container",

@@ -11,6 +11,7 @@ use model::links::overlay_echo::{
 };
 use model::links::reachability::by_peer;
 use model::phrase::joined;
+use model::tasks::task_slots::seconds_since;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Subject, Target, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
@@ -45,6 +46,8 @@ check! {
 /// After how many seconds every node knows every endpoint. A lost update is repeated by the bulk sync that each node does
 /// with one other node every 30 s.
 const SYNC_SECONDS: i64 = 120;
+/// For how many seconds a network that is new on a node may lack its entries.
+const SET_UP_SECONDS: i64 = 10;
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let overlays = probed_overlays(host, out)?;
@@ -228,6 +231,13 @@ fn missing(
         by_peer(probes).iter().filter(|reach| is_up(reach)).map(|reach| reach.peer.addr).collect();
     let mut lacking: Vec<IpAddr> = lacking.iter().filter(|addr| up.contains(addr)).copied().collect();
     if lacking.is_empty() {
+        return Ok(());
+    }
+    let created =
+        networks.iter().find(|network| network.id == overlay.id).and_then(|network| network.created);
+    if created.is_some() && seconds_since(created, view) < SET_UP_SECONDS {
+        let reason = format!("the node is still setting up the network {}; run again", overlay.name);
+        out.inconclusive(Subject::Node(host.name.clone()), networks.undecidable(reason));
         return Ok(());
     }
     let Some(log) = out.known(host, host.log.get()) else { return Ok(()) };

@@ -101,7 +101,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 let proof = Evidence::value(overlays, first.describe());
                 let finding = report(host, first, (extent, path), proof, out);
                 // A rule of a node that was examined has its own finding, which comes first. What remains is the network.
-                if path == Some(EchoPath::Lost) && names.iter().all(|name| view.is_examined(name)) {
+                if path == Some(EchoPath::Lost) && names.iter().all(|name| view.knows_firewall_of(name)) {
                     finding.remedy(past_the_network(first, &names));
                 }
                 // A single silent endpoint may be at fault itself; two overlays or two nodes are not.

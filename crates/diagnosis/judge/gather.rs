@@ -2,6 +2,7 @@
 
 use super::config_drift::{self, Options};
 use facts::Order as _;
+use facts::bundle::ArtifactStatus;
 use facts::bundle::{Bundle, Manifest};
 use facts::swarm::Node;
 use facts::swarm::saved_ip;
@@ -75,6 +76,8 @@ pub struct Profile {
     kernel: Option<String>,
     /// The MTU of the interface with its advertise address.
     mtu: Option<String>,
+    /// Whether its firewall rules were read.
+    has_firewall: bool,
 }
 
 /// What a profile is made of.
@@ -140,6 +143,10 @@ impl Profile {
             machine: os.and_then(|os| os.machine_digest.clone()),
             kernel: os.and_then(|os| filled(os.kernel.split('.').take(2).collect::<Vec<_>>().join("."))),
             mtu: underlay().map(|interface| interface.mtu.to_string()),
+            has_firewall: manifest
+                .entries
+                .iter()
+                .any(|entry| entry.need == Need::Firewall && entry.status == ArtifactStatus::Collected),
             host: manifest.host.clone(),
             taken: manifest.taken,
             cluster: cluster.or_else(|| Some(certificate()?.organisation.clone())).and_then(filled),
@@ -163,6 +170,8 @@ impl Profile {
 pub(super) struct Gathered {
     /// The names under which they are judged, each once, in their order.
     pub(super) hosts: Vec<NodeName>,
+    /// Those whose firewall rules were read.
+    pub(super) with_firewall: Vec<NodeName>,
     /// The place of each in `hosts`, in the order in which they came; `None` for an earlier bundle of the same machine.
     pub(super) places: Vec<Option<usize>>,
     /// Which of them speaks for the swarm.
@@ -207,6 +216,8 @@ impl Gathered {
             );
         }
         let names = names(&members);
+        let with_firewall =
+            members.iter().filter(|member| member.has_firewall).map(|member| member.host.clone()).collect();
         let (mut hosts, mut examined, mut known) = (Vec::new(), Vec::new(), Vec::new());
         for member in members {
             // The nodes of another swarm may have the same addresses.
@@ -216,7 +227,15 @@ impl Gathered {
             }
             hosts.push(member.host);
         }
-        Self { hosts, places, lead: lead.unwrap_or(0), notes, names, roster: Roster::new(examined, known) }
+        Self {
+            hosts,
+            with_firewall,
+            places,
+            lead: lead.unwrap_or(0),
+            notes,
+            names,
+            roster: Roster::new(examined, known),
+        }
     }
 }
 

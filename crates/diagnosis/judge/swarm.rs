@@ -356,6 +356,7 @@ fn view<'a>(snapshot: &'a Snapshot, gathered: &'a Gathered, policy: &Policy) -> 
         names: Some(&gathered.names),
         roster: Some(&gathered.roster),
         examined: &gathered.hosts,
+        with_firewall: &gathered.with_firewall,
         thresholds: policy.thresholds,
         errors: policy.catalogue.errors,
         ..View::of(snapshot)

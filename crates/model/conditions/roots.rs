@@ -148,7 +148,7 @@ impl Model<'_> {
         let needs: Vec<Condition> = root.role.shows.iter().flat_map(|shown| shown.needs()).copied().collect();
         if let Subject::Node(node) = &root.subject
             && needs.contains(&Condition::Engine)
-            && self.view.snapshot.hosts.iter().all(|host| host.name != *node)
+            && !self.view.is_examined(node)
         {
             return Some(format!(
                 "The cause may be on {node}, which was not examined. Run swarm-doctor there."
