@@ -40,7 +40,10 @@ impl Watched {
     fn start(container: Container) -> Option<Self> {
         let process = Process::open(&container).ok()?;
         let cgroup = Cgroup::of(&process, &container.id)?;
-        Some(Self { before: cgroup.throttling(), overflows: backlog::overflows(&process), cgroup, container })
+        // On the network of the host, the counter is that of all programs of the node.
+        let is_on_host = container.attachments.iter().any(|network| network.name == "host");
+        let overflows = if is_on_host { 0 } else { backlog::overflows(&process) };
+        Some(Self { before: cgroup.throttling(), overflows, cgroup, container })
     }
 
     fn read(&self, is_listed: bool) -> Option<Usage> {
