@@ -1,6 +1,6 @@
 //! Where a probe that was followed ends, and what stands in its way there.
 
-use super::serving::{Lead, overload};
+use super::serving::{Lead, overload, starved};
 use crate::host::firewall::rule_owner::{removal, render};
 use facts::Host;
 use facts::container::Container;
@@ -8,6 +8,7 @@ use facts::firewall::{Direction, Flow, Link, Outcome, Packet, Ruleset, evaluate,
 use facts::host::Protocol;
 use facts::loss::{Loss, Namespace, Obstacle};
 use model::members::local_addresses::OUTSIDE;
+use model::paths::listening::Deaf;
 use model::paths::{Fault, Trace};
 use model::{Evidence, Finding, Target, View, shell_quote};
 use std::net::SocketAddr;
@@ -17,8 +18,14 @@ pub fn losses<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a Host, &'a Loss)>
     view.snapshot.hosts.iter().flat_map(|host| host.losses.items().iter().map(move |loss| (host, loss)))
 }
 
-/// Adds to the finding for an unanswered connection where its packets end.
+/// Adds to the finding for a failed connection where its packets end, or what keeps the server from accepting it.
 pub fn locate(finding: &mut Finding, trace: &Trace<'_, '_>, view: &View<'_>) {
+    if let (Some(Fault::Refused(_, Some(Deaf::Silent))), Some(server)) = (&trace.fault, &trace.server)
+        && let Some(lead) = starved(server.name, view)
+    {
+        finding.summary = format!("{} cannot connect to {}", trace.caller.name, trace.dependency);
+        return lead.complete(finding);
+    }
     if !matches!(trace.fault, Some(Fault::Unanswered(_) | Fault::Vip | Fault::Outside(Some(_)))) {
         return;
     }

@@ -165,3 +165,26 @@ fn an_unknown_user_is_no_reason_to_change_a_password() {
     let first = said(&causes(&examined("user-renamed").1).next().unwrap().finding);
     assert!(first.contains("shop_api") && !first.contains("ALTER USER"), "{first}");
 }
+
+#[test]
+fn a_backend_at_its_limit_is_not_blamed_on_the_network() {
+    for (name, page, remedy) in [
+        ("backend-killed", "report", "--limit-memory"),
+        ("backend-killed-in-request", "report", "--limit-memory"),
+        ("backend-throttled", "products", "--limit-cpu"),
+    ] {
+        let (snapshot, diagnosis) = examined(name);
+        let answer =
+            explain(&format!("https://shop.example/api/{page}"), None, &snapshot, &diagnosis).unwrap();
+        let first = said(&answer.causes[0].finding);
+        assert!(first.contains("because shop_api") && first.contains(remedy), "{name}: {first}");
+    }
+}
+
+#[test]
+fn a_small_mtu_that_stops_only_some_clients_is_named() {
+    let (snapshot, diagnosis) = examined("proxy-interface-narrow");
+    let answer = explain("https://shop.example/api/products", None, &snapshot, &diagnosis).unwrap();
+    assert_eq!(answer.state(), State::Unknown);
+    assert!(said(&answer.causes[0].finding).contains("MTU 600"), "{answer:#?}");
+}

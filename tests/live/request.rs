@@ -25,13 +25,13 @@ END
 chmod +x www/cgi-bin/price; echo misrouted > www/cart
 cat > nginx.conf <<'END'
 user root; pid /tmp/nginx.pid; error_log stderr; daemon off; events {}
-http { access_log /site/access.log; resolver 127.0.0.11 valid=1s ipv6=off; ssl_certificate_key /site/site.key;
+http { access_log /site/access.log; access_log /dev/stdout; resolver 127.0.0.11 valid=1s ipv6=off; ssl_certificate_key /site/site.key;
   server { listen 9443 ssl; ssl_certificate /site/old.crt; return 200; }
   server { listen 8443 ssl; ssl_certificate /site/site.crt;
     set $api api;
     set $files files;
     set $busy busy;
-    location /login { return 401; }
+    location /login { return 401; } location /flaky { if ($arg_fail) { return 502; } return 200; }
     location /moved { return 302 /redirected; }
     location /cgi-bin/ { proxy_pass http://$api:8000; }
     location /busy/ { proxy_connect_timeout 2s; proxy_pass http://$busy:8000; }
@@ -125,4 +125,11 @@ fn the_answer_agrees_with_curl_and_names_the_service() {
         why(&lab, &[url], exit, says);
     }
     assert!(!access_log().contains("/redirected"));
+
+    let flaky = "https://shop.example:8443/flaky";
+    for _ in 0..3 {
+        curl_gets(&lab, flaky, "200");
+        curl_gets(&lab, &format!("{flaky}?fail=1"), "502");
+    }
+    why(&lab, &[flaky], 3, "3 of the last 6 for /flaky failed");
 }

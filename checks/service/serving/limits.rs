@@ -64,6 +64,17 @@ pub(super) fn lead(name: &str, symptom: Symptom, error: Option<&str>, view: &Vie
     Some(lead)
 }
 
+/// A limit that has killed the program, or that leaves it too little CPU time to start.
+pub fn starved(name: &str, view: &View<'_>) -> Option<Lead> {
+    let gauge =
+        usage_of(name, view).flat_map(|(_, usage)| &usage.gauges).find(|gauge| match gauge.resource {
+            Resource::Memory => gauge.was_reached(),
+            Resource::Cpu => gauge.is_reached(),
+            Resource::Processes | Resource::Files | Resource::Space(_) => false,
+        })?;
+    Some(Lead::reason(format!(" because {name} {}", state(gauge)), raise(name, gauge)))
+}
+
 /// As it follows the name of the service.
 pub(in crate::service) fn state(gauge: &Gauge) -> String {
     let limit = gauge.limit;

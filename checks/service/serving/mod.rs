@@ -9,7 +9,7 @@ mod setting;
 mod waiting;
 
 pub use chain::{chain, servers};
-pub use limits::{describe as describe_gauge, usage_of};
+pub use limits::{describe as describe_gauge, starved, usage_of};
 pub(super) use limits::{raise, state};
 pub use overload::overload;
 pub use pointer::point;

@@ -8,6 +8,7 @@ use facts::NodeName;
 use facts::connection::request::{Backend, Exchange, Reply};
 use facts::loss::Namespace;
 use model::conditions::Layer;
+use model::paths::listening::{Deaf, deaf};
 use model::paths::{Caller, Fault, Server, Trace};
 use model::remedies::roll_back::or_roll_back;
 use model::{Condition, Evidence, Finding, Findings, Severity, Subject, Target};
@@ -20,11 +21,17 @@ impl<'a> Asking<'a, '_> {
         backend: &Backend,
         failure: Option<&Exchange>,
     ) {
+        let name = Server::behind(&backend.host, proxy, self.view)
+            .map_or(backend.host.as_str(), |server| server.name);
+        // The probes come after the request. By then, a task that was killed has lost its name and its address.
+        if let Some(refusal) = failure.filter(|failure| failure.reply == Reply::Refused)
+            && let Some(lead) = self.starved(name, refusal)
+        {
+            return self.report(sent, name, format!("the request to {name} is refused"), lead);
+        }
         if failure.is_none_or(|failure| matches!(failure.reply, Reply::Refused | Reply::Unreachable)) {
             self.follow(proxy, &backend.host, Some(backend.port));
         }
-        let name = Server::behind(&backend.host, proxy, self.view)
-            .map_or(backend.host.as_str(), |server| server.name);
         // A backend that does not know the page may be the wrong one, and the proxy chose it.
         if sent.request.front.reply == Reply::Status(404) {
             let is_new =
@@ -43,6 +50,15 @@ impl<'a> Asking<'a, '_> {
             None => format!("{} forwards to {name}, which has no task on its networks", proxy.name),
         };
         self.blame_last(sent, name, symptom);
+    }
+
+    /// The limit that keeps a service from listening. One that listens somewhere else has another reason to refuse a request.
+    fn starved(&self, name: &str, refusal: &Exchange) -> Option<Lead> {
+        let inside = self.caller(name).and_then(|caller| caller.container);
+        match inside.and_then(|(task, _)| deaf(&task.listeners, &[refusal.addr.ip()], refusal.addr.port())) {
+            Some(Deaf::Elsewhere(_) | Deaf::OtherPorts(_)) => None,
+            Some(Deaf::Silent) | None => serving::starved(name, self.view),
+        }
     }
 
     /// Blames the last service behind this one that is seen to fail.

@@ -4,6 +4,8 @@ use super::request::Sent;
 use super::{Asking, State};
 use checks::service::lost_packet::{self, diverted};
 use checks::service::serving::Lead;
+use facts::connection::request::Reply;
+use facts::host::Interface;
 use facts::loss::{Loss, Namespace, Obstacle};
 use model::{Condition, Severity, Subject};
 
@@ -28,7 +30,7 @@ impl<'a> Asking<'a, '_> {
         });
         if let Some((_, summary)) = found {
             // A request that succeeded has passed the interface of the task, so that stops only some packets.
-            let is_partial = sent.request.front.succeeded()
+            let is_partial = (sent.request.front.succeeded() || self.hangs_at_small_mtu(sent, server))
                 && self
                     .answer
                     .related
@@ -48,6 +50,22 @@ impl<'a> Asking<'a, '_> {
         self.hop(State::Unknown, what, detail);
         self.ask_from_elsewhere();
         false
+    }
+
+    /// Whether the TLS handshake hangs at an interface of the task that is too small. That depends on the client: one whose
+    /// first message is large learns the MTU from an ICMP error, and gets through.
+    pub(super) fn hangs_at_small_mtu(&self, sent: Sent<'a>, server: &str) -> bool {
+        let node = sent.node(self.view);
+        let Some(host) = self.view.snapshot.hosts.iter().find(|host| host.name == node) else { return false };
+        let tasks = host.containers.items().iter().filter(|task| task.service_name == server);
+        let mut inside = tasks.filter_map(|task| task.netns.peek()).flat_map(|netns| &netns.interfaces);
+        let has_smaller_end = |inner: &Interface| {
+            let mut outside = host.interfaces.items().iter();
+            outside.any(|outer| {
+                Some(outer.index) == inner.peer && outer.peer == Some(inner.index) && outer.mtu < inner.mtu
+            })
+        };
+        sent.request.front.reply == Reply::Unreachable && inside.any(has_smaller_end)
     }
 
     /// Each node of the routing mesh is an entrance, and a request to one says nothing about the rules of another.

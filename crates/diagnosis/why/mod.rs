@@ -9,6 +9,7 @@ mod data;
 mod deployment;
 mod entrance;
 mod explanation;
+mod lapses;
 mod leads;
 mod node;
 mod question;

@@ -94,7 +94,12 @@ impl<'a> Asking<'a, '_> {
             Some(_) => format!("from {} to {node}", sent.from.name),
             None => format!("from {node} itself"),
         };
-        self.hop(state(front), what, format!("it {}, {way}", describe(front)));
+        let outcome = format!("it {}, {way}", describe(front));
+        if url.tls && self.hangs_at_small_mtu(sent, &server) {
+            self.hop(State::Unknown, what, format!("{outcome}; clients that discover the MTU may get one"));
+        } else {
+            self.hop(state(front), what, outcome);
+        }
         let is_way_proven = request.other_node.is_some() && matches!(front.reply, Reply::Status(_));
         if !is_way_proven && self.way_from_outside(sent, &server) {
             return;
@@ -106,6 +111,7 @@ impl<'a> Asking<'a, '_> {
         }
         if front.succeeded() {
             self.untried_entrances(all);
+            self.lapses(url, &server);
         }
     }
 
@@ -254,7 +260,11 @@ fn suspect<'r>(
         }
     }
     // These are what a proxy makes of a backend that it does not reach.
-    if !matches!(front.reply, Reply::Status(502..=504) | Reply::Silent) {
+    let is_gateway_error = matches!(front.reply, Reply::Status(502..=504) | Reply::Silent);
+    // Traefik answers 500 when its backend dies in the middle of a request.
+    let may_have_died =
+        front.reply == Reply::Status(500) && matches!(backends, [only] if !only.tasks.is_empty());
+    if !is_gateway_error && !may_have_died {
         return None;
     }
     let mut unreached = Vec::new();

@@ -111,7 +111,7 @@ impl<'a> Asking<'a, '_> {
 
     /// A hop that only the nodes of these tasks show.
     pub(super) fn not_examined(&mut self, what: String, instances: &[Instance<'_>]) {
-        let is_other = |node: &&NodeName| self.view.snapshot.hosts.iter().all(|host| host.name != **node);
+        let is_other = |node: &&NodeName| !self.view.is_examined(node);
         let node = instances.iter().filter_map(|it| it.node.as_ref()).find(is_other).cloned();
         let detail = node.as_ref().map_or_else(
             || "it was not probed".to_owned(),

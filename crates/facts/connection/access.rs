@@ -2,6 +2,7 @@
 
 use super::Line;
 use crate::Timestamp;
+use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::net::IpAddr;
@@ -10,6 +11,8 @@ use std::net::IpAddr;
 const WITHIN: i64 = 120;
 /// From how many seconds a request is slow.
 const SLOW: f64 = 2.0;
+/// How soon after a success a failure counts as a lapse.
+const LAPSE: SignedDuration = SignedDuration::from_secs(3);
 /// What nginx and Traefik log when the client has stopped waiting.
 const ABANDONED: u16 = 499;
 /// The most routes that are kept.
@@ -35,6 +38,9 @@ pub struct Requests {
     pub status: u16,
     /// When that was logged.
     pub at: Option<Timestamp>,
+    /// When the last failure was, if a request had succeeded just before it. An outage that lasts has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lapsed: Option<Timestamp>,
 }
 
 #[derive(Debug, PartialEq)]
@@ -54,20 +60,27 @@ pub fn status(line: &str) -> Option<u16> {
 
 /// Counts the recent requests by route, without those of the doctor.
 pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Vec<Requests> {
-    let mut routes = std::collections::BTreeMap::<_, Requests>::new();
+    let mut routes = std::collections::BTreeMap::<_, (Requests, Option<Timestamp>)>::new();
     for line in lines.filter(|line| line.is_within(WITHIN, now) && !line.text.contains("swarm-doctor/")) {
         let Some(Logged { route, site, status, seconds, upstream }) = logged(line.text) else { continue };
-        let counts = routes.entry((site, route.clone())).or_insert(Requests { route, ..Requests::default() });
+        let (counts, last_success) =
+            routes.entry((site, route.clone())).or_insert((Requests { route, ..Requests::default() }, None));
         let has_failed = matches!(status, 500 | 502..=504);
         // A WebSocket is logged with 101 or 0 when it ends.
         let is_slow = !has_failed && status >= 200 && (status == ABANDONED || seconds >= Some(SLOW));
+        if has_failed {
+            counts.lapsed =
+                line.at.filter(|at| last_success.is_some_and(|before| at.duration_since(before) <= LAPSE));
+        } else if status < 400 {
+            *last_success = line.at;
+        }
         counts.total += 1;
         counts.failed += u32::from(has_failed);
         counts.slow += u32::from(is_slow);
         counts.streak = if has_failed || is_slow { counts.streak + 1 } else { 0 };
         (counts.status, counts.at, counts.upstream) = (status, line.at, upstream);
     }
-    let mut routes: Vec<Requests> = routes.into_values().collect();
+    let mut routes: Vec<Requests> = routes.into_values().map(|(counts, _)| counts).collect();
     crate::Order::order_by_key(routes.as_mut_slice(), |route| {
         std::cmp::Reverse((route.failed, route.slow, route.total))
     });
@@ -139,8 +152,8 @@ fn address(server: &str) -> Option<IpAddr> {
     super::host_and_port(server.trim_matches('"'))?.0.parse().ok()
 }
 
-/// Other parts of a path may be IDs or secrets.
-fn route(path: &str) -> String {
+/// The route that a path counts for. Its other parts may be IDs or secrets.
+pub fn route(path: &str) -> String {
     let path = path.split('?').next().unwrap_or_default();
     // HAProxy logs the whole URL of a request over HTTP/2.
     let path = path.split_once("://").map_or(path, |(_, rest)| rest);
@@ -181,6 +194,20 @@ mod tests {
             let read = logged(line).unwrap();
             assert_eq!((read.route.as_str(), read.status, read.seconds), ("/cart", 502, seconds), "{line}");
         }
+    }
+
+    #[test]
+    fn a_failure_between_successes_is_a_lapse_and_an_outage_is_not() {
+        let second = |count: usize| Timestamp::from_second(count as i64).unwrap();
+        let lapsed = |statuses: &[u16]| {
+            let texts: Vec<_> =
+                statuses.iter().map(|status| format!(r#"a "GET / HTTP/1.1" {status} 1"#)).collect();
+            let lines = texts.iter().enumerate().map(|(at, text)| Line { at: Some(second(at)), text });
+            requests(lines, second(10))[0].lapsed
+        };
+        assert_eq!(lapsed(&[200, 502, 200]), Some(second(1)));
+        assert_eq!(lapsed(&[200, 502, 502, 502, 502, 200]), None);
+        assert_eq!(lapsed(&[502, 200]), None);
     }
 
     #[test]

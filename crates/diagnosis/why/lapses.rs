@@ -1,0 +1,35 @@
+//! A site that fails only some requests. The one that the doctor sent may have been lucky, and the access log shows the others.
+
+use super::{Asking, State};
+use checks::service::serving::servers;
+use facts::connection::access::{Requests, route};
+use facts::connection::request::Url;
+use model::tasks::task_slots::seconds_since;
+
+/// The age in seconds up to which a failure shows the present.
+const RECENT: i64 = 20;
+
+impl Asking<'_, '_> {
+    /// Adds an unknown hop if other requests on the route of the URL keep failing between those that succeed.
+    pub(super) fn lapses(&mut self, url: &Url, server: &str) {
+        let Some(proxy) = self.caller(server) else { return };
+        let Some((logged, _)) = proxy.read else { return };
+        let route = route(&url.path);
+        // Every site has an occasional error.
+        let is_unsteady = |requests: &&Requests| {
+            requests.route == route
+                && requests.failed >= 2
+                && requests.failed * 10 >= requests.total
+                && requests.lapsed.is_some()
+                && seconds_since(requests.lapsed, self.view) <= RECENT
+        };
+        let Some(Requests { failed, total, .. }) = logged.requests.iter().find(is_unsteady) else { return };
+        let detail = format!("{failed} of the last {total} for {route} failed, says the log of {server}");
+        self.hop(State::Unknown, "other requests succeed", detail);
+        self.suspect(server);
+        let tasks = servers(proxy, self.view).into_iter().flat_map(|behind| behind.instances);
+        self.answer
+            .elsewhere
+            .extend(tasks.filter_map(|task| task.node).filter(|node| !self.view.is_examined(node)));
+    }
+}
