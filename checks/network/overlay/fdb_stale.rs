@@ -233,13 +233,6 @@ fn missing(
     if lacking.is_empty() {
         return Ok(());
     }
-    let created =
-        networks.iter().find(|network| network.id == overlay.id).and_then(|network| network.created);
-    if created.is_some() && seconds_since(created, view) < SET_UP_SECONDS {
-        let reason = format!("the node is still setting up the network {}; run again", overlay.name);
-        out.inconclusive(Subject::Node(host.name.clone()), networks.undecidable(reason));
-        return Ok(());
-    }
     let Some(log) = out.known(host, host.log.get()) else { return Ok(()) };
     let joins = Joins::lately(log, view.snapshot.taken, (SYNC_SECONDS, SYNC_SECONDS));
     lacking.retain(|addr| {
@@ -253,6 +246,13 @@ fn missing(
         [one] => Subject::Link { from: here, to: one.clone() },
         _ => Subject::Node(here),
     };
+    let created =
+        networks.iter().find(|network| network.id == overlay.id).and_then(|network| network.created);
+    if created.is_some() && seconds_since(created, view) < SET_UP_SECONDS {
+        let reason = format!("the node is still setting up the network {}; run again", overlay.name);
+        out.inconclusive(subject, networks.undecidable(reason));
+        return Ok(());
+    }
     let name = &overlay.name;
     let listed = joined(names.iter());
     let (effect, entries) = match plane.peers.as_slice() {
