@@ -141,6 +141,8 @@ pub struct Session {
     began: Instant,
     kept: Vec<OnceCell<Vec<Artifact>>>,
     engine: OnceCell<Result<engine_api::Engine, Why>>,
+    /// The engine's list of running containers.
+    running: OnceCell<Result<Vec<u8>, Why>>,
     foreign: OnceLock<Foreign>,
     request: OnceCell<Result<Request, Why>>,
     directory: OnceCell<std::sync::Arc<connections::Directory>>,
@@ -232,6 +234,7 @@ impl Session {
             began: Instant::now(),
             kept,
             engine: OnceCell::new(),
+            running: OnceCell::new(),
             foreign: OnceLock::new(),
             request: OnceCell::new(),
             directory: OnceCell::new(),

@@ -13,6 +13,7 @@ mod output;
 pub(super) mod request;
 
 use super::{Artifact, Place, Session, apart};
+use crate::engine_api::running;
 use crate::join_at_most;
 pub(crate) use directory::Directory;
 use facts::Order as _;
@@ -83,13 +84,18 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, Why> {
         return Err(why);
     }
     // The output of the containers then has what they wrote about that request.
-    request::sent(session).await;
+    let may_have_failed = request::may_have_failed(session).await;
     let until = Instant::now() + session.options.deadline / 2;
     if session.fact::<artifact::Info>().await.get().map_err(|gap| gap.why)?.swarm.state != LocalState::Active
     {
         return Err(Why::NotApplicable { reason: "this node is not an active member of a swarm".into() });
     }
-    let listed: Vec<Listed> = session.engine().await?.read("/containers/json").await?;
+    // A request that fails may take seconds, in which tasks are replaced.
+    let listed: Vec<Listed> = if may_have_failed {
+        session.engine().await?.read("/containers/json").await?
+    } else {
+        running::all(session).await?
+    };
     let mut clients: Vec<Client> = listed.into_iter().map(Client::from).collect();
     let is_asked =
         |client: &Client| asked(session, client).next().is_some() || session.is_in_focus(&client.service);

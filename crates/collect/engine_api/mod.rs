@@ -2,6 +2,7 @@
 
 mod engine;
 mod events;
+pub(crate) mod running;
 mod transport;
 
 #[cfg(test)]
@@ -177,8 +178,10 @@ pub(super) async fn containers(session: &Session) -> Vec<Artifact> {
         id: String,
     }
     let place = Place::of::<artifact::Containers>("GET /containers/json");
-    let of_tasks = filters(&[("label", &["com.docker.swarm.task.id"])]);
-    let list = answer(session, place, &format!("/containers/json?{of_tasks}")).await;
+    let list = match running::of_tasks(session).await {
+        Ok(body) => place.kept(body),
+        Err(why) => place.missed(why),
+    };
     let mut listed: Vec<Listed> = read(&list).unwrap_or_default();
     listed.order_by(|a, b| a.id.cmp(&b.id));
     let inspect = async |id: String| {
@@ -219,7 +222,7 @@ async fn attached(session: &Session) -> Result<BTreeSet<String>, Why> {
         #[serde(rename = "NetworkID", default)]
         network: String,
     }
-    let running: Vec<Running> = session.engine().await?.read("/containers/json").await?;
+    let running: Vec<Running> = running::all(session).await?;
     let networks = running.into_iter().filter_map(|it| it.network_settings?.networks).flatten();
     Ok(networks.filter_map(|(_, attachment)| Some(attachment?.network)).collect())
 }

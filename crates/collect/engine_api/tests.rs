@@ -116,8 +116,10 @@ fn manager(path: &str) -> (&'static str, &'static str, &'static str) {
         path if path.starts_with("/v1.41/containers/json") => (
             "200 OK",
             "",
-            r#"[{"Id":"f6","NetworkSettings":{"Networks":{"x":{"NetworkID":"b2"},"y":{"NetworkID":"c3"},"z":null}}},
-               {"Id":"f7","NetworkSettings":null}]"#,
+            r#"[{"Id":"f5","Labels":null},
+               {"Id":"f6","Labels":{"com.docker.swarm.task.id":"t6"},
+                "NetworkSettings":{"Networks":{"x":{"NetworkID":"b2"},"y":{"NetworkID":"c3"},"z":null}}},
+               {"Id":"f7","Labels":{"com.docker.swarm.task.id":"t7"},"NetworkSettings":null}]"#,
         ),
         "/v1.41/containers/f6/json" => ("200 OK", "", r#"{"Id":"f6","State":{"Status":"unheard-of"}}"#),
         "/v1.41/containers/f7/json" => ("404 Not Found", "", r#"{"message":"No such container: f7"}"#),
@@ -203,8 +205,11 @@ async fn inspects_what_this_node_is_attached_to() {
     ));
     let asked = fake.asked();
     assert!(asked.contains(&"/v1.41/networks/b2?verbose=true".into()), "{asked:?}");
-    let filtered = "filters=%7B%22label%22%3A%5B%22com.docker.swarm.task.id%22%5D%7D";
-    assert!(asked.iter().any(|path| path.starts_with("/v1.41/containers/json?") && path.ends_with(filtered)));
+    assert!(
+        !String::from_utf8_lossy(containers[0].content.as_ref().unwrap()).contains("f5"),
+        "a plain container is stored"
+    );
+    assert_eq!(asked.iter().filter(|path| path.starts_with("/v1.41/containers/json")).count(), 1);
 }
 
 #[tokio::test]

@@ -1,0 +1,32 @@
+//! The list of running containers, which a run requests once: engine 29 asks containerd for the image of each, at about 10 ms apiece.
+
+use super::filters;
+use crate::Session;
+use facts::Why;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+const PATH: &str = "/containers/json";
+const TASK_LABEL: &str = "com.docker.swarm.task.id";
+
+/// All of them, read with a type that has only the fields in use.
+pub(crate) async fn all<T: DeserializeOwned>(session: &Session) -> Result<Vec<T>, Why> {
+    let answer = session.running.get_or_init(|| async { session.engine().await?.json(PATH).await }).await;
+    serde_json::from_slice(answer.as_ref().map_err(Why::clone)?)
+        .map_err(|error| Why::Malformed { line: 0, what: format!("GET {PATH}: {error}") })
+}
+
+/// Those that run tasks, as JSON.
+pub(super) async fn of_tasks(session: &Session) -> Result<Vec<u8>, Why> {
+    // With hundreds of plain containers, only the shorter list may come in time.
+    let filtered = async {
+        tokio::time::sleep(session.options.request_deadline / 2).await;
+        session.engine().await?.json(&format!("{PATH}?{}", filters(&[("label", &[TASK_LABEL])]))).await
+    };
+    let mut listed = tokio::select! {
+        listed = all::<Value>(session) => listed?,
+        answer = filtered => return answer,
+    };
+    listed.retain(|container| container["Labels"].get(TASK_LABEL).is_some());
+    Ok(Value::Array(listed).to_string().into_bytes())
+}
