@@ -43,8 +43,11 @@ fn a_conversation_shows_no_secret_and_changes_nothing() {
     ];
     run(node);
     // To list the files that a container has written, the engine mounts its layers, which touches their folders.
-    let state =
-        || node.shell(&format!("({SNAPSHOT}\n) | sed -E '/overlay2.* d /s/ [0-9.]+$//'"), &[]).unwrap();
+    // containerd writes to its database on a schedule of its own.
+    let state = || {
+        node.shell(&format!("({SNAPSHOT}\n) | sed -E '/overlay2.* d |bolt.meta.db f /s/ [0-9.]+$//'"), &[])
+            .unwrap()
+    };
     let before = state();
     // The delay makes each examination long enough to report progress and to be cancelled.
     let traced = "strace -f --seccomp-bpf -o /run/lab/trace -e trace=%file,connect,sendto,write,writev -e inject=connect:delay_exit=100000 swarm-doctor mcp --timeout 20s";
