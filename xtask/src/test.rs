@@ -68,7 +68,7 @@ pub(crate) fn test(all: bool, quick: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The lints, the sweeps and the static binary, in the time in which the live tests wait for their engines.
+/// The lints, the static binary and the sweeps, in the time in which the live tests wait for their engines.
 fn in_spare_time(all: bool) -> anyhow::Result<()> {
     // `cargo test` needs the lock of the target directory until its first test starts.
     thread::sleep(Duration::from_secs(10));
@@ -76,17 +76,16 @@ fn in_spare_time(all: bool) -> anyhow::Result<()> {
     rustix::process::setpriority_process(None, 19)?;
     ensure!(crate::cargo().args(LINTS).env("CARGO_BUILD_JOBS", "1").status()?.success(), "lints failed");
     println!("== lints: passed");
-    let sweeps =
-        ["test", "--workspace", "--lib", "--test", "it", "--no-fail-fast", "--", "--test-threads", "1"];
+    if !all {
+        dist::on_an_empty_root(&dist::build("dev")?)?;
+        println!("== static binary, not optimised: passed");
+    }
+    let sweeps = ["test", "--workspace", "--lib", "--test", "it", "--no-fail-fast", "--"];
     ensure!(
         crate::cargo().args(sweeps).args(SWEEPS).status()?.success(),
         "the sweeps over all fixtures failed"
     );
     println!("== sweeps: passed");
-    if !all {
-        dist::on_an_empty_root(&dist::build("dev")?)?;
-        println!("== static binary, not optimised: passed");
-    }
     Ok(())
 }
 
