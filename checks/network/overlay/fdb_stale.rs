@@ -11,7 +11,6 @@ use model::links::overlay_echo::{
 };
 use model::links::reachability::by_peer;
 use model::phrase::joined;
-use model::tasks::task_slots::seconds_since;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Subject, Target, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
@@ -46,8 +45,6 @@ check! {
 /// After how many seconds every node knows every endpoint. A lost update is repeated by the bulk sync that each node does
 /// with one other node every 30 s.
 const SYNC_SECONDS: i64 = 120;
-/// For how many seconds a network that is new on a node may lack its entries.
-const SET_UP_SECONDS: i64 = 10;
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let overlays = probed_overlays(host, out)?;
@@ -246,13 +243,6 @@ fn missing(
         [one] => Subject::Link { from: here, to: one.clone() },
         _ => Subject::Node(here),
     };
-    let created =
-        networks.iter().find(|network| network.id == overlay.id).and_then(|network| network.created);
-    if created.is_some() && seconds_since(created, view) < SET_UP_SECONDS {
-        let reason = format!("the node is still setting up the network {}; run again", overlay.name);
-        out.inconclusive(subject, networks.undecidable(reason));
-        return Ok(());
-    }
     let name = &overlay.name;
     let listed = joined(names.iter());
     let (effect, entries) = match plane.peers.as_slice() {
