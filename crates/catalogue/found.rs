@@ -1,10 +1,10 @@
 //! A row with the values of one text, and the pass that puts them into its templates.
 
-use super::pattern::Text;
 use super::{Kind, Meaning, Place, Row, When};
 use crate::claim::{Claim, Logged, ValueOrigin};
 use crate::{Command, shell_quote};
 use facts::service::Service;
+use rows::Text;
 use std::collections::BTreeMap;
 
 /// A known error in a text.

@@ -7,9 +7,7 @@ mod effect;
 pub mod engine_version;
 mod found;
 mod kind;
-mod literal;
 mod near;
-mod pattern;
 mod place;
 pub mod programs;
 pub mod quote;
@@ -21,14 +19,13 @@ pub use command::Command;
 pub use effect::{Effect, Risk};
 pub use found::{Found, fill, has_placeholder};
 pub use kind::Kind;
-pub use pattern::Pattern;
 pub use place::Place;
 pub use quote::shell_quote;
 pub use row::{Meaning, Node, Row, When};
+pub use rows::{Pattern, embedded};
 pub use severity::Severity;
 
-use pattern::Text;
-use serde::de::DeserializeOwned;
+use rows::Text;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
@@ -149,10 +146,4 @@ pub fn is_about_member(line: &str) -> bool {
     let of_cluster = [Place::AppCluster, Place::Nifi].into_iter().flat_map(Place::rows);
     let mut rows = Place::Sign.rows().iter().filter(is_of_address).chain(of_cluster);
     rows.any(|row| row.matches(&text) || row.over.iter().any(|pattern| pattern.is_in(&text)))
-}
-
-/// The content of a data file that is part of the program.
-#[expect(clippy::panic, reason = "a test reads each of these files")]
-pub fn embedded<T: DeserializeOwned>(text: &str) -> T {
-    toml::from_str(text).unwrap_or_else(|error| panic!("an embedded table is not valid: {error}"))
 }

@@ -1,8 +1,8 @@
 //! One known error. `docs/rules/errors.md` describes its fields.
 
-use super::pattern::Text;
 use super::{Kind, Pattern, Place};
 use crate::{Command, Effect, Severity};
+use rows::Text;
 use serde::Deserialize;
 
 /// A known error.
@@ -143,10 +143,7 @@ impl Row {
     }
 
     pub(super) fn matches(&self, text: &Text) -> bool {
-        let is_in = |pattern: &Pattern| pattern.is_in(text);
-        (self.patterns.is_empty() || self.patterns.iter().any(is_in))
-            && self.also.iter().all(is_in)
-            && !self.unless.iter().any(is_in)
+        rows::selects(text, &self.patterns, &self.also, &self.unless)
     }
 
     /// Whether a text has what rules the row out.

@@ -5,7 +5,7 @@
 //! generation is determined from the log lines.
 
 use crate::log::{Line, Log};
-use crate::words::{Row, Words, embedded};
+use rows::{Row, embedded};
 use serde::Deserialize;
 use std::sync::LazyLock;
 
@@ -35,23 +35,15 @@ pub enum Step {
 struct JoinWords {
     since_1_12: Generation,
     since_17_06: Generation,
-    reset: Words,
-    gossip_start: Words,
-    request: Words,
-    error: Vec<JoinError>,
+    reset: Row,
+    gossip_start: Row,
+    request: Row,
+    error: Vec<Row<Step>>,
 }
 
 /// The steps that one generation of engines logs.
 #[derive(Deserialize)]
 struct Generation(Vec<Row<Step>>);
-
-#[derive(Deserialize)]
-struct JoinError {
-    /// The step that shows recovery from it.
-    recovery: Option<Step>,
-    #[serde(flatten)]
-    words: Words,
-}
 
 static WORDS: LazyLock<JoinWords> = LazyLock::new(|| embedded(include_str!("words/join.toml")));
 
@@ -71,13 +63,13 @@ pub struct JoinProgress<'a> {
 /// The lines since the engine last started or left a swarm.
 pub fn since_start(log: &Log) -> &[Line] {
     let reset = &WORDS.reset;
-    after(&log.lines, |line| reset.begin(&line.message))
+    after(&log.lines, |line| reset.matches(&line.message))
 }
 
 /// The lines since gossip last started, after the last start of the engine. While gossip stops, it logs errors about nodes
 /// that it can no longer reach; these lines are left out.
 pub fn since_gossip_start(log: &Log) -> &[Line] {
-    after(since_start(log), |line| WORDS.gossip_start.begin(&line.message))
+    after(since_start(log), |line| WORDS.gossip_start.matches(&line.message))
 }
 
 fn after(lines: &[Line], is_start: impl Fn(&Line) -> bool) -> &[Line] {
@@ -122,8 +114,8 @@ impl<'a> JoinProgress<'a> {
             join.reached = None;
         }
         let (reached, _) = join.reached.or(join.error.map(|line| (Step::Started, line)))?;
-        let next = generation.0.iter().find(|row| row.means > reached);
-        join.missing = next.and_then(|row| Some((row.means, row.words.iter().next()?)));
+        let next = generation.0.iter().find(|row| row.kind > Some(reached));
+        join.missing = next.and_then(|row| Some((row.kind?, row.words().next()?)));
         if join.missing.is_none() {
             // A session that fails after the join is another problem.
             join.error = join.error.filter(|error| recovery(error) == Some(None));
@@ -136,7 +128,7 @@ impl<'a> JoinProgress<'a> {
 fn shows_request(lines: &[Line]) -> bool {
     // A member shows no token.
     let shows_token = |line: &Line| line.message.contains("join token is necessary");
-    lines.iter().any(|line| WORDS.request.begin(&line.message) || shows_token(line))
+    lines.iter().any(|line| WORDS.request.matches(&line.message) || shows_token(line))
 }
 
 impl JoinProgress<'_> {
@@ -165,7 +157,7 @@ impl JoinProgress<'_> {
 
 impl Generation {
     fn step(&self, line: &Line) -> Option<Step> {
-        self.0.iter().find(|row| row.words.begin(&line.message)).map(|row| row.means)
+        Row::first(&self.0, &line.message)?.kind
     }
 
     /// Whether only engines of this generation log this line.
@@ -176,7 +168,7 @@ impl Generation {
 
 /// Whether a line is an error of a join, and the step that shows recovery from it.
 fn recovery(line: &Line) -> Option<Option<Step>> {
-    WORDS.error.iter().find(|error| error.words.are_in(&line.message)).map(|error| error.recovery)
+    Row::first(&WORDS.error, &line.message).map(|error| error.kind)
 }
 
 /// Whether this is Red Hat's log line of the request that the client sends after a join returned: `{Action=<node id>,
@@ -296,27 +288,26 @@ mod tests {
 
     #[test]
     fn each_sample_means_what_its_row_says() {
-        let logged = |row: &Words| {
-            let log = log(&lines(&row.samples.iter().map(String::as_str).collect::<Vec<_>>()));
-            assert_eq!(log.lines.len(), row.samples.len());
+        let logged = |samples: &[String]| {
+            let log = log(&lines(&samples.iter().map(String::as_str).collect::<Vec<_>>()));
+            assert_eq!(log.lines.len(), samples.len());
             log.lines
         };
         for generation in [&WORDS.since_1_12, &WORDS.since_17_06] {
             for row in &generation.0 {
-                assert!(
-                    logged(&row.words).iter().all(|line| generation.step(line) == Some(row.means)),
-                    "{row:?}"
-                );
+                assert!(logged(&row.samples).iter().all(|line| generation.step(line) == row.kind), "{row:?}");
             }
         }
         for error in &WORDS.error {
-            assert!(logged(&error.words).iter().all(|line| recovery(line) == Some(error.recovery)));
+            assert!(logged(&error.samples).iter().all(|line| recovery(line) == Some(error.kind)));
         }
         let alone = |line: Line| Log { lines: vec![line], ..Log::default() };
-        assert!(logged(&WORDS.reset).into_iter().all(|line| since_start(&alone(line)).is_empty()));
+        assert!(logged(&WORDS.reset.samples).into_iter().all(|line| since_start(&alone(line)).is_empty()));
         assert!(
-            logged(&WORDS.gossip_start).into_iter().all(|line| since_gossip_start(&alone(line)).is_empty())
+            logged(&WORDS.gossip_start.samples)
+                .into_iter()
+                .all(|line| since_gossip_start(&alone(line)).is_empty())
         );
-        assert!(logged(&WORDS.request).into_iter().all(|line| shows_request(&[line])));
+        assert!(logged(&WORDS.request.samples).into_iter().all(|line| shows_request(&[line])));
     }
 }

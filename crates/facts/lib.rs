@@ -43,7 +43,6 @@ mod states;
 pub mod swarm;
 mod text;
 pub mod usage;
-mod words;
 
 pub use fact::{FACT_KEYWORD, Fact, GAP_KEY, Gap, Need, Seen, Source, Why};
 #[cfg(feature = "testing")]

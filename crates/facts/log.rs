@@ -1,5 +1,7 @@
 //! Log lines of the engine, of systemd about its units, and of the kernel.
 
+pub use rows::has_part;
+
 use crate::{Gap, Seen, Why};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -111,12 +113,6 @@ pub struct Line {
     pub repeated: u32,
     /// Whether its end is missing: rsyslog truncates at 8 KiB, journald at 48 KiB.
     pub truncated: bool,
-}
-
-/// [`str::contains`] for a part that is rarely there. The standard library searches with SIMD for up to 32 bytes, and prepares
-/// tables for each longer search.
-pub fn has_part(text: &str, part: &str) -> bool {
-    text.len() >= part.len() && part.get(..32).is_none_or(|start| text.contains(start)) && text.contains(part)
 }
 
 /// [`str::split_once`] for a part that is rarely there: the standard library prepares tables for each call.

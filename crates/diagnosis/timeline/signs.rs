@@ -1,7 +1,8 @@
 //! The lines of a log that tell of an episode. Their words are in `signs.toml`.
 
 use facts::Timestamp;
-use facts::log::{Line, Log, Program, has_part};
+use facts::log::{Line, Log, Program};
+use rows::{Row, embedded};
 use serde::Deserialize;
 use std::sync::LazyLock;
 
@@ -33,28 +34,22 @@ pub(super) enum Kind {
 }
 
 #[derive(Deserialize)]
-struct Row {
-    kind: Kind,
-    /// The engine, unless it is named.
-    program: Option<Program>,
-    /// Whether the message has to begin with the first part.
-    #[serde(default)]
-    begins: bool,
-    parts: Vec<String>,
-    /// The value of a row that takes none from the line.
-    says: Option<String>,
+#[serde(deny_unknown_fields)]
+struct File {
+    engine: Vec<Row<Kind>>,
+    kernel: Vec<Row<Kind>>,
+    systemd: Vec<Row<Kind>>,
 }
 
-const FILE: &str = include_str!("signs.toml");
-
-#[derive(Deserialize)]
-struct File<T> {
-    sign: Vec<T>,
+fn rows_of(program: Program) -> &'static [Row<Kind>] {
+    static FILE: LazyLock<File> = LazyLock::new(|| embedded(include_str!("signs.toml")));
+    match program {
+        Program::Engine => &FILE.engine,
+        Program::Kernel => &FILE.kernel,
+        Program::Systemd => &FILE.systemd,
+        Program::Containerd => &[],
+    }
 }
-
-/// A test reads the file, too.
-static ROWS: LazyLock<Vec<Row>> =
-    LazyLock::new(|| toml::from_str(FILE).map(|file: File<Row>| file.sign).unwrap_or_default());
 
 /// A line that tells of an episode.
 #[derive(Clone, Copy, Debug)]
@@ -82,7 +77,7 @@ pub(super) fn of(log: &Log, corrected: impl Fn(Timestamp) -> Timestamp) -> Vec<S
 pub(super) fn thin_out(lines: &mut Vec<Line>) {
     const MOST: usize = 1000;
     let is_sign: Vec<bool> =
-        lines.iter().map(|line| meaning(line.program, &line.message).is_some()).collect();
+        lines.iter().map(|line| Row::first(rows_of(line.program), &line.message).is_some()).collect();
     let mut keeps = (0..lines.len()).map(|at| {
         let is_edge = at == 0 || at + 1 == is_sign.len();
         is_edge || is_sign[at.saturating_sub(1)..].iter().take(3).any(|it| *it)
@@ -93,18 +88,9 @@ pub(super) fn thin_out(lines: &mut Vec<Line>) {
 }
 
 fn meaning(program: Program, message: &str) -> Option<(Kind, &str)> {
-    let mut rows = ROWS.iter().filter(|row| row.program.unwrap_or(Program::Engine) == program);
-    rows.find_map(|row| {
-        let first = row.parts.first()?;
-        if if row.begins { !message.starts_with(first) } else { !has_part(message, first) } {
-            return None;
-        }
-        let (mut value, mut rest) = ("", message);
-        for part in &row.parts {
-            (value, rest) = if part.is_empty() { (rest, "") } else { rest.split_once(part)? };
-        }
-        Some((row.kind, row.says.as_deref().unwrap_or(if row.parts.len() > 1 { value } else { "" })))
-    })
+    let row = Row::first(rows_of(program), message)?;
+    let value = || row.patterns.iter().find_map(|pattern| pattern.value("value", message));
+    Some((row.kind?, row.cause.as_deref().or_else(value).unwrap_or_default()))
 }
 
 #[cfg(test)]
@@ -112,30 +98,45 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_sample_is_collected_and_selects_its_row() {
-        #[derive(Deserialize)]
-        struct Sample {
-            sample: String,
-            #[serde(default)]
-            value: String,
+    fn each_sample_is_collected_and_gives_its_kind_and_value() {
+        let mut values = Vec::new();
+        for (program, tag) in
+            [(Program::Engine, "dockerd"), (Program::Kernel, "kernel"), (Program::Systemd, "systemd")]
+        {
+            for row in rows_of(program) {
+                for sample in &row.samples {
+                    assert!(
+                        facts::parse::log::is_relevant(&format!("Aug  2 10:11:12 h {tag}: {sample}")),
+                        "{sample}"
+                    );
+                    let (kind, value) = meaning(program, sample).unwrap();
+                    assert_eq!(Some(kind), row.kind, "{sample}");
+                    match &row.cause {
+                        Some(cause) => assert_eq!(value, cause),
+                        None if value.is_empty() => {}
+                        None => values.push(value),
+                    }
+                }
+            }
         }
-        let samples: File<Sample> = toml::from_str(FILE).unwrap();
-        assert_eq!(samples.sign.len(), ROWS.len());
-        for (row, Sample { sample, value }) in ROWS.iter().zip(&samples.sign) {
-            let program = row.program.unwrap_or(Program::Engine);
-            assert_eq!(
-                meaning(program, sample),
-                Some((row.kind, row.says.as_ref().unwrap_or(value).as_str()))
-            );
-            let tag = if program == Program::Engine {
-                "dockerd".into()
-            } else {
-                format!("{program:?}").to_lowercase()
-            };
-            assert!(
-                facts::parse::log::is_relevant(&format!("Aug  2 10:11:12 h {tag}: {sample}")),
-                "{sample}"
-            );
-        }
+        assert_eq!(
+            values,
+            [
+                "terminated",
+                "2d312ea882fd/192.0.2.4",
+                "799e0095c942/192.0.2.4",
+                "dbc8cfbe87b8/192.0.2.1",
+                "799e0095c942",
+                "192.0.2.3",
+                "4ja0n2cs35lvvgux5kbf2r1kh",
+                "3rcmrua0bjvdmpwjdhcqzmjbk",
+                "33b3f9ac83b9a897",
+                "33b3f9ac83b9a897",
+                "1165dcf1b976c8d3",
+                "java",
+                "dockerd",
+                "9/KILL"
+            ]
+        );
     }
 }

@@ -13,7 +13,7 @@ pub fn announced<'a>(lines: impl Iterator<Item = Line<'a>>) -> Vec<Listener> {
     let mut found: Vec<Listener> = Vec::new();
     for line in lines.filter(|line| !line.is_failure()) {
         let lower = line.text.to_ascii_lowercase();
-        let Some(start) = WORDS.before_socket.iter().filter_map(|words| lower.find(words)).min() else {
+        let Some(start) = WORDS.before_socket.words().filter_map(|words| lower.find(words)).min() else {
             continue;
         };
         let Some((addr, port)) = socket(&lower[start..]) else { continue };

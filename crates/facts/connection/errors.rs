@@ -17,7 +17,7 @@ pub fn errors<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> (Vec
     let mut shapes: Vec<(String, usize, Line<'_>)> = Vec::new();
     for line in lines.filter(|line| !line.is_network_error()) {
         let mut shape = line.text.to_ascii_lowercase();
-        if !WORDS.error.are_in(&shape) || line.is_quotation() {
+        if !WORDS.error.matches(&shape) || line.is_quotation() {
             continue;
         }
         shape.retain(|char| !char.is_ascii_digit());

@@ -3,7 +3,7 @@
 use super::address::{Address, is_host};
 use super::{Dependency, Error, Failure, Origin};
 use crate::Timestamp;
-use crate::words::{Row, Words, embedded};
+use rows::{Row, embedded};
 use serde::Deserialize;
 use std::net::IpAddr;
 use std::sync::LazyLock;
@@ -13,9 +13,9 @@ use std::sync::LazyLock;
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(super) struct OutputWords {
     failure: Vec<Row<Error>>,
-    before_name: Words,
-    pub(super) before_socket: Words,
-    pub(super) error: Words,
+    before_name: Row,
+    pub(super) before_socket: Row,
+    pub(super) error: Row,
 }
 
 pub(super) static WORDS: LazyLock<OutputWords> =
@@ -85,7 +85,7 @@ fn error_in(lower: &str) -> Option<Error> {
     if lower.match_indices("enotfound").any(|(at, _)| lower[..at].ends_with(char::is_alphabetic)) {
         return None;
     }
-    WORDS.failure.iter().find(|row| row.words.are_in(lower)).map(|row| row.means)
+    Row::first(&WORDS.failure, lower)?.kind
 }
 
 /// Whether a text reports that a connection failed in this way.
@@ -183,7 +183,7 @@ pub(super) fn words(line: &str) -> impl Iterator<Item = &str> {
 fn named_in(line: &str, error: Error) -> Vec<(&str, Option<u16>)> {
     let after =
         |words_before: &str| Some(words(line.split_once(words_before)?.1).next()?.trim_end_matches(']'));
-    let unresolved = WORDS.before_name.iter().filter(|_| error == Error::Unresolved).filter_map(after);
+    let unresolved = WORDS.before_name.words().filter(|_| error == Error::Unresolved).filter_map(after);
     let mut named: Vec<_> = unresolved.filter_map(Address::of).map(|it| (it.host, it.port)).collect();
     // What follows these in a line of nginx is about its own client.
     let of_nginx = line.contains(", request: ");
@@ -306,8 +306,8 @@ mod tests {
     #[test]
     fn each_sample_is_its_failure_and_names_its_host() {
         for row in &WORDS.failure {
-            for sample in &row.words.samples {
-                assert!(has_failure(sample, row.means), "{sample}");
+            for sample in &row.samples {
+                assert!(has_failure(sample, row.kind.unwrap()), "{sample}");
             }
         }
         for sample in &WORDS.before_name.samples {

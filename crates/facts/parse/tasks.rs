@@ -4,8 +4,8 @@ use super::or_default;
 use super::services::{bare, digest, stamp};
 use crate::Order as _;
 use crate::service::{Task, TaskAttachment};
-use crate::words::{Words, embedded};
 use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId, TaskState};
+use rows::{Row, embedded};
 use serde::Deserialize;
 use serde_json::Value;
 use std::sync::LazyLock;
@@ -96,14 +96,14 @@ struct NetworkSpec {
 
 #[derive(Deserialize)]
 struct TaskWords {
-    blocked: Words,
+    blocked: Row,
 }
 
 static WORDS: LazyLock<TaskWords> = LazyLock::new(|| embedded(include_str!("../words/tasks.toml")));
 
 /// Why a task does not run.
 fn error(status: &TaskStatus) -> String {
-    if status.err.is_empty() && WORDS.blocked.begin(&status.message) {
+    if status.err.is_empty() && WORDS.blocked.matches(&status.message) {
         status.message.clone()
     } else {
         status.err.clone()

@@ -3,8 +3,8 @@
 use super::syslog::unfolded;
 use super::{logrus, select};
 use crate::log::Program;
-use crate::words::{Words, embedded};
 use memchr::memmem::Finder;
+use rows::{Row, embedded};
 use serde::Deserialize;
 use std::sync::LazyLock;
 
@@ -12,22 +12,14 @@ use std::sync::LazyLock;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct HostWords {
-    searched: Words,
-    kernel: Vec<Words>,
-    unit: Words,
-    mount: Words,
-    rsyslog_lost: Words,
-    journald_lost: Vec<JournaldLost>,
-    crash: Words,
-    echo: Words,
-}
-
-#[derive(Deserialize)]
-struct JournaldLost {
-    begins: String,
-    of: Option<Program>,
-    #[serde(flatten)]
-    words: Words,
+    searched: Row,
+    kernel: Vec<Row>,
+    unit: Row,
+    mount: Row,
+    rsyslog_lost: Row,
+    journald_lost: Vec<Row<Program>>,
+    crash: Row,
+    echo: Row,
 }
 
 static WORDS: LazyLock<HostWords> = LazyLock::new(|| embedded(include_str!("../../words/host-log.toml")));
@@ -53,17 +45,17 @@ pub(super) fn relevance(tag: &str, text: &str) -> Option<Relevance> {
             line(Program::Containerd)
         }
         "kernel" if text.contains(" callbacks suppressed") => Some(Relevance::Lost(Some(Program::Kernel))),
-        "kernel" if WORDS.kernel.iter().any(|row| row.are_in(text)) => line(Program::Kernel),
-        "systemd" | "init.scope" if WORDS.unit.are_in(text) || is_failed_mount(text) => {
+        "kernel" if WORDS.kernel.iter().any(|row| row.matches(text)) => line(Program::Kernel),
+        "systemd" | "init.scope" if WORDS.unit.matches(text) || is_failed_mount(text) => {
             line(Program::Systemd)
         }
         // From version 254 on the process that becomes the program logs as `(dockerd)`.
-        _ if tag.starts_with('(') && WORDS.unit.are_in(text) => line(Program::Systemd),
+        _ if tag.starts_with('(') && WORDS.unit.matches(text) => line(Program::Systemd),
         // `logger` without a tag: an engine may be piped into it, and so may other programs.
         "root" if logrus::is_logrus(unfolded(text).1) => line(Program::Engine),
         "journal" => journald_lost(text),
         _ if tag.starts_with("systemd-journal") => journald_lost(text),
-        _ if tag.starts_with("rsyslogd") && WORDS.rsyslog_lost.are_in(text) => Some(Relevance::Lost(None)),
+        _ if tag.starts_with("rsyslogd") && WORDS.rsyslog_lost.matches(text) => Some(Relevance::Lost(None)),
         _ => None,
     }
 }
@@ -87,17 +79,17 @@ pub(super) fn may_be_relevant(tag: &[u8]) -> bool {
 /// Every relevant line has one of these words, in its tag or its text.
 pub(super) fn searched() -> impl Iterator<Item = &'static str> {
     let rows = [&WORDS.searched].into_iter().chain(&WORDS.kernel).chain([&WORDS.mount, &WORDS.rsyslog_lost]);
-    rows.flat_map(Words::iter)
+    rows.flat_map(Row::words)
 }
 
 /// Whether a line is written by an engine before its logger exists, or after it crashed.
 pub(super) fn begins_crash(line: &str) -> bool {
-    WORDS.crash.begin(line)
+    WORDS.crash.matches(line)
 }
 
 /// The lines without those that earlier runs made the engine write. The last of them stays: it shows until when the engine wrote.
 pub fn without_echoes(lines: Vec<u8>) -> Vec<u8> {
-    let finders: Vec<_> = WORDS.echo.iter().map(Finder::new).collect();
+    let finders: Vec<_> = WORDS.echo.words().map(Finder::new).collect();
     let has_echo = |text: &[u8]| finders.iter().any(|finder| finder.find(text).is_some());
     if !has_echo(&lines) {
         return lines;
@@ -111,13 +103,11 @@ pub fn without_echoes(lines: Vec<u8>) -> Vec<u8> {
 /// Whether systemd reports a path that it could not mount: `Failed to mount /srv.`, in newer versions
 /// `Failed to mount srv.mount - /srv.`
 fn is_failed_mount(text: &str) -> bool {
-    WORDS.mount.begin(text) && text.contains('/')
+    WORDS.mount.matches(text) && text.contains('/')
 }
 
 fn journald_lost(text: &str) -> Option<Relevance> {
-    let row =
-        WORDS.journald_lost.iter().find(|row| text.starts_with(&row.begins) && row.words.are_in(text))?;
-    Some(Relevance::Lost(row.of))
+    Row::first(&WORDS.journald_lost, text).map(|row| Relevance::Lost(row.kind))
 }
 
 /// The number of lines that a sign of missing lines gives.
@@ -204,7 +194,7 @@ mod tests {
 
     #[test]
     fn names_every_unit_by_one_of_the_words() {
-        for unit in WORDS.unit.iter() {
+        for unit in WORDS.unit.words() {
             assert!(searched().any(|word| unit.contains(word)), "{unit}");
         }
     }

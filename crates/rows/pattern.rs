@@ -1,26 +1,11 @@
 //! The matcher: a regular expression that ignores letter case and line breaks. It is compiled only when a text has its words.
 
-use super::literal::Literal;
+use crate::literal::{Literal, has_part};
+use crate::text::{Form, Text};
 use regex::{Regex, RegexBuilder};
 use regex_syntax::hir::{Hir, HirKind};
 use serde::Deserialize;
 use std::sync::OnceLock;
-
-/// A text, prepared for many patterns: as it is and, if it has several lines, unwrapped; each also in lower case.
-pub(super) struct Text<'t> {
-    given: (String, &'t str),
-    unwrapped: Option<(String, String)>,
-}
-
-impl<'t> Text<'t> {
-    pub(super) fn of(text: &'t str) -> Self {
-        let unwrapped = text.contains('\n').then(|| text.split_whitespace().collect::<Vec<_>>().join(" "));
-        Self {
-            given: (text.to_ascii_lowercase(), text),
-            unwrapped: unwrapped.map(|form| (form.to_ascii_lowercase(), form)),
-        }
-    }
-}
 
 /// A regular expression of a row.
 #[derive(Debug, Deserialize)]
@@ -31,7 +16,7 @@ pub struct Pattern {
     /// Each match has one of these, in lower case. Empty where no words are certain.
     pub phrases: Vec<String>,
     /// The length of its shortest match.
-    pub(super) length: usize,
+    pub length: usize,
     /// What it is, if it needs no regular expression.
     literal: Option<Literal>,
     regex: OnceLock<Result<Regex, regex::Error>>,
@@ -58,25 +43,37 @@ impl TryFrom<String> for Pattern {
 
 impl Pattern {
     /// The compiled expression; `None` for plain words.
-    pub(super) fn regex(&self) -> Option<&Result<Regex, regex::Error>> {
+    pub fn regex(&self) -> Option<&Result<Regex, regex::Error>> {
         let compile =
             || RegexBuilder::new(&self.written).case_insensitive(true).dot_matches_new_line(true).build();
         self.literal.is_none().then(|| self.regex.get_or_init(compile))
     }
 
+    /// What it matches, if that is only words. They are in lower case, unless the case counts.
+    pub fn words(&self) -> Option<&str> {
+        self.literal.as_ref().map(|literal| literal.words.as_str())
+    }
+
     /// The form of the text that matches.
     fn form<'t>(&self, text: &'t Text) -> Option<&'t str> {
-        let matches = |lower: &str, form: &str| {
-            if let Some(literal) = &self.literal {
-                return literal.is_in(form, lower);
-            }
-            (self.phrases.is_empty() || self.phrases.iter().any(|it| facts::log::has_part(lower, it)))
-                && self.regex().is_none_or(|regex| regex.as_ref().is_ok_and(|regex| regex.is_match(form)))
-        };
-        if matches(&text.given.0, text.given.1) {
-            return Some(text.given.1);
+        if self.is_in_form(&text.given) {
+            return Some(&text.given.written);
         }
-        text.unwrapped.as_ref().filter(|(lower, form)| matches(lower, form)).map(|(_, form)| form.as_str())
+        text.unwrapped.as_ref().filter(|form| self.is_in_form(form)).map(|form| &*form.written)
+    }
+
+    fn is_in_form(&self, form: &Form) -> bool {
+        if let Some(literal) = &self.literal {
+            return literal.is_in(form);
+        }
+        let has_phrase =
+            self.phrases.is_empty() || self.phrases.iter().any(|phrase| has_part(form.lower(), phrase));
+        has_phrase && matches!(self.regex(), Some(Ok(regex)) if regex.is_match(&form.written))
+    }
+
+    /// What the group with this name matches in a line.
+    pub fn value<'t>(&self, name: &str, line: &'t str) -> Option<&'t str> {
+        Some(self.regex()?.as_ref().ok()?.captures(line)?.name(name)?.as_str())
     }
 
     /// Whether it matches a text.
@@ -84,12 +81,13 @@ impl Pattern {
         self.is_in(&Text::of(text))
     }
 
-    pub(super) fn is_in(&self, text: &Text) -> bool {
+    /// Whether it matches a prepared text.
+    pub fn is_in(&self, text: &Text) -> bool {
         self.form(text).is_some()
     }
 
     /// What its named groups match in a text.
-    pub(super) fn values<'a>(&'a self, text: &'a Text) -> Vec<(&'a str, &'a str)> {
+    pub fn values<'a>(&'a self, text: &'a Text) -> Vec<(&'a str, &'a str)> {
         let Some((form, Ok(regex))) = self.form(text).and_then(|form| Some((form, self.regex()?))) else {
             return Vec::new();
         };

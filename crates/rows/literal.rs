@@ -1,7 +1,7 @@
 //! Patterns that are only words, possibly with `(?-i)`, `^`, `$` and escaped punctuation. They are neither parsed nor compiled as
 //! regular expressions.
 
-use facts::log::has_part;
+use crate::text::Form;
 
 const SPECIAL: &str = r"\.+*?()|[]{}^$";
 
@@ -33,16 +33,24 @@ impl Literal {
         (!words.is_empty()).then_some(Self { words, case_counts, at_start, at_end })
     }
 
-    /// Whether it matches a text, which is also given in lower case.
-    pub(super) fn is_in(&self, text: &str, lower: &str) -> bool {
-        let text = if self.case_counts { text } else { lower };
+    pub(super) fn is_in(&self, form: &Form) -> bool {
+        let text: &str = if self.case_counts { &form.written } else { form.lower() };
         match (self.at_start, self.at_end) {
             (true, true) => text == self.words,
-            (true, false) => text.starts_with(&self.words),
+            // The first byte decides for nearly every text.
+            (true, false) => {
+                text.as_bytes().first() == self.words.as_bytes().first() && text.starts_with(&self.words)
+            }
             (false, true) => text.ends_with(&self.words),
             (false, false) => has_part(text, &self.words),
         }
     }
+}
+
+/// [`str::contains`] for a part that is rarely there. The standard library searches with SIMD for up to 32 bytes, and prepares
+/// tables for each longer search.
+pub fn has_part(text: &str, part: &str) -> bool {
+    text.len() >= part.len() && part.get(..32).is_none_or(|start| text.contains(start)) && text.contains(part)
 }
 
 #[cfg(test)]
@@ -54,7 +62,7 @@ mod tests {
         for pattern in ["Wal", "(?-i)WAL", "^wal", "wal$", "(?-i)^wal$", r"a\.b", r"wal\$", r"\[wal\]$"] {
             let regex = regex::Regex::new(&format!("(?i){pattern}")).unwrap();
             for text in ["wal", "WAL", "a wal", "wall", "wal\n", "a.b", "axb", "wal$", "[Wal]", ""] {
-                let found = Literal::parse(pattern).unwrap().is_in(text, &text.to_ascii_lowercase());
+                let found = Literal::parse(pattern).unwrap().is_in(&crate::Text::line(text).given);
                 assert_eq!(found, regex.is_match(text), "{pattern} in {text:?}");
             }
         }
