@@ -9,6 +9,7 @@
 mod burst;
 mod capture;
 mod echo;
+mod settled;
 mod tables;
 mod vxlan;
 
@@ -57,7 +58,7 @@ pub(super) async fn overlays(session: &Session) -> Vec<Artifact> {
     };
     let probes = networks.into_iter().enumerate().map(|(at, network)| {
         let paths = Paths::of(&network, &names, &containers);
-        let skipped = skipped.clone();
+        let (skipped, left_out) = (&skipped, skipped.clone());
         async move {
             let data_plane = match paths {
                 _ if at >= MAX_OVERLAYS => {
@@ -66,7 +67,10 @@ pub(super) async fn overlays(session: &Session) -> Vec<Artifact> {
                 Ok(paths) => {
                     let (most, encrypted) = (MAX_NODES[usize::from(!network.ingress)], network.encrypted);
                     // The first overlay is enough to measure the path.
-                    apart(move || paths.probe(&skipped, most, encrypted, at == 0)).await
+                    match apart(move || paths.probe(&left_out, most, encrypted, at == 0)).await {
+                        Ok(plane) => settled::confirm(session, &network, plane, skipped).await,
+                        Err(why) => Err(why),
+                    }
                 }
                 Err(why) => Err(why),
             };

@@ -26,6 +26,7 @@ use std::borrow::Cow;
 pub use certificate::of_der as certificate_of_der;
 pub use certificate::of_pem as certificate_of_pem;
 pub use hosts::hosts_file;
+pub use networks::inspected_network;
 pub use services::hidden;
 pub use stack::yaml_paths;
 pub use stack::{

@@ -109,10 +109,15 @@ pub(crate) fn networks(list: Stored<'_>) -> Fact<Vec<Network>> {
     })
 }
 
+/// A network from the answer to `GET /networks/ID?verbose=true`.
+pub fn inspected_network(answer: &[u8]) -> Option<Network> {
+    serde_json::from_str(&super::lossy(answer)).ok().map(network)
+}
+
 /// The inspection of a network in place of its list entry, which lacks peers and services.
 fn inspected(list: Stored<'_>, listed: Answer) -> Answer {
     let path = member(list.path, listed.id.as_str());
-    match list.bundle.artifacts.get(&path).and_then(|bytes| serde_json::from_slice(bytes).ok()) {
+    match list.bundle.artifacts.get(&path).and_then(|bytes| serde_json::from_str(&super::lossy(bytes)).ok()) {
         // Only an inspection has peers, and null there means that there are none.
         Some(Answer { peers: None, driver, .. }) if driver == "overlay" => {
             Answer { peers: Some(Vec::new()), ..listed }

@@ -1,0 +1,95 @@
+//! Tells a missing forwarding entry from an overlay that changes. The engine lists the endpoints first, and the tables of the
+//! kernel are read a moment later.
+
+use crate::Session;
+use facts::Why;
+use facts::network::{EndpointRecord, Network};
+use facts::overlay::DataPlane;
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::time::Duration;
+
+/// The engine forgets an endpoint within this time after it has removed its entries.
+const CATCH_UP: Duration = Duration::from_millis(200);
+
+/// Passes the data plane on, unless it lacks the entries of endpoints that were being removed.
+pub(super) async fn confirm(
+    session: &Session,
+    network: &Network,
+    plane: DataPlane,
+    skipped: &BTreeSet<IpAddr>,
+) -> Result<DataPlane, Why> {
+    let lacking = without_entry(network, &plane, skipped);
+    // A node stays on the ingress network, whatever its tasks do.
+    if network.ingress || plane.not_probed > 0 || lacking.is_empty() {
+        return Ok(plane);
+    }
+    tokio::time::sleep(CATCH_UP).await;
+    match inspect(session, network).await {
+        Some(later) if still_lists(&later, &lacking) => Ok(plane),
+        _ => Err(Why::Undecidable {
+            what: format!("the endpoints of {} may have changed while it was probed", network.name),
+        }),
+    }
+}
+
+/// The endpoints on other nodes to which no forwarding entry leads.
+fn without_entry<'a>(
+    network: &'a Network,
+    plane: &DataPlane,
+    skipped: &BTreeSet<IpAddr>,
+) -> Vec<&'a EndpointRecord> {
+    let records = network.records.as_deref().unwrap_or_default();
+    // The load balancers of all nodes have the same name, so only a container shows which node this is.
+    let local = records
+        .iter()
+        .find(|record| !record.name.ends_with("-endpoint") && network.endpoints.contains(&record.name));
+    let here = local.and_then(|record| record.host);
+    let lacks_entry = |node: IpAddr| {
+        Some(node) != here && !skipped.contains(&node) && plane.peers.iter().all(|peer| peer.node != node)
+    };
+    records.iter().filter(|record| record.host.is_some_and(lacks_entry)).collect()
+}
+
+fn still_lists(network: &Network, records: &[&EndpointRecord]) -> bool {
+    let listed = network.records.as_deref().unwrap_or_default();
+    !network.endpoints.is_empty() && records.iter().all(|record| listed.contains(record))
+}
+
+/// `None` if the network is gone, or the answer would come too late for the other overlays.
+async fn inspect(session: &Session, network: &Network) -> Option<Network> {
+    let path = format!("/networks/{}?verbose=true", network.id);
+    let answer = session.engine().await.ok()?.json(&path);
+    let answer = tokio::time::timeout(session.options.deadline / 4, answer).await.ok()?.ok()?;
+    facts::parse::inspected_network(&answer)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_entry_is_missing_only_while_both_nodes_stay_on_the_network() {
+        let record = |name: &str, node: u8| EndpointRecord {
+            service: String::new(),
+            name: name.into(),
+            addr: [10, 0, 1, node].into(),
+            host: Some([192, 0, 2, node].into()),
+        };
+        let network = |records: &[EndpointRecord]| Network {
+            endpoints: vec!["app-endpoint".into(), "web".into()],
+            records: Some(records.to_vec()),
+            ..Network::default()
+        };
+        let records =
+            [record("web", 1), record("app-endpoint", 1), record("app-endpoint", 2), record("db", 2)];
+        let plane =
+            DataPlane { vni: 4097, port: 4789, mtu: 1450, peers: vec![], not_probed: 0, unforwarded: vec![] };
+        let before = network(&records);
+        let lacking = without_entry(&before, &plane, &BTreeSet::new());
+        assert_eq!(lacking, [&records[2], &records[3]]);
+        assert!(still_lists(&before, &lacking));
+        assert!(!still_lists(&network(&records[..3]), &lacking));
+        assert!(!still_lists(&Network { endpoints: vec![], ..before.clone() }, &lacking));
+    }
+}
