@@ -4,6 +4,7 @@ use super::period::{Period, grouped};
 use super::records::Records;
 use super::signs::Kind as Sign;
 use super::{Episode, Kind, Proof};
+use model::conditions::Condition;
 use std::collections::BTreeMap;
 
 /// The most seconds until a manager notices that the leader is gone: twice the election timeout, and some time to spare.
@@ -19,8 +20,10 @@ struct Vacancy<'a> {
 }
 
 pub(super) fn of(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
-    let away = |it: &&Episode| it.kind != Kind::Gossip || records.witness(&it.subject).is_none();
-    let outages: Vec<_> = outages.iter().filter(away).filter(|it| records.may_manage(&it.subject)).collect();
+    let outages: Vec<_> = outages
+        .iter()
+        .filter(|outage| outage.breaks(Condition::Quorum) && records.may_manage(&outage.subject))
+        .collect();
     let mut raft_ids = BTreeMap::new();
     let mut vacancies = Vec::new();
     for witness in &records.witnesses {
@@ -67,6 +70,7 @@ pub(super) fn of(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
             .filter(|start| Period::at(*start).widened(0, NOTICED).has(period.start));
         period.start = recent.max().unwrap_or(period.start);
         let mut episode = Episode::new(Kind::Election, "", period, "the managers had no leader".into());
+        episode.broken = Some(Condition::Quorum);
         let troubles =
             records.witnesses.iter().filter(|it| records.may_manage(&it.name)).flat_map(|witness| {
                 witness.troubles(period).into_iter().map(|trouble| format!("on {}, {trouble}", witness.name))

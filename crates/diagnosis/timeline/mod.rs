@@ -18,6 +18,7 @@ pub use asked::{DAY, window};
 
 use facts::Order as _;
 use facts::{Fact, Need, Snapshot, Timestamp};
+use model::conditions::Condition;
 use period::Period;
 use records::Records;
 use schemars::JsonSchema;
@@ -68,6 +69,9 @@ pub struct Episode {
     pub effects: Vec<String>,
     /// The first records of it.
     pub evidence: Vec<Proof>,
+    /// The lowest condition that was broken, or may have been.
+    #[serde(skip)]
+    broken: Option<Condition>,
 }
 
 /// The kinds of episodes.
@@ -123,10 +127,6 @@ impl Kind {
     pub fn is_failure(self) -> bool {
         !matches!(self, Self::Update | Self::Scale | Self::Drain)
     }
-
-    fn is_of_node(self) -> bool {
-        matches!(self, Self::Reboot | Self::Engine | Self::Heartbeat | Self::Gossip | Self::Drain)
-    }
 }
 
 impl Episode {
@@ -140,12 +140,18 @@ impl Episode {
             cause: None,
             effects: Vec::new(),
             evidence: Vec::new(),
+            broken: None,
         }
     }
 
     fn with(mut self, proof: Proof) -> Self {
         self.evidence.push(proof);
         self
+    }
+
+    /// Whether the model says that this condition fails with what was broken.
+    fn breaks(&self, condition: Condition) -> bool {
+        self.broken.is_some_and(|broken| condition.fails_with(broken))
     }
 
     fn period(&self) -> Period {

@@ -4,6 +4,7 @@ use super::absences::{Absence, Ending, How, Seen};
 use super::period::{Period, grouped};
 use super::records::{Records, Witness};
 use super::{Episode, Kind};
+use model::conditions::Condition;
 use std::collections::BTreeMap;
 use terminal::text::duration;
 
@@ -33,13 +34,14 @@ pub(super) fn of_sessions(absences: &[Absence], known: &[Episode], records: &Rec
     let unexplained = absences.iter().filter_map(|absence| {
         let Seen::Session(error) = &absence.seen else { return None };
         let explains = |it: &Episode| {
-            let concerns =
-                it.subject == absence.node || it.kind != Kind::Gossip && records.may_manage(&it.subject);
+            let concerns = it.subject == absence.node
+                || it.breaks(Condition::Session) && records.may_manage(&it.subject);
             concerns && it.period().widened(APART, APART).has(absence.period.start)
         };
         let what = format!("{} lost its session with the managers", absence.node);
         let mut episode = Episode::new(Kind::Heartbeat, &absence.node, absence.period, what);
         episode.cause = Some(with_troubles(error.clone(), &absence.node, absence.period, records));
+        episode.broken = Some(Condition::ManagerPort);
         episode.evidence.push(absence.proof.clone());
         (!known.iter().any(explains)).then_some(episode)
     });
@@ -109,6 +111,12 @@ fn outage(node: &str, mut period: Period, sources: &[&Absence], records: &Record
         (Kind::Gossip, format!("gossip with {node} failed"), cause.to_owned())
     };
     let mut episode = Episode::new(kind, node, period, what);
+    episode.broken = Some(match kind {
+        Kind::Reboot | Kind::Engine => Condition::Engine,
+        // Only the node's own log shows that its other connections went on.
+        Kind::Gossip if witness.is_some() => Condition::GossipPort,
+        _ => Condition::Link,
+    });
     episode.cause = Some(with_troubles(cause, node, period, records));
     if is_down {
         episode.effects.push("the managers marked it Down".into());

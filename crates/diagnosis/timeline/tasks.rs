@@ -8,6 +8,7 @@ use catalogue::{Kind as Error, shows};
 use facts::Order as _;
 use facts::TaskState;
 use facts::service::Task;
+use model::conditions::Condition;
 use std::collections::{BTreeMap, BTreeSet};
 use terminal::text::count;
 
@@ -28,15 +29,16 @@ struct Failure {
 /// Adds effects and causes to the episodes, and an episode for each other run of failures.
 pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
     let successors = successors(records);
-    for episode in episodes.iter_mut().filter(|it| it.kind.is_of_node() && it.kind != Kind::Gossip) {
+    for episode in
+        episodes.iter_mut().filter(|episode| episode.kind == Kind::Drain || episode.breaks(Condition::Ready))
+    {
         episode.effects.extend(moves(episode, &successors, records));
     }
     let mut by_service: BTreeMap<String, Vec<Failure>> = BTreeMap::new();
     for failure in failures(records) {
         let at = failure.proof.at;
         let of_node = |it: &Episode| {
-            let lost_it =
-                matches!(it.kind, Kind::Engine | Kind::Reboot) && Some(&it.subject) == failure.node.as_ref();
+            let lost_it = it.breaks(Condition::Engine) && Some(&it.subject) == failure.node.as_ref();
             lost_it && it.period().widened(1, REPORTED).has(at)
         };
         let of_update = |it: &&mut Episode| {

@@ -139,6 +139,13 @@ fn below(check: &str, shown: &[Condition], rests_on: &[Condition]) -> BTreeMap<C
     distances
 }
 
+impl Condition {
+    /// Whether it breaks when the other one does. This is the rule by which a finding follows from another.
+    pub fn fails_with(self, other: Self) -> bool {
+        below("", &[self], &[]).contains_key(&other)
+    }
+}
+
 /// The checks from whose findings those of this check may follow directly.
 pub fn possible_causes(check: &Meta, all: impl Iterator<Item = &'static Meta>) -> Vec<&str> {
     let below = below(&check.id, check.role.shows, check.role.may_rest_on);
