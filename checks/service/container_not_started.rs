@@ -117,7 +117,7 @@ fn failure(line: &Line, host: &Host, view: &View<'_>) -> Option<Failure> {
     let node = || Target::from(&host.name);
     match line.message.as_str() {
         // The agent cancels a start when the task is updated or removed, or the engine stops. Engine 29 logs that as a failure.
-        "fatal task error" if error.ends_with("context canceled") => None,
+        "fatal task error" if catalogue::shows(catalogue::Kind::StartCancelled, error) => None,
         "pulling image failed" => {
             let known = view.errors.find(Place::Pull, error);
             let (why, text) = match &known {

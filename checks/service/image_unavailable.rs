@@ -120,10 +120,15 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .filter(runs)
         {
             let old = old.split('@').next().unwrap_or(old);
-            let text = format!("return to {old}, which still runs. {}", reverts(service));
-            let command = format!("docker service rollback {}", shell_quote(&service.name));
+            let back = step!(
+                "service/return-to-image",
+                model::Target::AnyManager,
+                old,
+                name = service.name,
+                reverts = reverts(service)
+            );
             let again = remedy.steps.pop().map(Step::instead);
-            remedy.steps.insert(0, Step::on_manager(Effect::RestartsTasks, text, [command]));
+            remedy.steps.insert(0, back);
             remedy.steps.extend(again);
         }
         finding.remedy(remedy);

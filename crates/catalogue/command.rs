@@ -3,7 +3,7 @@
 use facts::engine::{EngineAction, EngineService};
 use serde::Deserialize;
 
-/// One command. In a table it is a string, or `{ engine = "restart" }`.
+/// One command. In a table it is a string, `{ engine = "restart" }` or `{ rollback = "{service}" }`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(untagged, expecting = "a command line, or a table such as { engine = \"restart\" }")]
 pub enum Command {
@@ -18,6 +18,12 @@ pub enum Command {
         #[serde(skip)]
         service: EngineService,
     },
+    /// The return of a service to its previous specification.
+    Rollback {
+        /// Its name, as one word for the shell.
+        #[serde(rename = "rollback")]
+        service: String,
+    },
 }
 
 impl Command {
@@ -26,6 +32,7 @@ impl Command {
         match self {
             Self::Shell(line) => line.clone(),
             Self::Engine { action, service } => service.command(*action),
+            Self::Rollback { service } => format!("docker service rollback {service}"),
         }
     }
 
@@ -34,6 +41,7 @@ impl Command {
         match self {
             Self::Shell(template) => Self::Shell(fill(template)),
             Self::Engine { .. } => self.clone(),
+            Self::Rollback { service } => Self::Rollback { service: fill(service) },
         }
     }
 }

@@ -172,7 +172,7 @@ impl Found {
 
 /// Whether the command of a row asks for this value.
 pub fn has_placeholder(template: &Command, name: &str) -> bool {
-    matches!(template, Command::Shell(line) if line.contains(&format!("{{{name}}}")))
+    template.line().contains(&format!("{{{name}}}"))
 }
 
 /// `docker service ps` cuts its columns: a command must not take the beginning of a path for the path.

@@ -312,4 +312,6 @@ pub enum Kind {
     AskedOutsider,
     /// The engine answers a request with an error.
     Answer,
+    /// The agent gave up the start of a task, which did not fail.
+    StartCancelled,
 }

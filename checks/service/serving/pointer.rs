@@ -3,10 +3,10 @@
 use super::{answering, setting};
 use facts::connection::sockets;
 use model::paths::Caller;
-use model::remedies::roll_back::{has_way_back, or_roll_back, roll_back};
+use model::remedies::roll_back::{has_way_back, or_roll_back, roll_back, rollback_in};
 use model::tasks::last_update::main_edits;
 use model::tasks::last_words::is_error;
-use model::{Finding, Risk, Step, View, shell_quote};
+use model::{Finding, Risk, View};
 
 /// Names the setting or the server that the error of the service points to, and the values that its last update changed.
 /// `is_refused` says that it refused the connection.
@@ -36,13 +36,10 @@ pub fn point<'a>(finding: &mut Finding, caller: &Caller<'a>, is_refused: bool, v
     };
     let remedy = finding.remedy.insert(remedy);
     let change = format!(". The update {edits}");
-    let rollback = format!("docker service rollback {}", shell_quote(&service.name));
-    for step in remedy.steps.iter_mut().filter(|step| step.commands().contains(&rollback)) {
-        if let Step::Manual(instruction) | Step::Alternative(instruction) = step
-            && !instruction.text.ends_with(&change)
-        {
-            instruction.text += &change;
-        }
+    if let Some(rollback) = rollback_in(remedy, service)
+        && !rollback.text.ends_with(&change)
+    {
+        rollback.text += &change;
     }
 }
 

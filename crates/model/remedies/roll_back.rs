@@ -2,7 +2,7 @@
 
 use crate::tasks::last_update::{NEAR, SuspectUpdate};
 use crate::tasks::task_slots::{listed, seconds_since};
-use crate::{Remedy, Target, View};
+use crate::{Command, Instruction, Remedy, Step, Target, View, shell_quote};
 use facts::TaskState;
 use facts::service::{Changed, Service, SpecPart};
 
@@ -66,9 +66,22 @@ pub fn or_roll_back(mut remedy: Remedy, service: &Service, view: &View<'_>) -> R
         name = service.name,
         reverts = reverts(service)
     );
-    let is_offered = remedy.steps.iter().any(|other| other.commands() == step.commands());
+    let is_offered = rollback_in(&mut remedy, service).is_some();
     let is_paused = service.update.as_ref().is_some_and(|update| update.state == "paused");
     let may_help = (is_paused || SuspectUpdate::of(service, view).is_some()) && has_way_back(service, view);
     remedy.steps.extend((may_help && !is_offered).then(|| step.instead()));
     remedy
+}
+
+/// The step of a remedy that rolls this service back.
+pub fn rollback_in<'a>(remedy: &'a mut Remedy, service: &Service) -> Option<&'a mut Instruction> {
+    let rollback = Command::Rollback { service: shell_quote(&service.name) };
+    for step in &mut remedy.steps {
+        if let Step::Manual(instruction) | Step::Alternative(instruction) = step
+            && instruction.commands.contains(&rollback)
+        {
+            return Some(instruction);
+        }
+    }
+    None
 }
