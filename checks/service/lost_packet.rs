@@ -147,6 +147,10 @@ fn removable(loss: &Loss) -> Option<(String, String)> {
             let route = format!("{} {}/{}", route.kind.as_str(), route.network, route.prefix);
             Some((format!("the route {route}"), format!("ip route del {route}")))
         }
+        Some(Obstacle::Neighbour(entry)) => Some((
+            format!("a static ARP entry with a wrong MAC address for {}", entry.addr),
+            format!("ip neigh del {} dev {}", entry.addr, shell_quote(&entry.interface)),
+        )),
         // The rules of bridges and load balancers are the engine's own.
         _ => in_task(loss.firewall.as_ref().filter(|_| matches!(loss.end, Namespace::Task { .. }))?, loss),
     }

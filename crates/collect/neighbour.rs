@@ -33,7 +33,7 @@ pub(super) async fn neighbours(session: &Session) -> Vec<Artifact> {
     session.read_here::<artifact::Neighbours>("netlink: RTM_GETNEIGH", read).await
 }
 
-fn table(wanted: &[IpAddr]) -> io::Result<Vec<Neighbour>> {
+pub(crate) fn table(wanted: &[IpAddr]) -> io::Result<Vec<Neighbour>> {
     let names = netlink::link_names()?;
     let named = |entry: Row| {
         let interface = names.get(&entry.interface)?.clone();

@@ -1,6 +1,6 @@
 //! Where a probe that got no answer was last seen.
 
-use crate::host::{PolicyRule, Route};
+use crate::host::{Neighbour, PolicyRule, Route};
 use netfilter::Ruleset;
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, SocketAddr};
@@ -84,4 +84,6 @@ pub enum Obstacle {
     NoRoute(IpAddr),
     /// Replies leave through this interface, and not through the one that requests arrive on.
     Detour(String),
+    /// A static neighbour entry sends it to another MAC address than its destination has.
+    Neighbour(Neighbour),
 }

@@ -51,6 +51,13 @@ $create --name front -p mode=host,published=8443,target=8443 -p mode=host,publis
     --mount type=bind,src=/srv/site/nginx.conf,dst=/etc/nginx/nginx.conf nginx:1.22 sh -c 'echo root:x:0: > /etc/group; exec nginx -e stderr'
 "#;
 
+/// Gives the proxy a wrong MAC address for the server of files.
+const WRONG_MAC: &str = r#"
+addr=$(docker inspect -f '{{.NetworkSettings.Networks.app.IPAddress}}' $(docker ps -q -f name=files))
+inside="nsenter -n -t $(docker inspect -f '{{.State.Pid}}' $(docker ps -q -f name=front))"
+$inside ip neigh replace "$addr" lladdr 02:00:00:00:00:99 nud permanent dev $($inside ip -o route get "$addr" | cut -d' ' -f3)
+"#;
+
 /// Waits until curl on the other host gets this status, where 000 is none.
 fn curl_gets(lab: &Lab, url: &str, status: &str) {
     let to_node = format!("::{}:", lab.node("node1").address());
@@ -125,6 +132,15 @@ fn the_answer_agrees_with_curl_and_names_the_service() {
         why(&lab, &[url], exit, says);
     }
     assert!(!access_log().contains("/redirected"));
+
+    // The bridge floods these packets, so they are last seen at the server.
+    let large = "https://shop.example:8443/large";
+    manager.shell(WRONG_MAC, &[]).unwrap();
+    curl_gets(&lab, large, "000");
+    let answer = why(&lab, &[large], 1, "the task of front, at a static ARP entry");
+    let command = &answer.json["findings"][0]["remedy"]["steps"][0]["commands"][0];
+    manager.shell(command.as_str().unwrap(), &[]).unwrap();
+    curl_gets(&lab, large, "200");
 
     let flaky = "https://shop.example:8443/flaky";
     for _ in 0..3 {

@@ -1,11 +1,11 @@
 //! Sends one SYN, and finds the namespace in which it or its reply ends. The thread must end afterwards.
 
 use super::tap::Tap;
-use super::{Way, is_answer, routing};
+use super::{Way, is_answer, misaddressed, routing};
 use crate::firewall;
 use crate::probe::tcp;
 use facts::Order as _;
-use facts::loss::{Loss, Namespace};
+use facts::loss::{Loss, Namespace, Obstacle};
 use nix::sched::{CloneFlags, setns};
 use std::fs::File;
 use std::io;
@@ -19,7 +19,7 @@ const CLOCK_STARTS: Duration = Duration::from_millis(20);
 
 /// `None` if it gets an answer.
 pub(super) fn follow(way: Way, rules: firewall::Reader) -> io::Result<Option<Loss>> {
-    let Way { origin, target, watched, is_untried } = way;
+    let Way { origin, target, mut watched, is_untried } = way;
     let node = File::open("/proc/thread-self/ns/net")?;
     let enter = |namespace: &Namespace| -> io::Result<()> {
         let file = match namespace {
@@ -37,9 +37,10 @@ pub(super) fn follow(way: Way, rules: firewall::Reader) -> io::Result<Option<Los
     let socket = TcpSocket::new_v4()?;
     socket.bind((Ipv4Addr::UNSPECIFIED, 0).into())?;
     let mut taps = Vec::new();
-    for namespace in watched.into_iter().chain([origin.clone()]) {
-        enter(&namespace)?;
-        taps.push(Tap::open(namespace, socket.local_addr()?.port())?);
+    watched.push(origin.clone());
+    for namespace in &watched {
+        enter(namespace)?;
+        taps.push(Tap::open(namespace.clone(), socket.local_addr()?.port())?);
     }
     std::thread::sleep(CLOCK_STARTS);
     if is_answer(&runtime.block_on(tcp::connect_with(Ok(socket), target, ANSWERED_WITHIN))) {
@@ -48,6 +49,10 @@ pub(super) fn follow(way: Way, rules: firewall::Reader) -> io::Result<Option<Los
     let mut timed: Vec<_> = taps.iter().flat_map(Tap::sightings).collect();
     timed.order_by_key(|(time, sighting)| (sighting.is_reply, *time, !sighting.leaves));
     let sightings: Vec<_> = timed.into_iter().map(|(_, sighting)| sighting).collect();
+    if let Ok(Some((end, entry))) = misaddressed::find(&sightings, &watched, &enter) {
+        let obstacle = Some(Obstacle::Neighbour(entry));
+        return Ok(Some(Loss { origin, target, sightings, end, obstacle, firewall: None }));
+    }
     let end = sightings.last().map_or(&origin, |last| &last.namespace).clone();
     enter(&end)?;
     let obstacle = match (sightings.last(), &end) {

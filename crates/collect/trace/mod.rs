@@ -1,6 +1,7 @@
 //! Follows probes that get no answer through the network namespaces of this node. It only watches, and adds no rule or table.
 
 mod follow;
+mod misaddressed;
 mod routing;
 mod tap;
 
