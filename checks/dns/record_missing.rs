@@ -1,3 +1,4 @@
+use facts::IntoOrdered as _;
 use facts::container::{Answer, Container, Netns};
 use facts::service::{Service, Task};
 use facts::{Host, NetworkId, Seen};
@@ -62,7 +63,7 @@ fn resolvable<'a>(
     expected: &Expected<'a>,
 ) -> Vec<(&'a Task, Vec<IpAddr>)> {
     let own: BTreeSet<&NetworkId> =
-        container.attachments.iter().map(|attachment| &attachment.network).collect();
+        container.attachments.iter().map(|attachment| &attachment.network).into_set();
     let of_service = expected.settled(host).filter(|task| task.service == service.id);
     let on_own = |task: &'a Task| {
         // Names do not resolve to addresses on the ingress network.

@@ -1,4 +1,5 @@
 use catalogue::{Found, Kind, sign};
+use facts::IntoOrdered as _;
 use facts::container::{Container, NameServer, Netns};
 use facts::log::{Line, Log, Program};
 use facts::network::Network;
@@ -212,7 +213,7 @@ fn without_egress(
 fn asks_itself(host: &Host, log: &Seen<Log>, failures: &Failures<'_>, out: &mut Findings<'_>) -> Judged {
     let containers = host.containers.get()?;
     let configured = containers.iter().filter(|container| container.dns.contains(&EMBEDDED));
-    let services: BTreeSet<&str> = configured.map(|container| container.service_name.as_str()).collect();
+    let services: BTreeSet<&str> = configured.map(|container| container.service_name.as_str()).into_set();
     let place = if services.is_empty() {
         "\"dns\" of daemon.json".to_owned()
     } else {

@@ -1,6 +1,7 @@
 use super::exit_reason::{is_exit_message, is_ready};
 use super::known_errors::{Known, known};
 use catalogue::{Kind, shows};
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::link::{Attempt, Outcome, Probe};
 use facts::log::{Level, Line, Log, Program};
@@ -278,7 +279,7 @@ fn quoted_shapes(found: &[Finding]) -> std::collections::BTreeSet<String> {
     // A message explains its kind with any error.
     let shapes =
         |text: String| [shape_of_text(&text), shape_of_text(text.split(": ").next().unwrap_or_default())];
-    quoted.filter_map(text).flat_map(shapes).collect()
+    quoted.filter_map(text).flat_map(shapes).into_set()
 }
 
 fn shape_of(line: &Line) -> String {

@@ -2,6 +2,7 @@ use super::firewall::engine_rules::{RuleBackend, has_chain, jumps, rule_backend,
 use super::firewall::forwarding::{Forwarding, published};
 use super::firewall::rule_owner::render;
 use facts::Host;
+use facts::IntoOrdered as _;
 use facts::balancer::Sandbox;
 use facts::firewall::{Expr, Field, Outcome, Rule, Ruleset, Table, Verdict, conditions, evaluate};
 use facts::host::Protocol;
@@ -43,7 +44,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let networks = host.networks.get()?;
     let attached = networks.iter().any(|network| network.ingress && !network.endpoints.is_empty());
-    let ports: BTreeSet<u16> = published(host)?.into_iter().map(|port| port.published).collect();
+    let ports: BTreeSet<u16> = published(host)?.into_iter().map(|port| port.published).into_set();
     if !attached || ports.is_empty() {
         return Ok(());
     }

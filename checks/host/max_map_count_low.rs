@@ -1,4 +1,5 @@
 use facts::Host;
+use facts::IntoOrdered as _;
 use model::phrase::joined;
 use model::{Evidence, Findings, Judged, Step, Subject, View};
 use std::collections::BTreeMap;
@@ -44,7 +45,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         Some((app, line))
     });
     let lines: BTreeMap<&str, (&str, &String)> =
-        logged.map(|(app, line)| (app.service_name.as_str(), (app.name.as_str(), line))).collect();
+        logged.map(|(app, line)| (app.service_name.as_str(), (app.name.as_str(), line))).into_map();
     if lines.is_empty() {
         return Ok(());
     }

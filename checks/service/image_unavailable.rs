@@ -7,7 +7,7 @@ use model::phrase::because;
 use model::remedies::roll_back::reverts;
 use model::remedy::shell_quote;
 use model::tasks::task_slots::{lacks_image, listed, nodes_of, seconds_since, slots};
-use model::{Effect, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
+use model::{Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
 
 check! {
     /// Nodes do not have the image of a service and cannot pull it.
@@ -122,7 +122,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             let old = old.split('@').next().unwrap_or(old);
             let back = step!(
                 "service/return-to-image",
-                model::Target::AnyManager,
+                Target::AnyManager,
                 old,
                 name = service.name,
                 reverts = reverts(service)

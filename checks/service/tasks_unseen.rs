@@ -1,7 +1,8 @@
 use super::traefik_proxy::Traefik;
+use facts::IntoOrdered as _;
+use facts::Seen;
 use facts::connection::Origin;
 use facts::service::Service;
-use facts::{NodeName, Seen};
 use model::apps::traefik::is_routed;
 use model::apps::workload::base_name;
 use model::networks::network_names::{names_are_known, network_name};
@@ -9,7 +10,6 @@ use model::paths::{Caller, Server};
 use model::placement::constrain;
 use model::tasks::task_slots::listed;
 use model::{Effect, Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, View};
-use std::collections::BTreeSet;
 
 check! {
     /// A proxy or a collector of metrics does not see the tasks of a service.
@@ -72,13 +72,7 @@ fn out_of_reach<'a>(
     view: &View<'a>,
     out: &mut Findings<'_>,
 ) {
-    let nodes = |of| {
-        Server::of(of, &[], view)
-            .instances
-            .into_iter()
-            .filter_map(|it| it.node)
-            .collect::<BTreeSet<NodeName>>()
-    };
+    let nodes = |of| Server::of(of, &[], view).instances.into_iter().filter_map(|it| it.node).into_set();
     let (own, of_proxy) = (nodes(service), nodes(proxy));
     let Some(node) = of_proxy.first().filter(|_| !own.is_empty() && service.id != proxy.id) else { return };
     let (name, by) = (&service.name, &proxy.name);

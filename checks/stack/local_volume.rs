@@ -1,4 +1,5 @@
 use super::{compose, files, line, subject};
+use facts::IntoOrdered as _;
 use facts::Seen;
 use facts::stack::{Compose, Kind, Stack, StackMount, StackResource, StackService};
 use facts::swarm::Node;
@@ -111,7 +112,7 @@ fn are_apart(one: &StackService, other: &StackService) -> bool {
     let all = one.constraints.iter().chain(&other.constraints);
     let all: Vec<String> = all.map(|text| text.value.replace(' ', "").to_lowercase()).collect();
     let equal = || all.iter().filter_map(|text| text.split_once("=="));
-    let required: BTreeMap<&str, &str> = equal().collect();
+    let required: BTreeMap<&str, &str> = equal().into_map();
     equal().any(|(key, value)| required.get(key) != Some(&value))
         || all
             .iter()

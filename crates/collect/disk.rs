@@ -2,6 +2,7 @@
 
 use super::files::{self, Mount};
 use super::{Artifact, Place, Session, apart, why};
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::host::{ContainerLog, Disk};
 use facts::{Why, artifact};
@@ -47,7 +48,7 @@ pub(super) async fn other_disks(session: &Session) -> Vec<Artifact> {
     let data_root = session.path(files::data_root(session).await);
     let read = move || {
         let device = |path: &Path| path.metadata().ok().map(|metadata| metadata.dev());
-        let mut devices: BTreeSet<_> = device(&data_root).into_iter().collect();
+        let mut devices: BTreeSet<_> = device(&data_root).into_iter().into_set();
         let separate =
             paths.into_iter().filter(|(path, _)| device(path).is_some_and(|it| devices.insert(it)));
         let disks = separate.filter_map(|(path, shown)| free_space(&path, shown, shared).transpose());

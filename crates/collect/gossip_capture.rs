@@ -9,6 +9,7 @@ mod packet;
 
 use super::{Artifact, Session, why};
 use count::{Listened, count};
+use facts::IntoOrdered as _;
 use facts::gossip_capture::{GossipCapture, PeerCapture};
 use facts::{Why, artifact};
 use socket2::{Domain, Protocol, Socket, Type};
@@ -47,7 +48,7 @@ fn hear(peers: &[IpAddr], window: Duration) -> io::Result<GossipCapture> {
     let socket = UdpSocket::from(socket);
     let began = Instant::now();
     let mut heard: BTreeMap<IpAddr, Listened> =
-        peers.iter().map(|addr| (*addr, Listened::default())).collect();
+        peers.iter().map(|addr| (*addr, Listened::default())).into_map();
     let mut packet = vec![0; usize::from(filter::SNAP)];
     while heard.values().any(|peer| !peer.proven()) {
         let left = window.saturating_sub(began.elapsed());

@@ -45,12 +45,14 @@ mod trace;
 mod usage;
 
 use concurrency::{apart, join_all, join_at_most};
+use facts::IntoOrdered as _;
 use facts::artifact::{self, Id};
 use facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest};
 use facts::connection::request::{Request, Url};
 use facts::link::Peer;
 use facts::redact::redacted;
 use facts::{Fact, Need, NodeName, Snapshot, Timestamp, Why};
+use futures_util::future::LocalBoxFuture;
 use futures_util::future::join;
 use namespaces::{Foreign, Scope};
 use std::collections::BTreeSet;
@@ -244,29 +246,33 @@ impl Session {
     }
 
     /// The artifacts of one kind, collected at the first call.
-    pub async fn artifacts(&self, need: Need) -> &[Artifact] {
-        let cell = Need::ALL.iter().position(|other| *other == need).and_then(|at| self.kept.get(at));
-        let Some(cell) = cell else { return &[] };
-        cell.get_or_init(|| async {
-            let place = unseen(need);
-            let deadline = match need {
-                Need::GossipCapture => self.options.deadline.saturating_add(self.options.listen),
-                Need::Connections if self.options.request.is_some() => {
-                    self.options.deadline.saturating_add(connections::request::LIMIT)
+    ///
+    /// The future is boxed, because each caller would compile an `async fn` again.
+    pub fn artifacts(&self, need: Need) -> LocalBoxFuture<'_, &[Artifact]> {
+        Box::pin(async move {
+            let cell = Need::ALL.iter().position(|other| *other == need).and_then(|at| self.kept.get(at));
+            let Some(cell) = cell else { return &[][..] };
+            cell.get_or_init(|| async {
+                let place = unseen(need);
+                let deadline = match need {
+                    Need::GossipCapture => self.options.deadline.saturating_add(self.options.listen),
+                    Need::Connections if self.options.request.is_some() => {
+                        self.options.deadline.saturating_add(connections::request::LIMIT)
+                    }
+                    Need::Programs => {
+                        self.options.deadline.saturating_add(programs::limit(&self.options.programs))
+                    }
+                    _ => self.options.deadline,
+                };
+                let ids = Id::ALL.iter().filter(|id| id.need() == need);
+                let collected = join_all(ids.map(|id| collect(*id, self)));
+                match tokio::time::timeout(deadline, collected).await {
+                    Ok(artifacts) => artifacts.into_iter().flatten().collect(),
+                    Err(_) => vec![place.missed(Why::TimedOut { after_ms: millis(deadline) })],
                 }
-                Need::Programs => {
-                    self.options.deadline.saturating_add(programs::limit(&self.options.programs))
-                }
-                _ => self.options.deadline,
-            };
-            let ids = Id::ALL.iter().filter(|id| id.need() == need);
-            let collected = join_all(ids.map(|id| Box::pin(collect(*id, self))));
-            match tokio::time::timeout(deadline, collected).await {
-                Ok(artifacts) => artifacts.into_iter().flatten().collect(),
-                Err(_) => vec![place.missed(Why::TimedOut { after_ms: millis(deadline) })],
-            }
+            })
+            .await
         })
-        .await
     }
 
     /// A fact that another artifact rests on.
@@ -275,14 +281,16 @@ impl Session {
     }
 
     /// A bundle with only these kinds in it.
-    pub async fn partial(&self, needs: &[Need]) -> Bundle {
-        let mut bundle = self.empty();
-        for artifacts in join_all(needs.iter().map(|need| self.artifacts(*need))).await {
-            for artifact in artifacts {
-                bundle.put(artifact.entry.clone(), artifact.content.clone());
+    pub fn partial<'a>(&'a self, needs: &'a [Need]) -> LocalBoxFuture<'a, Bundle> {
+        Box::pin(async move {
+            let mut bundle = self.empty();
+            for artifacts in join_all(needs.iter().map(|need| self.artifacts(*need))).await {
+                for artifact in artifacts {
+                    bundle.put(artifact.entry.clone(), artifact.content.clone());
+                }
             }
-        }
-        bundle
+            bundle
+        })
     }
 
     async fn sample(&self) -> &(Vec<Peer>, Vec<Peer>) {
@@ -299,7 +307,7 @@ impl Session {
 
     /// The addresses of nodes that are not probed, because the swarm is large.
     async fn not_probed(&self) -> BTreeSet<IpAddr> {
-        self.sample().await.1.iter().map(|peer| peer.addr).collect()
+        self.sample().await.1.iter().map(|peer| peer.addr).into_set()
     }
 
     /// Their addresses.
@@ -308,40 +316,42 @@ impl Session {
     }
 
     /// Collects all needs and those they depend on. The result does not depend on the order in which they complete.
-    pub async fn bundle(&self) -> Bundle {
-        let mut bundle = self.empty();
-        let (chain, others): (Vec<Need>, _) =
-            self.options.needs.iter().partition(|need| LONGEST_CHAIN.contains(need));
-        let mut chain = pin!(join_all(chain.into_iter().map(|need| self.artifacts(need))));
-        // An engine that hangs delays nothing else.
-        let is_complete = tokio::time::timeout(HEAD_START, &mut chain).await.is_ok();
-        let others = join_all(others.into_iter().map(|need| self.artifacts(need)));
-        if is_complete {
-            drop(others.await);
-        } else {
-            drop(join(chain, others).await);
-        }
-        for (need, kept) in Need::ALL.into_iter().zip(&self.kept) {
-            let not_asked =
-                || vec![unseen(need).missed(Why::NotAsked { reason: "not part of this run".into() })];
-            for artifact in kept.get().cloned().unwrap_or_else(not_asked) {
-                bundle.put(artifact.entry, artifact.content);
+    pub fn bundle(&self) -> LocalBoxFuture<'_, Bundle> {
+        Box::pin(async move {
+            let mut bundle = self.empty();
+            let (chain, others): (Vec<Need>, _) =
+                self.options.needs.iter().partition(|need| LONGEST_CHAIN.contains(need));
+            let mut chain = pin!(join_all(chain.into_iter().map(|need| self.artifacts(need))));
+            // An engine that hangs delays nothing else.
+            let is_complete = tokio::time::timeout(HEAD_START, &mut chain).await.is_ok();
+            let others = join_all(others.into_iter().map(|need| self.artifacts(need)));
+            if is_complete {
+                drop(others.await);
+            } else {
+                drop(join(chain, others).await);
             }
-        }
-        self.secrets.mask_all(&mut bundle);
-        bundle.manifest.took_ms = millis(self.began.elapsed());
-        // The hostname of a container is not that of the node.
-        if self.foreign().files()
-            && let Some(name) = engine_hostname(self.artifacts(Need::Info).await)
-        {
-            bundle.manifest.host = NodeName(name);
-        }
-        if bundle.manifest.host.0 == files::UNKNOWN_HOSTNAME
-            && let Some(name) = engine_log::host(&bundle)
-        {
-            bundle.manifest.host = NodeName(name);
-        }
-        bundle
+            for (need, kept) in Need::ALL.into_iter().zip(&self.kept) {
+                let not_asked =
+                    || vec![unseen(need).missed(Why::NotAsked { reason: "not part of this run".into() })];
+                for artifact in kept.get().cloned().unwrap_or_else(not_asked) {
+                    bundle.put(artifact.entry, artifact.content);
+                }
+            }
+            self.secrets.mask_all(&mut bundle);
+            bundle.manifest.took_ms = millis(self.began.elapsed());
+            // The hostname of a container is not that of the node.
+            if self.foreign().files()
+                && let Some(name) = engine_hostname(self.artifacts(Need::Info).await)
+            {
+                bundle.manifest.host = NodeName(name);
+            }
+            if bundle.manifest.host.0 == files::UNKNOWN_HOSTNAME
+                && let Some(name) = engine_log::host(&bundle)
+            {
+                bundle.manifest.host = NodeName(name);
+            }
+            bundle
+        })
     }
 
     /// How long to wait for something that a run can do without. The answer to a question may depend on it.
@@ -473,61 +483,61 @@ fn unseen(need: Need) -> Place {
 }
 
 /// Collects one artifact, and what belongs to it. A fact without a collector does not compile.
-async fn collect(id: Id, session: &Session) -> Vec<Artifact> {
+fn collect(id: Id, session: &Session) -> LocalBoxFuture<'_, Vec<Artifact>> {
     match id {
-        Id::Ping => engine_api::ping(session).await,
-        Id::Info => engine_api::info(session).await,
-        Id::Version => engine_api::version(session).await,
-        Id::Swarm => engine_api::swarm(session).await,
-        Id::Nodes => engine_api::nodes(session).await,
-        Id::Services => engine_api::services(session).await,
-        Id::Tasks => engine_api::tasks(session).await,
-        Id::Events => engine_api::events(session).await,
-        Id::Networks => engine_api::networks(session).await,
-        Id::Containers => engine_api::containers(session).await,
-        Id::DaemonJson => files::daemon_json(session).await,
-        Id::EngineProcess => engine_process::engine_process(session).await,
-        Id::DockerState => files::docker_state(session).await,
-        Id::RemoteManagers => files::remote_managers(session).await,
-        Id::RaftLog => raft::log_end(session).await,
-        Id::NodeCertificate => files::certificate::<artifact::NodeCertificate>(session).await,
-        Id::RootCertificate => files::certificate::<artifact::RootCertificate>(session).await,
-        Id::HostsFile => files::hosts(session).await,
-        Id::ResolvConf => files::resolv_conf(session).await,
-        Id::OsRelease => files::os_release(session).await,
-        Id::Interfaces => netlink::interfaces(session).await,
-        Id::Routes => netlink::routes(session).await,
-        Id::PolicyRules => netlink::policy_rules(session).await,
-        Id::Listeners => sockets::listeners(session).await,
-        Id::ManagerConnections => manager_connections::manager_connections(session).await,
-        Id::Firewall => firewall::firewall(session).await,
-        Id::GossipClients => firewall::gossip_clients(session).await,
-        Id::Sysctls => procfs::sysctls(session).await,
-        Id::KernelStats => kernel_stats::kernel_stats(session).await,
-        Id::Sandboxes => sandboxes::sandboxes(session).await,
-        Id::Modules => modules::modules(session).await,
-        Id::Clock => clock::clock(session).await,
-        Id::Disk => disk::disk(session).await,
-        Id::OtherDisks => disk::other_disks(session).await,
-        Id::Memory => procfs::memory(session).await,
-        Id::EngineLog => engine_log::engine_log(session).await,
-        Id::Probes => probe::probes(session).await,
-        Id::Neighbours => neighbour::neighbours(session).await,
-        Id::TaskNetns => netns::task_namespaces(session).await,
-        Id::Clients => connections::clients(session).await,
-        Id::Request => connections::request::request(session).await,
-        Id::Usage => usage::usage(session).await,
+        Id::Ping => Box::pin(engine_api::ping(session)),
+        Id::Info => Box::pin(engine_api::info(session)),
+        Id::Version => Box::pin(engine_api::version(session)),
+        Id::Swarm => Box::pin(engine_api::swarm(session)),
+        Id::Nodes => Box::pin(engine_api::nodes(session)),
+        Id::Services => Box::pin(engine_api::services(session)),
+        Id::Tasks => Box::pin(engine_api::tasks(session)),
+        Id::Events => Box::pin(engine_api::events(session)),
+        Id::Networks => Box::pin(engine_api::networks(session)),
+        Id::Containers => Box::pin(engine_api::containers(session)),
+        Id::DaemonJson => Box::pin(files::daemon_json(session)),
+        Id::EngineProcess => Box::pin(engine_process::engine_process(session)),
+        Id::DockerState => Box::pin(files::docker_state(session)),
+        Id::RemoteManagers => Box::pin(files::remote_managers(session)),
+        Id::RaftLog => Box::pin(raft::log_end(session)),
+        Id::NodeCertificate => Box::pin(files::certificate::<artifact::NodeCertificate>(session)),
+        Id::RootCertificate => Box::pin(files::certificate::<artifact::RootCertificate>(session)),
+        Id::HostsFile => Box::pin(files::hosts(session)),
+        Id::ResolvConf => Box::pin(files::resolv_conf(session)),
+        Id::OsRelease => Box::pin(files::os_release(session)),
+        Id::Interfaces => Box::pin(netlink::interfaces(session)),
+        Id::Routes => Box::pin(netlink::routes(session)),
+        Id::PolicyRules => Box::pin(netlink::policy_rules(session)),
+        Id::Listeners => Box::pin(sockets::listeners(session)),
+        Id::ManagerConnections => Box::pin(manager_connections::manager_connections(session)),
+        Id::Firewall => Box::pin(firewall::firewall(session)),
+        Id::GossipClients => Box::pin(firewall::gossip_clients(session)),
+        Id::Sysctls => Box::pin(procfs::sysctls(session)),
+        Id::KernelStats => Box::pin(kernel_stats::kernel_stats(session)),
+        Id::Sandboxes => Box::pin(sandboxes::sandboxes(session)),
+        Id::Modules => Box::pin(modules::modules(session)),
+        Id::Clock => Box::pin(clock::clock(session)),
+        Id::Disk => Box::pin(disk::disk(session)),
+        Id::OtherDisks => Box::pin(disk::other_disks(session)),
+        Id::Memory => Box::pin(procfs::memory(session)),
+        Id::EngineLog => Box::pin(engine_log::engine_log(session)),
+        Id::Probes => Box::pin(probe::probes(session)),
+        Id::Neighbours => Box::pin(neighbour::neighbours(session)),
+        Id::TaskNetns => Box::pin(netns::task_namespaces(session)),
+        Id::Clients => Box::pin(connections::clients(session)),
+        Id::Request => Box::pin(connections::request::request(session)),
+        Id::Usage => Box::pin(usage::usage(session)),
         // They follow from the probes of the clients, and come with those.
-        Id::Losses => Vec::new(),
-        Id::Details => details::details(session).await,
-        Id::Join => join::join(session).await,
-        Id::Apps => apps::apps(session).await,
-        Id::Overlays => overlay::overlays(session).await,
-        Id::EngineNamespaces => overlay::engine_namespaces(session).await,
-        Id::GossipCapture => gossip_capture::gossip_capture(session).await,
-        Id::Clocks => clocks::clocks(session).await,
-        Id::Stack => stack::stack(session).await,
-        Id::Programs => programs::programs(session).await,
+        Id::Losses => Box::pin(async { Vec::new() }),
+        Id::Details => Box::pin(details::details(session)),
+        Id::Join => Box::pin(join::join(session)),
+        Id::Apps => Box::pin(apps::apps(session)),
+        Id::Overlays => Box::pin(overlay::overlays(session)),
+        Id::EngineNamespaces => Box::pin(overlay::engine_namespaces(session)),
+        Id::GossipCapture => Box::pin(gossip_capture::gossip_capture(session)),
+        Id::Clocks => Box::pin(clocks::clocks(session)),
+        Id::Stack => Box::pin(stack::stack(session)),
+        Id::Programs => Box::pin(programs::programs(session)),
     }
 }
 

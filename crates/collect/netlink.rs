@@ -4,6 +4,7 @@
 //! uses the same functions.
 
 use super::{Artifact, Session, why};
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::host::{Address, Interface, PolicyRule, Route, RouteKind, RouteTable};
 use facts::{Why, artifact};
@@ -71,7 +72,7 @@ pub(super) fn spelled(bytes: &[u8]) -> String {
 /// The interfaces of the network namespace of this thread, by index.
 pub(super) fn links() -> io::Result<Vec<Interface>> {
     let mut interfaces: BTreeMap<_, _> =
-        link_messages()?.into_iter().map(|link| (link.header.index, interface(link))).collect();
+        link_messages()?.into_iter().map(|link| (link.header.index, interface(link))).into_map();
     for message in dump(NETLINK_ROUTE, RouteNetlinkMessage::GetAddress(AddressMessage::default()))? {
         if let RouteNetlinkMessage::NewAddress(message) = message
             && let Some(interface) = interfaces.get_mut(&message.header.index)
@@ -85,7 +86,7 @@ pub(super) fn links() -> io::Result<Vec<Interface>> {
 
 /// The names of these interfaces, by index.
 pub(super) fn link_names() -> io::Result<BTreeMap<u32, String>> {
-    Ok(link_messages()?.into_iter().map(interface).map(|link| (link.index, link.name)).collect())
+    Ok(link_messages()?.into_iter().map(interface).map(|link| (link.index, link.name)).into_map())
 }
 
 /// These interfaces as the kernel lists them, with the attributes of [`Link`].

@@ -4,6 +4,7 @@
 
 use super::{Artifact, Place, Session, apart, millis, why};
 use crate::join_at_most;
+use facts::IntoOrdered as _;
 use facts::program::{HOST, Program};
 use facts::program::{ProgramEnd, ProgramRun};
 use facts::{Fact, FactVisitor, Need, NodeName, Snapshot, Timestamp, Why, artifact};
@@ -40,7 +41,7 @@ pub(super) async fn programs(session: &Session) -> Vec<Artifact> {
     if let Some(why) = session.other_host() {
         return vec![place.missed(why)];
     }
-    let needs: BTreeSet<Need> = session.options.programs.iter().flat_map(Program::needs).collect();
+    let needs: BTreeSet<Need> = session.options.programs.iter().flat_map(Program::needs).into_set();
     let needs: Vec<Need> = needs.into_iter().collect();
     let snapshot = facts::Snapshot::of(&session.partial(&needs).await);
     let run = |program: &Program| {

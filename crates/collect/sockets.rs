@@ -1,6 +1,7 @@
 //! Listening TCP sockets, bound UDP sockets, and the processes that own them.
 
 use super::{Artifact, Session, netlink, why};
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::artifact;
 use facts::host::{Listener, Owner, Protocol};
@@ -94,7 +95,7 @@ fn owners(bound: Vec<Bound>, engine: Option<u32>) -> io::Result<Vec<Listener>> {
     let open = |socket: &Bound| socket.protocol == Protocol::Tcp && !socket.addr.is_loopback();
     let matter =
         |socket: &&Bound| (PORTS_THAT_MATTER.contains(&socket.port) || open(socket)) && !socket.tunnel;
-    let sought: BTreeSet<_> = bound.iter().filter(matter).map(|socket| socket.inode).collect();
+    let sought: BTreeSet<_> = bound.iter().filter(matter).map(|socket| socket.inode).into_set();
     let mut search = Search::new(&bound);
     // The engine owns most relevant sockets, so it is examined first, which often avoids a search in all processes.
     let engine_seen = engine.is_some_and(|pid| search.examine(pid).is_ok());
@@ -102,7 +103,7 @@ fn owners(bound: Vec<Bound>, engine: Option<u32>) -> io::Result<Vec<Listener>> {
     // A socket of no process belongs to the kernel. This needs a search in all processes of the host, which is
     // complete if the engine was found, and a second list, because sockets change.
     let still_there = match engine_seen && all_seen {
-        true => self::bound()?.into_iter().map(|socket| socket.inode).collect(),
+        true => self::bound()?.into_iter().map(|socket| socket.inode).into_set(),
         false => BTreeSet::new(),
     };
     Ok(search.listeners(bound, &still_there))
@@ -117,7 +118,7 @@ struct Search {
 
 impl Search {
     fn new(bound: &[Bound]) -> Self {
-        Self { sought: bound.iter().map(|socket| socket.inode).collect(), found: BTreeMap::new(), files: 0 }
+        Self { sought: bound.iter().map(|socket| socket.inode).into_set(), found: BTreeMap::new(), files: 0 }
     }
 
     /// Examines the other processes until every socket has an owner. Returns whether all processes could be read.

@@ -1,5 +1,6 @@
 //! The load balancers of a node: the network namespaces that hold its VIPs and its routing mesh.
 
+use crate::IntoOrdered as _;
 use crate::container::Connect;
 use crate::firewall::{Expr, Field, Ruleset, conditions};
 use crate::host::{ConntrackStats, Interface, Protocol};
@@ -122,7 +123,7 @@ impl Sandbox {
     pub fn differences<'a>(&self, network: &'a Network) -> Vec<Difference<'a>> {
         let Some(backends) = &self.backends else { return Vec::new() };
         // While its ports change, a service has tasks under two marks.
-        let known: BTreeSet<IpAddr> = backends.iter().map(|it| it.addr).collect();
+        let known: BTreeSet<IpAddr> = backends.iter().map(|it| it.addr).into_set();
         let compare = |server: &'a VirtualServer| {
             let active = self.backends_of(server).filter(|it| it.weight > 0).map(|it| it.addr);
             let stale = active.filter(|addr| !server.tasks.contains(addr)).collect();

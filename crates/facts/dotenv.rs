@@ -1,5 +1,6 @@
 //! The `.env` file beside a stack. Compose reads it, `docker stack deploy` does not, and a shell reads only some. No value is kept.
 
+use crate::IntoOrdered as _;
 use crate::encoding::{decode, unix_lines};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -18,7 +19,7 @@ pub enum DotenvFlaw {
 /// The names of its variables.
 pub fn names(content: &[u8]) -> BTreeSet<String> {
     let name = |line: &str| Some(line.split_once('=')?.0.trim_start_matches("export ").trim().to_owned());
-    unix_lines(&decode(content).0).lines().filter_map(name).collect()
+    unix_lines(&decode(content).0).lines().filter_map(name).into_set()
 }
 
 /// The first reason why a shell cannot load it.

@@ -1,9 +1,10 @@
-//! A stable sort that is compiled once.
+//! A stable sort that is compiled once, and sets and maps that are built without a sort.
 //!
-//! The standard one is compiled again for each type and closure, at several kilobytes each. This one sorts positions through a
+//! The standard sort is compiled again for each type and closure, at several kilobytes each. This one sorts positions through a
 //! trait object, and then moves the items.
 
 use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Stable sorts of a slice.
 pub trait Order<T> {
@@ -60,6 +61,35 @@ fn permute(mut sources: Vec<usize>, swap: &mut dyn FnMut(usize, usize)) {
         }
     }
 }
+
+/// Use these in place of `collect`, which compiles the standard sort again for each type of set or map.
+pub trait IntoOrdered: Iterator + Sized {
+    /// The different items.
+    fn into_set(self) -> BTreeSet<Self::Item>
+    where
+        Self::Item: Ord,
+    {
+        let mut set = BTreeSet::new();
+        for item in self {
+            set.insert(item);
+        }
+        set
+    }
+
+    /// The last value of each key.
+    fn into_map<K: Ord, V>(self) -> BTreeMap<K, V>
+    where
+        Self: Iterator<Item = (K, V)>,
+    {
+        let mut map = BTreeMap::new();
+        for (key, value) in self {
+            map.insert(key, value);
+        }
+        map
+    }
+}
+
+impl<I: Iterator> IntoOrdered for I {}
 
 #[cfg(test)]
 mod tests {

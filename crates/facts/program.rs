@@ -1,5 +1,6 @@
 //! What programs answered that the user installed as checks.
 
+use crate::IntoOrdered as _;
 use crate::Why;
 use crate::{Host, Need, Snapshot};
 use serde::{Deserialize, Serialize};
@@ -67,6 +68,6 @@ impl Program {
 
     /// The kinds of artifacts that it reads.
     pub fn needs(&self) -> BTreeSet<Need> {
-        Self::readable().filter(|(name, _)| self.facts.contains(name)).map(|(_, need)| need).collect()
+        Self::readable().filter(|(name, _)| self.facts.contains(name)).map(|(_, need)| need).into_set()
     }
 }

@@ -1,6 +1,7 @@
 //! What a fix would do about a finding here, and what it has to leave to others.
 
 use diagnosis::judge::Diagnosis;
+use facts::IntoOrdered as _;
 use facts::NodeName;
 use model::{Confidence, Effect, Evidence, Finding, Remedy, Risk, Step, Subject};
 use options::Level;
@@ -212,7 +213,7 @@ fn too_weak(finding: &Finding) -> Option<&'static str> {
             | Evidence::Value { source, .. }
             | Evidence::Absent { source, .. } => (&source.artifact, &source.origin),
         })
-        .collect();
+        .into_set();
     (sources.len() < 2).then_some("a destructive fix needs evidence from two independent sources")
 }
 

@@ -1,6 +1,7 @@
 //! Decides when a root cause has appeared and when it is gone, so that a brief or flapping one floods no channel.
 
 use diagnosis::judge::Diagnosis;
+use facts::IntoOrdered as _;
 use facts::Timestamp;
 use model::{Finding, Risk, Severity, shell_quote};
 use serde::{Deserialize, Serialize};
@@ -73,7 +74,7 @@ impl Tracker {
             }
         }
         // What has become the consequence of another cause is not gone, and neither is what could not be checked.
-        let present: BTreeSet<String> = diagnosis.all_findings().map(key).collect();
+        let present: BTreeSet<String> = diagnosis.all_findings().map(key).into_set();
         for (key, tracked) in &mut self.0 {
             if present.contains(key)
                 || tracked.is_announced

@@ -1,6 +1,7 @@
 //! Why checks are incomplete: each reason once, with what to do about it.
 
 use diagnosis::judge::{Diagnosis, NOT_EXAMINED};
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::{Gap, Need, Why};
 use std::cmp::Reverse;
@@ -51,7 +52,7 @@ pub(super) fn reasons(diagnosis: &Diagnosis) -> Vec<(Reason, usize)> {
 pub(super) fn denied(diagnosis: &Diagnosis) -> Option<String> {
     let gaps = diagnosis.open().flat_map(|verdict| verdict.open()).map(|(_, gap)| gap);
     let gaps = gaps.filter(|gap| diagnosis.header.unprivileged && matches!(gap.why, Why::Denied { .. }));
-    let needs: BTreeSet<Need> = gaps.map(|gap| gap.source.need).collect();
+    let needs: BTreeSet<Need> = gaps.map(|gap| gap.source.need).into_set();
     // Without the engine, most facts are missing for that reason alone.
     let without_engine = needs.contains(&Need::Info);
     let others = needs.iter().filter(|need| !without_engine || !OF_ENGINE.contains(need));

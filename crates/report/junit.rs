@@ -2,6 +2,7 @@
 
 use super::{Format, finding};
 use diagnosis::judge::{Diagnosis, Status, Verdict};
+use facts::IntoOrdered as _;
 use model::Finding;
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -98,7 +99,7 @@ impl Junit {
         }
         writeln!(out, ">")?;
         let reasons: BTreeSet<String> =
-            verdict.unknown.iter().map(|(_, gap)| format!("{} ({})", gap.why, gap.source.origin)).collect();
+            verdict.unknown.iter().map(|(_, gap)| format!("{} ({})", gap.why, gap.source.origin)).into_set();
         let ignored = diagnosis.ignored.iter().filter(|ignored| ignored.finding.check == verdict.check);
         let ignored = ignored.map(|ignored| format!("ignored: {}", ignored.excuse.reason));
         let reasons = ignored.chain(reasons).collect::<Vec<_>>().join("; ");

@@ -15,8 +15,15 @@ pub use text::Text;
 
 use serde::de::DeserializeOwned;
 
-/// The content of a data file that is part of the program.
+/// The content of a TOML file that is part of the program.
+///
+/// It goes through a JSON value, because toml compiles the reader of each type four times.
 #[expect(clippy::panic, reason = "a test reads each of these files")]
 pub fn embedded<T: DeserializeOwned>(text: &str) -> T {
-    toml::from_str(text).unwrap_or_else(|error| panic!("an embedded table is not valid: {error}"))
+    let content = untyped(text).and_then(serde_json::from_value);
+    content.unwrap_or_else(|error| panic!("an embedded table is not valid: {error}"))
+}
+
+fn untyped(text: &str) -> serde_json::Result<serde_json::Value> {
+    toml::from_str(text).map_err(serde::de::Error::custom)
 }

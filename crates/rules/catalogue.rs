@@ -5,6 +5,7 @@ use super::file::{self, Declared, Fault};
 use super::program::ProgramCheck;
 use catalogue::KnownErrors;
 use checks::built_in;
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use model::{Check, Meta};
 use std::collections::BTreeSet;
@@ -99,7 +100,7 @@ impl Catalogue {
 
     /// Causes may be rules of files that are read later, so they are checked last. An unknown one has no effect.
     fn check_causes(&mut self) {
-        let ids: BTreeSet<&str> = self.metas().map(|meta| meta.id.as_ref()).collect();
+        let ids: BTreeSet<&str> = self.metas().map(|meta| meta.id.as_ref()).into_set();
         let mut faults = Vec::new();
         for meta in self.rules.iter().map(|rule| rule.meta()) {
             for cause in meta.caused_by.iter().filter(|cause| !ids.contains(cause.as_ref())) {

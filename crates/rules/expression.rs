@@ -5,6 +5,7 @@ use super::schema::{Fields, Shape};
 use cel::common::ast::{CallExpr, EntryExpr, Expr, IdedExpr, LiteralValue, operators};
 use cel::parser::PrattParser;
 use cel::{Context, Env, ExecutionError, Value};
+use facts::IntoOrdered as _;
 use facts::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -129,7 +130,7 @@ impl Expression {
             scope: variables
                 .iter()
                 .map(|(name, shape)| ((*name).to_owned(), Typed::root(name, *shape)))
-                .collect(),
+                .into_map(),
             facts: BTreeSet::new(),
             values: BTreeMap::new(),
             parts: BTreeMap::new(),
@@ -139,7 +140,7 @@ impl Expression {
         if !reader.wrong.is_empty() {
             return Err(reader.wrong);
         }
-        let (facts, values, parts) = (reader.facts, reader.values.into_values().collect(), reader.parts);
+        let (facts, values, parts) = (reader.facts, reader.values.into_values().into_set(), reader.parts);
         let is_value = |step: &Step| matches!(step, Step::Field(name) if VALUES.contains(&name.as_str()));
         budget::count(&mut tree, parts.keys().flat_map(|path| &path.steps).any(is_value));
         Ok(Self { text: text.to_owned(), facts, values, parts, tree })

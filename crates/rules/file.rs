@@ -7,6 +7,7 @@ use super::program::{self, ProgramCheck};
 use super::rule::{Remedy, Rule, Subjects};
 use super::schema::Shape;
 use checks::built_in;
+use facts::IntoOrdered as _;
 use facts::program::Program;
 use facts::{Need, SignedDuration};
 use model::{Meta, Severity};
@@ -291,7 +292,7 @@ impl Reading<'_> {
         if command.get_ref().first().is_none_or(String::is_empty) {
             self.fault(command.span().start, "a program is expected".to_owned());
         }
-        let readable: BTreeMap<String, Need> = Program::readable().collect();
+        let readable: BTreeMap<String, Need> = Program::readable().into_map();
         for fact in facts.iter().filter(|fact| !readable.contains_key(fact.get_ref())) {
             let hint = hint(fact.get_ref(), readable.keys().map(String::as_str));
             self.fault(fact.span().start, format!("there is no fact {:?}{hint}", fact.get_ref()));

@@ -3,6 +3,7 @@
 use super::values::{self, Part};
 use cel::common::types::CelNull;
 use facts::FACT_KEYWORD;
+use facts::IntoOrdered as _;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
@@ -174,7 +175,11 @@ impl Form {
     pub(super) fn fields(&self) -> &BTreeMap<&'static str, Self> {
         self.fields.get_or_init(|| {
             let properties = self.schema.get("properties").and_then(Value::as_object);
-            properties.into_iter().flatten().map(|(name, schema)| (name.as_str(), Self::of(schema))).collect()
+            properties
+                .into_iter()
+                .flatten()
+                .map(|(name, schema)| (name.as_str(), Self::of(schema)))
+                .into_map()
         })
     }
 

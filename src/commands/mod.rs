@@ -22,6 +22,7 @@ use examine::fleet;
 use os::container;
 use os::watchdog;
 use std::io::{self, Write};
+use std::pin::Pin;
 use std::time::Instant;
 use terminal::error::ExpectedError;
 use terminal::exit::ExitCode;
@@ -130,6 +131,8 @@ fn to_the_end(
         .enable_all()
         .build()
         .map_err(|error| ExpectedError::usage(format!("cannot start: {error}")))?;
+    // With one type for all commands, the scheduler is compiled once.
+    let work: Pin<Box<dyn Future<Output = _>>> = Box::pin(work);
     let outcome = runtime.block_on(work);
     // A read that hangs in a dead file system must not keep the process alive.
     runtime.shutdown_background();

@@ -3,6 +3,7 @@
 use super::remedy::{BlockingRule, firewall_remedy, nft_chain};
 use super::required_flow::{FlowKind, Port, RequiredFlow};
 use super::rule_owner::{RuleOwner, render};
+use facts::IntoOrdered as _;
 use facts::firewall::{Direction, Location, Outcome, Ruleset, conditions, evaluate};
 use facts::host::{NeighbourState, Protocol};
 use facts::link::{self, Peer};
@@ -202,13 +203,13 @@ fn report<'out>(
         blocked.lost.iter().cloned().fold(&mut *finding, Finding::with).confidence(Confidence::Medium);
     }
     let peers: BTreeSet<NodeName> =
-        blocked.flows.values().flatten().map(|peer| view.name_of_peer(peer)).collect();
+        blocked.flows.values().flatten().map(|peer| view.name_of_peer(peer)).into_set();
     finding.also_affects_all(peers.iter().cloned().map(Subject::Node)).between(peers);
     for (_, Port { number, protocol }) in blocked.flows.keys() {
         finding.about(Flow { protocol: *protocol, port: *number });
     }
     let node = host.name.clone();
-    let ports: BTreeSet<String> = blocked.flows.keys().map(|(_, port)| port.to_string()).collect();
+    let ports: BTreeSet<String> = blocked.flows.keys().map(|(_, port)| port.to_string()).into_set();
     let ports = joined(ports);
     let title = match owner {
         RuleOwner::Ban(_) => format!("Lift the ban in {} on {}", owner.name(), host.name),
@@ -269,7 +270,7 @@ fn remove_redirect(blocking: &BlockingRule<'_>, node: NodeName) -> Step {
 /// What ends the redirect of the UDP flows that are open.
 fn end_redirect(blocked: &Blocked<'_>, node: NodeName) -> Option<Step> {
     let udp = blocked.flows.keys().filter(|(_, port)| port.protocol == Protocol::Udp);
-    let ports: BTreeSet<u16> = udp.map(|(_, port)| port.number).collect();
+    let ports: BTreeSet<u16> = udp.map(|(_, port)| port.number).into_set();
     let reason = "open flows keep the redirect as long as packets come";
     (!ports.is_empty()).then(|| forget_flows(node, ports, reason))
 }
@@ -284,7 +285,7 @@ fn blocked_flows(view: &View<'_>, blocked: &Blocked<'_>, all: usize) -> String {
         }
     }
     let phrases = parts.into_iter().map(|(kind, ports, peers)| {
-        let names: BTreeSet<NodeName> = peers.iter().map(|peer| view.name_of_peer(peer)).collect();
+        let names: BTreeSet<NodeName> = peers.iter().map(|peer| view.name_of_peer(peer)).into_set();
         let names: Vec<_> = names.iter().map(NodeName::as_str).collect();
         let names = match names.as_slice() {
             many if many.len() > 1 && peers.len() == all => "every other node".to_owned(),

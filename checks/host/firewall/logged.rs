@@ -1,6 +1,7 @@
 //! Packets of the swarm that the firewall of a node blocked and logged.
 
 use catalogue::{Kind, shows};
+use facts::IntoOrdered as _;
 use facts::host::{Address, Protocol};
 use facts::log::{Line, Log, Program};
 use facts::{Host, Seen};
@@ -76,8 +77,8 @@ pub(in crate::host) fn report_logged(
     }
     blocked.retain(|_, (packets, last)| *packets >= PACKETS && last.age(now) <= FRESH_SECONDS);
     let Some((_, first)) = blocked.values().next() else { return false };
-    let peers: BTreeSet<String> = blocked.keys().map(|(from, ..)| view.name_of(*from).to_string()).collect();
-    let flows: BTreeSet<Flow> = blocked.keys().map(|&(_, port, protocol)| Flow { protocol, port }).collect();
+    let peers: BTreeSet<String> = blocked.keys().map(|(from, ..)| view.name_of(*from).to_string()).into_set();
+    let flows: BTreeSet<Flow> = blocked.keys().map(|&(_, port, protocol)| Flow { protocol, port }).into_set();
     let ports = flows.iter().map(Flow::to_string).collect::<Vec<_>>().join(", ");
     let packets: u32 = blocked.values().map(|(packets, _)| packets).sum();
     let summary = format!(

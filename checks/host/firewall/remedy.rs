@@ -2,6 +2,7 @@
 
 use super::required_flow::{FlowKind, Port};
 use super::rule_owner::{BanProgram, RuleOwner};
+use facts::IntoOrdered as _;
 use facts::NodeName;
 use facts::firewall::{Condition, Direction, Field, Location, Rule, Ruleset, conditions};
 use facts::host::Protocol;
@@ -77,7 +78,7 @@ pub(in crate::host) fn firewall_remedy(
 
 /// The program that banned a node has to lift the ban, and to leave the nodes alone from now on.
 fn unban(program: BanProgram, blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
-    let peers: BTreeSet<IpAddr> = blocking.iter().flat_map(|one| one.peers.iter().copied()).collect();
+    let peers: BTreeSet<IpAddr> = blocking.iter().flat_map(|one| one.peers.iter().copied()).into_set();
     let (text, command) = match program {
         BanProgram::Fail2ban => (
             "fail2ban banned the node after failed logins from it: lift the ban, and add the addresses of all nodes to ignoreip \
@@ -97,7 +98,7 @@ fn ports(blocking: &[BlockingRule<'_>], direction: Direction) -> BTreeSet<Port> 
     let all = blocking.iter().flat_map(|one| &one.flows);
     all.filter(|(kind, _)| kind.direction() == direction && kind.is_request())
         .map(|(_, port)| *port)
-        .collect()
+        .into_set()
 }
 
 /// Each change is made twice, permanent and at run time, so that no reload is needed: on engines before 25.0.13 a reload

@@ -1,3 +1,4 @@
+use facts::IntoOrdered as _;
 use facts::network::Network;
 use facts::service::Task;
 use facts::{Host, NodeName, Seen, TaskState};
@@ -76,15 +77,15 @@ fn report(
     view: &View<'_>,
     out: &mut Findings<'_>,
 ) {
-    let hosts: BTreeSet<&NodeName> = missing.iter().map(|it| &it.host.name).collect();
+    let hosts: BTreeSet<&NodeName> = missing.iter().map(|it| &it.host.name).into_set();
     let hosts = joined(hosts);
-    let tasks: BTreeSet<_> = missing.iter().map(|it| &it.task.id).collect();
+    let tasks: BTreeSet<_> = missing.iter().map(|it| &it.task.id).into_set();
     let of_service = |task: &&Task| {
         task.state == TaskState::Running && expected.service_of(task).is_some_and(|it| it.name == service)
     };
     let running = expected.tasks.iter().filter(of_service).count();
     let nodes: BTreeSet<NodeName> =
-        missing.iter().filter_map(|it| Some(node(it, expected)?.name.clone())).collect();
+        missing.iter().filter_map(|it| Some(node(it, expected)?.name.clone())).into_set();
     let on = joined(nodes.iter());
     let summary = format!(
         "service discovery on {hosts} is missing {} of {running} running tasks of {service} (on {on})",

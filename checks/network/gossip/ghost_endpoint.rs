@@ -1,3 +1,4 @@
+use facts::IntoOrdered as _;
 use facts::network::{EndpointRecord, Network};
 use facts::{Gap, Host, NodeName, Seen, TaskState};
 use model::links::gossip::service_discovery::{Expected, SETTLED_SECONDS, is_live, lasted, settled_overlays};
@@ -135,10 +136,10 @@ fn too_early(service: &str, expected: &Expected<'_>) -> Gap {
 }
 
 fn report(service: &str, ghosts: &[Ghost<'_>], expected: &Expected<'_>, out: &mut Findings<'_>) {
-    let hosts: BTreeSet<&NodeName> = ghosts.iter().map(|ghost| &ghost.host.name).collect();
+    let hosts: BTreeSet<&NodeName> = ghosts.iter().map(|ghost| &ghost.host.name).into_set();
     let hosts: Vec<&str> = hosts.into_iter().map(NodeName::as_str).collect();
     let addrs: BTreeSet<String> =
-        ghosts.iter().map(|ghost| format!("{} on {}", ghost.record.addr, ghost.network.name)).collect();
+        ghosts.iter().map(|ghost| format!("{} on {}", ghost.record.addr, ghost.network.name)).into_set();
     let what = match addrs.len() {
         1 => format!("an endpoint of {service} that no longer exists"),
         many => format!("{many} endpoints of {service} that no longer exist"),

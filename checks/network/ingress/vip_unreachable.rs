@@ -1,3 +1,4 @@
+use facts::IntoOrdered as _;
 use facts::container::{Connect, Container, Netns};
 use facts::host::ModuleState;
 use facts::link::Outcome;
@@ -95,7 +96,7 @@ fn judge<'a>(container: &Container, netns: &'a Seen<Netns>) -> Option<Silent<'a>
     if explained {
         return None;
     }
-    let probed: BTreeSet<_> = to_tasks.iter().map(|connect| connect.addr).collect();
+    let probed: BTreeSet<_> = to_tasks.iter().map(|connect| connect.addr).into_set();
     let all_probed = netns.addresses_of(&format!("tasks.{service}")).iter().all(|addr| probed.contains(addr));
     let confidence = if all_probed { Confidence::High } else { Confidence::Medium };
     Some(Silent { netns, addrs, attempts: [to_vip, to_tasks].concat(), confidence })

@@ -1,4 +1,5 @@
 use catalogue::{Kind, sign};
+use facts::IntoOrdered as _;
 use facts::host::mac_bytes;
 use facts::join_progress::since_start;
 use facts::log::Line;
@@ -57,20 +58,20 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     refused_entries(host, view, networks, out);
     unknown_endpoints(host, view, networks, out);
     let probes = host.probes.get()?;
-    let known: BTreeSet<IpAddr> = probes.iter().map(|probe| probe.peer.addr).collect();
+    let known: BTreeSet<IpAddr> = probes.iter().map(|probe| probe.peer.addr).into_set();
     for (overlay, plane) in planes {
         let network = networks.iter().find(|network| network.id == overlay.id);
         if let Some(network) = network {
             lost_entries(host, view, (network, plane), out)?;
         }
-        let entered: BTreeSet<IpAddr> = plane.peers.iter().map(|peer| peer.node).collect();
+        let entered: BTreeSet<IpAddr> = plane.peers.iter().map(|peer| peer.node).into_set();
         // Nodes that gossip lists on this network and that have no entry. If every node has an entry, an unknown
         // address is a second address of some node.
         let lacking = without_entry(networks, overlay, plane, |addr| known.contains(&addr));
         let Some(intended) = lacking.first() else { continue };
         // The data-path addresses that gossip has for the endpoints.
         let records = network.and_then(|network| network.records.as_ref()).into_iter().flatten();
-        let announced: BTreeSet<IpAddr> = records.filter_map(|record| record.host).collect();
+        let announced: BTreeSet<IpAddr> = records.filter_map(|record| record.host).into_set();
         // Every node has an endpoint on the ingress network. On another overlay one that left is listed for a while.
         let expected: Vec<IpAddr> =
             lacking.iter().filter(|addr| overlay.ingress || announced.contains(addr)).copied().collect();
@@ -225,7 +226,7 @@ fn missing(
 ) -> Judged {
     let (overlays, networks, probes) = (host.overlays.get()?, host.networks.get()?, host.probes.get()?);
     let up: BTreeSet<IpAddr> =
-        by_peer(probes).iter().filter(|reach| is_up(reach)).map(|reach| reach.peer.addr).collect();
+        by_peer(probes).iter().filter(|reach| is_up(reach)).map(|reach| reach.peer.addr).into_set();
     let mut lacking: Vec<IpAddr> = lacking.iter().filter(|addr| up.contains(addr)).copied().collect();
     if lacking.is_empty() {
         return Ok(());

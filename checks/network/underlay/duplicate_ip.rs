@@ -1,4 +1,5 @@
 use facts::Host;
+use facts::IntoOrdered as _;
 use facts::host::Address;
 use model::members::local_addresses::{is_beside_own, is_hidden_by_bridge};
 use model::remedies::rejoin::rejoin_worker;
@@ -44,7 +45,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let shown =
         |addr: IpAddr, name: &str| Evidence::value(networks, format!("ingress: peer {name} at {addr}"));
     let mut others: BTreeMap<IpAddr, Evidence> =
-        peers.map(|peer| (peer.addr, shown(peer.addr, &peer.name))).collect();
+        peers.map(|peer| (peer.addr, shown(peer.addr, &peer.name))).into_map();
     // If gossip does not know this node by its advertised address, it may know it by another one.
     if others.remove(&own).is_none() {
         others.clear();

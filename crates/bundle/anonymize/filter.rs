@@ -7,7 +7,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 /// The rules with other addresses; nothing where they cannot be read.
 pub(super) fn replaced(content: &[u8], addresses: &Addresses) -> Option<Vec<u8>> {
-    let mut ruleset: Ruleset = serde_json::from_slice(content).ok()?;
+    let mut ruleset: Ruleset = serde_json::from_str(str::from_utf8(content).ok()?).ok()?;
     for table in &mut ruleset.tables {
         let mut sets = BTreeSet::new();
         // Where IPv4 and ARP packets have the addresses of the sender and the receiver.

@@ -9,6 +9,7 @@ pub(super) use lines::drop_unused;
 pub use results::leave_unknown;
 pub(super) use results::note_changes;
 
+use facts::IntoOrdered as _;
 use facts::Snapshot;
 use facts::app::PROGRAMS;
 use facts::artifact::{self, Artifact as _};
@@ -29,7 +30,7 @@ pub fn withheld(bundle: &Bundle) -> Bundle {
     drop_unused(&mut stored);
     let differs =
         |entry: &&Entry| bundle.artifacts.get(&entry.artifact) != stored.artifacts.get(&entry.artifact);
-    let changed = bundle.manifest.entries.iter().filter(differs).map(|entry| entry.need).collect();
+    let changed = bundle.manifest.entries.iter().filter(differs).map(|entry| entry.need).into_set();
     note_changes(&before, &changed, &mut stored, &str::to_owned);
     stored
 }

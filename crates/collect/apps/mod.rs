@@ -10,6 +10,7 @@ mod log;
 
 use super::{Artifact, Place, Session, apart, netns};
 use crate::join_at_most;
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::app::{App, Apps, Config, Program, Resolved, version};
 use facts::artifact::{self, Artifact as _};
@@ -211,7 +212,7 @@ fn resolved(container: &Container, config: &Config) -> Result<Vec<Resolved>, Why
         .map_err(doing)?
         .into_iter()
         .map(|answer| (answer.name, answer.result))
-        .collect();
+        .into_map();
     let hosts = container.hosts.get().map(|hosts| hosts.value.clone()).unwrap_or_default();
     let one = |name: String| Resolved {
         hosts: pinned(&hosts, &name),

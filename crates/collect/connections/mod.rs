@@ -16,6 +16,7 @@ use super::{Artifact, Place, Session, apart};
 use crate::engine_api::running;
 use crate::join_at_most;
 pub(crate) use directory::Directory;
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::connection::{
     Client, Dependency, Line, Origin, add_failures, errors, has_any_error, loopback_line, of_files,
@@ -132,7 +133,7 @@ impl From<Listed> for Client {
         let replaced_image = Some(listed.image).filter(|image| is_image_id(image));
         let ports = listed.ports.into_iter().flatten().filter(|it| it.r#type == "tcp" && service.is_none());
         Self {
-            published: ports.filter_map(|it| Some((it.public_port?, it.private_port))).collect(),
+            published: ports.filter_map(|it| Some((it.public_port?, it.private_port))).into_map(),
             container: listed.id,
             name,
             service: service.unwrap_or_default(),

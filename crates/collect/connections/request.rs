@@ -8,6 +8,7 @@ use super::get::get;
 use super::inspected::inspected;
 use crate::netns::Process;
 use crate::{Artifact, Place, Session, apart, join_all, why};
+use facts::IntoOrdered as _;
 use facts::connection::request::{Backend, Request, Routing, Url};
 use facts::connection::router::Router;
 use facts::connection::{Client, Dependency, Origin, Proxy, nginx_route};
@@ -163,7 +164,7 @@ impl<'a> Entrance<'a> {
                 .items()
                 .iter()
                 .filter(|task| task.service == service.id && task.state == TaskState::Running);
-            let with_task: BTreeSet<_> = running.filter_map(|task| task.node.as_ref()).collect();
+            let with_task: BTreeSet<_> = running.filter_map(|task| task.node.as_ref()).into_set();
             let serves = |node: &&Node| {
                 node.id != own.node_id
                     && node.state == NodeState::Ready

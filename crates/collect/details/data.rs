@@ -2,6 +2,7 @@
 
 use crate::netns::Process;
 use crate::{Session, apart, filters};
+use facts::IntoOrdered as _;
 use facts::container::Container;
 use facts::detail::Unmounted;
 use serde::Deserialize;
@@ -63,13 +64,13 @@ async fn created(session: &Session, container: &str) -> Option<BTreeSet<PathBuf>
     let changes: Option<Vec<Change>> =
         session.engine().await.ok()?.read(&format!("/containers/{container}/changes")).await.ok()?;
     let (changes, mounts) = (changes.unwrap_or_default(), mounts(session, container).await);
-    let mut folders: BTreeSet<&Path> = changes.iter().filter_map(|change| change.path.parent()).collect();
+    let mut folders: BTreeSet<&Path> = changes.iter().filter_map(|change| change.path.parent()).into_set();
     folders.extend(mounts.iter().map(|mount| mount.destination.as_path()));
     let lasts = |path: &Path| !path.iter().any(|part| TRANSIENT.iter().any(|name| part == *name));
     let added = changes.iter().filter(|change| {
         change.kind == ADDED && !folders.contains(change.path.as_path()) && lasts(&change.path)
     });
-    Some(added.map(|change| change.path.clone()).collect())
+    Some(added.map(|change| change.path.clone()).into_set())
 }
 
 fn by_folder(paths: &BTreeSet<PathBuf>, container: &str, is_lost: bool) -> Vec<Unmounted> {

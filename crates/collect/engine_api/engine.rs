@@ -9,6 +9,7 @@ use bollard::query_parameters::{DownloadFromContainerOptionsBuilder, LogsOptions
 use bollard::{API_DEFAULT_VERSION, BollardRequest, Docker};
 use bytes::Bytes;
 use facts::Why;
+use futures_util::future::BoxFuture;
 use futures_util::{Stream, StreamExt, TryStreamExt};
 use hyper::Method;
 use serde::Deserialize;
@@ -54,19 +55,21 @@ pub struct Engine {
 impl Engine {
     /// Pings the engine and negotiates the API version as the docker CLI does: the newest that both sides support. Any
     /// answer to the ping, also an error, counts as a running engine.
-    pub async fn connect(options: &Options) -> Result<Self, Why> {
-        let deadline = options.request_deadline.min(CONNECT_DEADLINE.mul_f64(load_factor()));
-        within(deadline, ensure_no_activation(options)).await?;
-        let transport = Arc::new(within(deadline, Transport::to(options.endpoint.clone())).await?);
-        let ping = within(deadline, get(&transport, "", "/_ping")).await?;
-        let newest = match ping.header("Api-Version") {
-            Some(version) => Some(version),
-            None => version_of_old_engine(&transport, deadline).await,
-        };
-        let ours = (API_DEFAULT_VERSION.major_version, API_DEFAULT_VERSION.minor_version);
-        let version = newest.as_deref().and_then(api_version).map(|theirs| theirs.min(ours));
-        let client = client(transport.clone(), prefix(version))?;
-        Ok(Self { transport, client, deadline: options.request_deadline, version, ping })
+    pub fn connect(options: &Options) -> BoxFuture<'_, Result<Self, Why>> {
+        Box::pin(async move {
+            let deadline = options.request_deadline.min(CONNECT_DEADLINE.mul_f64(load_factor()));
+            within(deadline, ensure_no_activation(options)).await?;
+            let transport = Arc::new(within(deadline, Transport::to(options.endpoint.clone())).await?);
+            let ping = within(deadline, get(&transport, "", "/_ping")).await?;
+            let newest = match ping.header("Api-Version") {
+                Some(version) => Some(version),
+                None => version_of_old_engine(&transport, deadline).await,
+            };
+            let ours = (API_DEFAULT_VERSION.major_version, API_DEFAULT_VERSION.minor_version);
+            let version = newest.as_deref().and_then(api_version).map(|theirs| theirs.min(ours));
+            let client = client(transport.clone(), prefix(version))?;
+            Ok(Self { transport, client, deadline: options.request_deadline, version, ping })
+        })
     }
 
     /// The answer to the ping.
@@ -88,9 +91,11 @@ impl Engine {
     }
 
     /// The answer to a GET, whatever it is.
-    pub(super) async fn body(&self, path: &str) -> Result<Vec<u8>, Why> {
-        let answer = within(self.deadline, get(&self.transport, &prefix(self.version), path)).await?;
-        Ok(answer.good()?.to_vec())
+    pub(super) fn body<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Vec<u8>, Why>> {
+        Box::pin(async move {
+            let answer = within(self.deadline, get(&self.transport, &prefix(self.version), path)).await?;
+            Ok(answer.good()?.to_vec())
+        })
     }
 
     /// The answer to a GET, read with a type that has only the fields in use.

@@ -10,6 +10,7 @@ mod tests;
 
 use super::{Artifact, Place, Session};
 use crate::join_at_most;
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::bundle::ArtifactStatus;
 use facts::engine::Ping;
@@ -128,7 +129,7 @@ pub(super) async fn secrets_and_configs(
     let list = async |path: &str| -> Option<BTreeMap<String, String>> {
         manages(session, "managers list secrets and configs").await.ok()?;
         let listed: Vec<Listed> = session.engine().await.ok()?.read(path).await.ok()?;
-        Some(listed.into_iter().map(|one| (one.spec.name, one.spec.data)).collect())
+        Some(listed.into_iter().map(|one| (one.spec.name, one.spec.data)).into_map())
     };
     let (secrets, configs) = tokio::join!(list("/secrets"), list("/configs"));
     (secrets.map(|secrets| secrets.into_keys().collect()), configs)
@@ -224,7 +225,7 @@ async fn attached(session: &Session) -> Result<BTreeSet<String>, Why> {
     }
     let running: Vec<Running> = running::all(session).await?;
     let networks = running.into_iter().filter_map(|it| it.network_settings?.networks).flatten();
-    Ok(networks.filter_map(|(_, attachment)| Some(attachment?.network)).collect())
+    Ok(networks.filter_map(|(_, attachment)| Some(attachment?.network)).into_set())
 }
 
 /// Inspects up to `most` objects; the rest becomes one gap.
@@ -312,7 +313,7 @@ async fn answer(session: &Session, place: Place, path: &str) -> Artifact {
 
 /// The filters of a list, as a query has them.
 pub fn filters(filters: &[(&str, &[&str])]) -> String {
-    let filters: BTreeMap<_, _> = filters.iter().copied().collect();
+    let filters: BTreeMap<_, _> = filters.iter().copied().into_map();
     let filters = serde_json::json!(filters).to_string();
     serde_urlencoded::to_string([("filters", filters)]).unwrap_or_default()
 }

@@ -6,6 +6,7 @@ use crate::{apart, why};
 use bollard::BollardRequest;
 use bytes::Bytes;
 use facts::Why;
+use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt, Limited};
 use hyper::header::{HOST, HeaderMap, HeaderValue};
 use hyper::{Response, StatusCode, body::Incoming, client::conn::http1};
@@ -109,29 +110,31 @@ impl Transport {
     }
 
     /// Sends a request over a separate connection, with `prefix` before its path.
-    pub(super) async fn send(
-        &self,
+    pub(super) fn send<'a>(
+        &'a self,
         request: BollardRequest,
-        prefix: &str,
-    ) -> Result<Response<Incoming>, Why> {
-        match &self.endpoint.address {
-            Address::Unix(path) => {
-                let stream = unix(path).await.map_err(|error| self.unconnected(&error))?;
-                exchange(stream, request, prefix, HeaderValue::from_static("docker")).await
+        prefix: &'a str,
+    ) -> BoxFuture<'a, Result<Response<Incoming>, Why>> {
+        Box::pin(async move {
+            match &self.endpoint.address {
+                Address::Unix(path) => {
+                    let stream = unix(path).await.map_err(|error| self.unconnected(&error))?;
+                    exchange(stream, request, prefix, HeaderValue::from_static("docker")).await
+                }
+                Address::Tcp(tcp) => {
+                    let stream = TcpStream::connect((tcp.host.as_str(), tcp.port)).await;
+                    let stream = stream.map_err(|error| self.unconnected(&error))?;
+                    let prefix = format!("{}{prefix}", tcp.base);
+                    let host =
+                        HeaderValue::try_from(tcp.authority()).unwrap_or(HeaderValue::from_static("docker"));
+                    let Some(tls) = &self.tls else { return exchange(stream, request, &prefix, host).await };
+                    let name = ServerName::try_from(tcp.host.clone());
+                    let name = name.map_err(|error| self.unconnected(&io::Error::other(error)))?;
+                    let stream = tls.connect(name, stream).await.map_err(|error| self.unconnected(&error))?;
+                    exchange(stream, request, &prefix, host).await
+                }
             }
-            Address::Tcp(tcp) => {
-                let stream = TcpStream::connect((tcp.host.as_str(), tcp.port)).await;
-                let stream = stream.map_err(|error| self.unconnected(&error))?;
-                let prefix = format!("{}{prefix}", tcp.base);
-                let host =
-                    HeaderValue::try_from(tcp.authority()).unwrap_or(HeaderValue::from_static("docker"));
-                let Some(tls) = &self.tls else { return exchange(stream, request, &prefix, host).await };
-                let name = ServerName::try_from(tcp.host.clone());
-                let name = name.map_err(|error| self.unconnected(&io::Error::other(error)))?;
-                let stream = tls.connect(name, stream).await.map_err(|error| self.unconnected(&error))?;
-                exchange(stream, request, &prefix, host).await
-            }
-        }
+        })
     }
 
     fn unconnected(&self, error: &io::Error) -> Why {

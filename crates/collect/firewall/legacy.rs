@@ -4,6 +4,7 @@
 
 use super::attributes::{ip, text};
 use super::xt;
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::firewall::{Base, Chain, Expr, Family, Hook, Net, Rule, Table, Verdict, Xt};
 use socket2::{Domain, Protocol, Socket, Type};
@@ -153,7 +154,7 @@ impl Reading<'_> {
         }
         // A user-defined chain starts with an entry that has its name, and the last such entry ends the table.
         let mut names: BTreeMap<usize, String> =
-            self.starts.iter().map(|(at, hook)| (*at, hook_of(*hook).1.to_owned())).collect();
+            self.starts.iter().map(|(at, hook)| (*at, hook_of(*hook).1.to_owned())).into_map();
         for pair in entries.windows(2) {
             if let [head, first] = pair
                 && head.target == "ERROR"

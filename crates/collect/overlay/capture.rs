@@ -4,6 +4,7 @@
 
 use crate::bpf;
 use crate::ip::{self, word};
+use facts::IntoOrdered as _;
 use facts::overlay::Capture as Counts;
 use socket2::{Domain, Protocol, SockFilter, Socket, Type};
 use std::collections::BTreeMap;
@@ -50,7 +51,7 @@ impl Capture {
         echo: u16,
     ) -> BTreeMap<IpAddr, Counts> {
         let mut counts: BTreeMap<IpAddr, Counts> =
-            nodes.iter().take(MAX_NODES).map(|node| (IpAddr::V4(*node), Counts::default())).collect();
+            nodes.iter().take(MAX_NODES).map(|node| (IpAddr::V4(*node), Counts::default())).into_map();
         let mut packet = vec![0; SNAP.into()];
         while let Ok(size) = self.0.recv(&mut packet) {
             let Some((from, to, protocol, content)) = packet.get(..size).and_then(ip::read) else { continue };

@@ -15,6 +15,7 @@ mod vxlan;
 
 use super::{Artifact, Place, Session, apart, files, netlink, netns, why};
 use crate::join_all;
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::container::Container;
 use facts::network::Network;
@@ -130,7 +131,7 @@ fn names(directory: &Path) -> Result<BTreeMap<String, PathBuf>, Why> {
         let entry = entry.ok()?;
         Some((entry.file_name().into_string().ok()?, entry.path()))
     };
-    Ok(entries.filter_map(named).collect())
+    Ok(entries.filter_map(named).into_map())
 }
 
 /// The namespaces of one overlay.
@@ -261,7 +262,7 @@ impl Paths {
         let answering: Option<BTreeSet<IpAddr>> = self
             .ingress
             .as_ref()
-            .map(|known| nodes.values().filter_map(|node| known.balancer(node)).collect());
+            .map(|known| nodes.values().filter_map(|node| known.balancer(node)).into_set());
         let answers_tcp = |addr: Ipv4Addr| answering.as_ref().is_none_or(|some| some.contains(&addr.into()));
         for endpoints in nodes.values_mut() {
             endpoints.order_by_key(|endpoint| !answers_tcp(endpoint.addr));

@@ -1,6 +1,7 @@
 //! The tables of an overlay in the kernel: the VXLAN device, its forwarding entries and its neighbour entries.
 
 use crate::netlink::{dump, link_messages};
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use netlink_packet_route::link::{InfoData, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo};
 use netlink_packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourMessage};
@@ -49,7 +50,7 @@ pub(super) fn read() -> io::Result<Tables> {
             let (addr, mac) = pair(&entry)?;
             Some((mac, ip(addr)?))
         })
-        .collect();
+        .into_map();
     let (mut endpoints, mut unforwarded) = (Vec::new(), Vec::new());
     for entry in entries(AddressFamily::Inet)? {
         let Some((NeighbourAddress::Inet(addr), mac)) = pair(&entry) else { continue };

@@ -5,6 +5,7 @@ pub(super) mod tcp;
 
 use super::join::manager::greet;
 use super::{Artifact, Place, Session};
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::host::Protocol;
 use facts::join::Greeting;
@@ -74,7 +75,7 @@ async fn lossless(session: &Session) -> BTreeSet<IpAddr> {
     peers
         .filter(|peer| peer.burst.is_some_and(|it| it.lost() == 0 && !it.is_slow()))
         .map(|peer| peer.node)
-        .collect()
+        .into_set()
 }
 
 /// All probes of these peers, each with the deadline. Those that are known to be lossless get no burst.

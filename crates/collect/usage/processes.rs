@@ -2,6 +2,7 @@
 
 use super::cgroup::field;
 use crate::netns::Process;
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::usage::{Connections, Gauge, Processes, Resource};
 use std::cmp::Reverse;
@@ -100,7 +101,7 @@ pub(super) fn connections(process: &Process) -> Vec<Connections> {
             (state == wanted).then(|| end(local).zip(end(remote)))?
         })
     };
-    let served: BTreeSet<u16> = in_state(LISTEN).map(|((_, port), _)| port).collect();
+    let served: BTreeSet<u16> = in_state(LISTEN).map(|((_, port), _)| port).into_set();
     let ends =
         in_state(ESTABLISHED).map(
             |((_, own), (peer, its))| {

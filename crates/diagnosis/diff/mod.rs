@@ -4,6 +4,7 @@ mod portrait;
 
 use crate::judge::{Diagnosis, Member};
 use crate::policy::Policy;
+use facts::IntoOrdered as _;
 use facts::{NodeName, Timestamp};
 use model::{Severity, Subject};
 use serde::Serialize;
@@ -197,10 +198,10 @@ fn compare(
         }
     }
     // Facts about the swarm are the same from every manager and are compared once.
-    let areas: BTreeSet<Area> = after.facts.keys().map(|(area, _)| *area).collect();
+    let areas: BTreeSet<Area> = after.facts.keys().map(|(area, _)| *area).into_set();
     skipped.extend(areas.iter().filter(|area| area.of_cluster() && compared.contains(area)));
     compared.extend(areas.into_iter().filter(|area| area.of_cluster() && !skipped.contains(area)));
-    let keys: BTreeSet<&(Area, String)> = before.facts.keys().chain(after.facts.keys()).collect();
+    let keys: BTreeSet<&(Area, String)> = before.facts.keys().chain(after.facts.keys()).into_set();
     for key in keys.into_iter().filter(|(area, _)| !skipped.contains(area)) {
         let (was, is) = (before.facts.get(key), after.facts.get(key));
         if was != is {

@@ -1,6 +1,7 @@
 //! The sample of the catalogue that a message resembles, for one that no pattern matches.
 
 use catalogue::{Place, Row};
+use facts::IntoOrdered as _;
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
@@ -29,7 +30,7 @@ fn words(text: &str) -> Words {
     words
         .filter(|word| word.len() > 1 && word.chars().all(char::is_alphabetic))
         .map(str::to_lowercase)
-        .collect()
+        .into_set()
 }
 
 /// The sample that shares most words with the message, and its row; of equal ones the first.

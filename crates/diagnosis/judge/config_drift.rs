@@ -1,6 +1,7 @@
 //! Options of daemon.json that differ between nodes that are judged together.
 
 use facts::Host;
+use facts::IntoOrdered as _;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -55,7 +56,7 @@ pub(super) fn options(host: &Host) -> Option<Options> {
     let file = &host.daemon_json.get().ok()?.value;
     let Some(file) = file else { return Some(Options::new()) };
     let config = file.parsed.as_ref().ok()?;
-    Some(OPTIONS.iter().filter_map(|option| Some((*option, config.get(*option)?.clone()))).collect())
+    Some(OPTIONS.iter().filter_map(|option| Some((*option, config.get(*option)?.clone()))).into_map())
 }
 
 /// An option that differs between nodes: each value with the names of the nodes that have it.

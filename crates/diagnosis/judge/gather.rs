@@ -1,6 +1,7 @@
 //! Which machines are judged together, who of them speaks for the swarm, and what is odd about the company.
 
 use super::config_drift::{self, Options};
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::bundle::ArtifactStatus;
 use facts::bundle::{Bundle, Manifest};
@@ -97,7 +98,7 @@ impl Profile {
     /// The profile of a node whose bundle is read again when it is judged.
     pub fn of_bundle(mut bundle: Bundle) -> Self {
         let entries = bundle.manifest.entries.iter().filter(|entry| PROFILED.contains(&entry.need));
-        let wanted: BTreeSet<&str> = entries.map(|entry| entry.artifact.as_str()).collect();
+        let wanted: BTreeSet<&str> = entries.map(|entry| entry.artifact.as_str()).into_set();
         bundle.artifacts.retain(|artifact, _| wanted.contains(artifact.as_str()));
         Self::of(&Member::of(bundle))
     }
@@ -288,7 +289,7 @@ fn twins(members: &[Profile], notes: &mut Vec<String>) {
     let nodes = by_value(members, |it| &it.node_id);
     for (id, members) in nodes.iter().filter(|(_, members)| members.len() > 1) {
         let names: Vec<_> = members.iter().map(|member| member.host.as_str()).collect();
-        let machines: BTreeSet<_> = members.iter().map(|member| &member.macs).collect();
+        let machines: BTreeSet<_> = members.iter().map(|member| &member.macs).into_set();
         notes.push(if machines.len() > 1 {
             format!("{} are different machines and all pass for node {id}", listed(&names))
         } else {

@@ -1,6 +1,7 @@
 //! The head of a report: where, when and on what.
 
 use crate::matrix::{Path, State, rows};
+use facts::IntoOrdered as _;
 use facts::bundle::Manifest;
 use facts::link::{Attempt, Outcome, Peer, Probe};
 use facts::{Host, NodeName, Snapshot, TaskState, Timestamp, Why};
@@ -92,18 +93,14 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
 }
 
 fn other_task_nodes(snapshot: &Snapshot) -> usize {
-    let examined: BTreeSet<_> = snapshot.hosts.iter().filter_map(facts::Host::own_id).collect();
+    let examined: BTreeSet<_> = snapshot.hosts.iter().filter_map(facts::Host::own_id).into_set();
     let running = snapshot
         .tasks
         .get()
         .into_iter()
         .flat_map(|tasks| &tasks.value)
         .filter(|task| task.state == TaskState::Running);
-    running
-        .filter_map(|task| task.node.as_ref())
-        .filter(|node| !examined.contains(node))
-        .collect::<BTreeSet<_>>()
-        .len()
+    running.filter_map(|task| task.node.as_ref()).filter(|node| !examined.contains(node)).into_set().len()
 }
 
 fn role(snapshot: &Snapshot) -> String {

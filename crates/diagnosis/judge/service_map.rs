@@ -1,5 +1,6 @@
 //! The services, what each connects to, and the state of those connections.
 
+use facts::IntoOrdered as _;
 use facts::{NodeName, TaskState};
 use model::conditions::State;
 use model::paths::{Caller, Trace};
@@ -71,10 +72,10 @@ impl ServiceMap {
     pub(super) fn of(view: &View<'_>, found: &[&Finding]) -> Option<Self> {
         let (listed, nodes) =
             (view.snapshot.tasks.peek().and(view.snapshot.services.peek())?, view.snapshot.nodes.peek()?);
-        let node_names: BTreeMap<_, _> = nodes.iter().map(|node| (&node.id, &node.name)).collect();
+        let node_names: BTreeMap<_, _> = nodes.iter().map(|node| (&node.id, &node.name)).into_map();
         let errors = found.iter().rev().filter(|finding| finding.severity == Severity::Error);
         let errors: BTreeMap<&Subject, &String> =
-            errors.map(|finding| (&finding.subject, &finding.summary)).collect();
+            errors.map(|finding| (&finding.subject, &finding.summary)).into_map();
         let mut services = Vec::new();
         for service in listed {
             let current = view
@@ -145,7 +146,7 @@ impl ServiceMap {
     /// All services as trees: first those with a fault, then those with a published port.
     pub fn trees(&self) -> Vec<Branch<'_>> {
         let called: BTreeSet<usize> =
-            self.services.iter().flat_map(|service| service.calls.keys().copied()).collect();
+            self.services.iter().flat_map(|service| service.calls.keys().copied()).into_set();
         let mut roots: Vec<usize> = (0..self.services.len()).collect();
         facts::Order::order_by_key(roots.as_mut_slice(), |at| {
             let service = &self.services[*at];

@@ -10,6 +10,7 @@ use super::map::{PathsTo, observe_host};
 use super::scattered::scattered;
 use super::{Diagnosis, Header, Map, concluded, header, looked};
 use crate::policy::Policy;
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::bundle::Manifest;
 use facts::log::Level;
@@ -152,7 +153,7 @@ impl<'a, 'p> Judging<'a, 'p> {
         let checks: Vec<&dyn Check> = checks.into_iter().filter(judges).collect();
         let of_swarm = checks.iter().filter(|check| !check.each_host());
         let needs = of_swarm.flat_map(|check| check.meta().needs.iter().copied());
-        let kept = needs.chain(ALWAYS_KEPT).collect();
+        let kept = needs.chain(ALWAYS_KEPT).into_set();
         Self { checks, gathered, kept, policy }
     }
 

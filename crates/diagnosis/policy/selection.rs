@@ -1,6 +1,7 @@
 //! Which checks run, and which facts they need.
 
 use super::current;
+use facts::IntoOrdered as _;
 use facts::Need;
 use model::Meta;
 use rules::Catalogue;
@@ -50,9 +51,9 @@ impl Selection {
             }
         }
         if !any {
-            wanted = catalogue.metas().filter(|meta| category(meta) != ON_REQUEST).map(id).collect();
+            wanted = catalogue.metas().filter(|meta| category(meta) != ON_REQUEST).map(id).into_set();
         }
-        let asked: BTreeSet<&'static str> = wanted.difference(&refused).copied().collect();
+        let asked: BTreeSet<&'static str> = wanted.difference(&refused).copied().into_set();
         if asked.is_empty() {
             return Err(format!("{} leaves no check to run", words.join(" ")));
         }
@@ -73,7 +74,7 @@ impl Selection {
             }
         }
         let runs = |meta: &&'static Meta| asked.contains(id(meta)) || behind.contains(id(meta));
-        let needs = catalogue.metas().filter(runs).flat_map(|meta| meta.needs.iter().copied()).collect();
+        let needs = catalogue.metas().filter(runs).flat_map(|meta| meta.needs.iter().copied()).into_set();
         let all = catalogue.metas().count();
         Ok(Self(Some(Chosen { asked, behind, needs, all, by: by.to_owned(), notices })))
     }
@@ -127,7 +128,7 @@ fn named(word: &str, catalogue: &Catalogue) -> Result<Vec<&'static str>, String>
     let found: Vec<_> =
         catalogue.metas().filter(|meta| id(meta) == word || category(meta) == word).map(id).collect();
     if found.is_empty() {
-        let known: BTreeSet<_> = catalogue.metas().flat_map(|meta| [category(meta), id(meta)]).collect();
+        let known: BTreeSet<_> = catalogue.metas().flat_map(|meta| [category(meta), id(meta)]).into_set();
         return Err(format!("there is no check or category {word:?}{}", hint(word, known.into_iter())));
     }
     Ok(found)

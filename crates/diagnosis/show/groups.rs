@@ -2,6 +2,7 @@
 
 use super::sheet::{Section, joined, row};
 use super::{Showing, node, settings};
+use facts::IntoOrdered as _;
 use facts::service::Service;
 use model::Subject;
 use std::collections::BTreeSet;
@@ -27,7 +28,7 @@ impl<'a> Showing<'a> {
                     joined(BTreeSet::from_iter(caller.dependencies.iter().map(ToString::to_string))),
                 )
             })
-            .collect();
+            .into_set();
         vec![
             findings,
             self.services(is_member),

@@ -3,6 +3,7 @@
 use super::sheet::{Row, Section, joined, row};
 use super::{Showing, log, settings};
 use checks::service::serving::{describe_gauge, usage_of};
+use facts::IntoOrdered as _;
 use facts::connection::{Dependency, Origin};
 use facts::detail::Detail;
 use facts::service::{Service, Task};
@@ -222,7 +223,7 @@ impl<'a> Showing<'a> {
         let nodes: BTreeSet<&str> = running
             .map(|task| self.node_of(task))
             .filter(|node| self.hosts().all(|host| host.name.as_str() != *node))
-            .collect();
+            .into_set();
         let mut rows =
             Vec::from_iter(self.view.snapshot.services.get().err().map(|gap| row("settings", gap.why)));
         rows.extend(

@@ -4,6 +4,7 @@ use super::Proof;
 use super::period::{Period, after, grouped};
 use super::records::{Records, Witness};
 use super::signs::{Kind, Sign};
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
@@ -161,7 +162,7 @@ fn gossip(records: &Records<'_>) -> Vec<Absence> {
     for witness in &records.witnesses {
         let (lost, peers) = lost_members(witness, records);
         for (period, mut lost) in grouped(lost, 0, |it| it.period) {
-            let nodes: BTreeSet<_> = lost.iter().map(|it| &it.node).collect();
+            let nodes: BTreeSet<_> = lost.iter().map(|it| &it.node).into_set();
             let together =
                 lost.iter().map(|it| it.period.start).max() <= lost.iter().map(|it| it.period.last()).min();
             let failed =
@@ -182,11 +183,11 @@ fn gossip(records: &Records<'_>) -> Vec<Absence> {
         if let Seen::Gossip { by, .. } = &absence.seen { by.clone() } else { String::new() }
     };
     let groups: BTreeMap<_, _> =
-        by_node.into_iter().map(|(node, lost)| (node, grouped(lost, 0, |it| it.period))).collect();
+        by_node.into_iter().map(|(node, lost)| (node, grouped(lost, 0, |it| it.period))).into_map();
     for (node, (period, lost)) in
         groups.iter().flat_map(|(node, all)| all.iter().map(move |group| (node, group)))
     {
-        let lost_by = |lost: &[Absence]| lost.iter().map(by).collect::<BTreeSet<_>>();
+        let lost_by = |lost: &[Absence]| lost.iter().map(by).into_set();
         let is_away = |witness: &String| {
             let mut own = groups
                 .get(witness)

@@ -3,12 +3,13 @@
 use super::period::Period;
 use super::signs::{self, Kind, Sign};
 use super::{Proof, period};
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::events::Event;
 use facts::service::{Service, Task};
 use facts::swarm::Node;
 use facts::{Fact, Host, SignedDuration, Snapshot, Timestamp};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 /// The difference in milliseconds from which a clock is corrected. Less may be the delay of the probe.
@@ -157,7 +158,7 @@ impl<'a> Witness<'a> {
             Kind::OutOfMemory if sign.value != "dockerd" => Some("it ran out of memory".to_owned()),
             _ => None,
         });
-        said.collect::<BTreeSet<_>>().into_iter().collect()
+        said.into_set().into_iter().collect()
     }
 
     pub(super) fn proof(&self, sign: &Sign<'_>) -> Proof {

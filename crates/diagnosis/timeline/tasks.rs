@@ -5,6 +5,7 @@ use super::records::Records;
 use super::signs::Kind as Sign;
 use super::{Episode, Kind, Proof};
 use catalogue::{Kind as Error, shows};
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::TaskState;
 use facts::service::Task;
@@ -57,11 +58,11 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
             None => by_service.entry(failure.service.clone()).or_default().push(failure),
         }
     }
-    let next: BTreeMap<_, _> = successors.iter().map(|(old, new)| (old.id.as_str(), *new)).collect();
+    let next: BTreeMap<_, _> = successors.iter().map(|(old, new)| (old.id.as_str(), *new)).into_map();
     for (service, failures) in by_service {
         for (mut period, failures) in grouped(failures, AGAIN, |it| Period::at(it.proof.at)) {
             let Some(last) = failures.last() else { continue };
-            let nodes: BTreeSet<_> = failures.iter().filter_map(|it| it.node.as_deref()).collect();
+            let nodes: BTreeSet<_> = failures.iter().filter_map(|it| it.node.as_deref()).into_set();
             let place = match nodes.first() {
                 Some(node) if nodes.len() == 1 => format!(" on {node}"),
                 Some(_) => format!(" on {}", count(nodes.len(), "node")),
@@ -148,7 +149,7 @@ fn failures(records: &Records<'_>) -> Vec<Failure> {
             });
         }
     }
-    let logged: BTreeSet<String> = all.iter().map(|it| it.task.clone()).collect();
+    let logged: BTreeSet<String> = all.iter().map(|it| it.task.clone()).into_set();
     let failed =
         records.tasks.iter().filter(|task| matches!(task.state, TaskState::Failed | TaskState::Rejected));
     for task in failed.filter(|task| !logged.contains(task.id.as_str())) {

@@ -2,6 +2,7 @@
 
 use super::{Explanation, Hop, State, is_about};
 use crate::Examination;
+use facts::IntoOrdered as _;
 use facts::connection::sockets;
 use facts::host::Protocol;
 use facts::service::{RestartCondition, Service, Task};
@@ -63,7 +64,7 @@ impl Deployment {
         let (old, new): (Vec<&Service>, Vec<&Service>) = own.into_iter().partition(is_old);
         Ok(Self {
             name: name.to_owned(),
-            began: new.into_iter().map(|service| (service.id.clone(), began(service))).collect(),
+            began: new.into_iter().map(|service| (service.id.clone(), began(service))).into_map(),
             left_over: old.into_iter().map(|service| service.name.clone()).collect(),
         })
     }

@@ -57,7 +57,18 @@ pub struct Wanted<'a> {
 type Ended = (Target, String, Result<Bundle, Why>);
 
 /// Examines all nodes.
-pub async fn gather(
+///
+/// The future is boxed, because each caller would compile an `async fn` again.
+pub fn gather<'a>(
+    source: &'a Source,
+    fleet: &'a Fleet,
+    asked: Asked,
+    wanted: Wanted<'a>,
+) -> LocalBoxFuture<'a, Result<Gathered, ExpectedError>> {
+    Box::pin(from_each_node(source, fleet, asked, wanted))
+}
+
+async fn from_each_node(
     source: &Source,
     fleet: &Fleet,
     asked: Asked,

@@ -119,7 +119,7 @@ pub(crate) fn containers(list: Stored<'_>) -> Fact<Vec<Container>> {
 
 fn container(list: Stored<'_>, id: ContainerId) -> Option<Container> {
     let inspected = list.bundle.artifacts.get(&member(list.path, id.as_str()))?;
-    let seen: Inspected = serde_json::from_slice(inspected).ok()?;
+    let seen: Inspected = serde_json::from_str(&super::lossy(inspected)).ok()?;
     let label = |name: &str| seen.config.labels.get(name).cloned().unwrap_or_default();
     let [netns, hosts, resolv_conf] = ["netns.json", "hosts", "resolv.conf"].map(|file| in_task(&id, file));
     let inside = |path| Stored { need: Need::TaskNetns, path, ..list };

@@ -4,6 +4,7 @@ use super::impact::{Impact, Impacts};
 use super::spread::Spread;
 use super::{Basis, Condition, Layer, Model};
 use crate::{Confidence, Finding, Meta, Severity, Subject};
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -48,7 +49,7 @@ impl Model<'_> {
     /// causes keep the order of `checks`.
     pub fn root_causes(self, counts: &[bool], checks: &[&Meta]) -> Vec<Cause> {
         let positions: BTreeMap<&str, usize> =
-            checks.iter().enumerate().map(|(position, check)| (check.id.as_ref(), position)).collect();
+            checks.iter().enumerate().map(|(position, check)| (check.id.as_ref(), position)).into_map();
         let position_of = |finding: &Finding| positions.get(finding.check.as_ref()).copied();
 
         let spread = Spread::new(self);

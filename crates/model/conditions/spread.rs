@@ -2,6 +2,7 @@
 
 use super::{Condition, Model, edges};
 use crate::{Finding, Flow, Meta, Severity, Str, Subject};
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::host::Protocol;
 use facts::swarm::GOSSIP_PORT;
@@ -88,7 +89,7 @@ impl<'a> Spread<'a> {
             .iter()
             .filter(|(.., its_peers)| its_peers.is_empty())
             .map(|(_, reporter, _)| *reporter)
-            .collect();
+            .into_set();
         let are_peers_cut_off = peers.iter().all(|peer| cut_off.contains(peer));
         let rank = |reporter, its_peers: &[NodeName]| (!its_peers.is_empty(), its_peers.len() == 1, reporter);
 

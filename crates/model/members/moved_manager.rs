@@ -2,6 +2,7 @@
 
 use super::local_addresses::{is_docker_bridge, is_routable};
 use crate::View;
+use facts::IntoOrdered as _;
 use facts::link::Outcome;
 use facts::swarm::{Node, NodeState};
 use facts::{Gap, Host, Seen};
@@ -73,7 +74,7 @@ pub fn unlisted_caller(host: &Host, view: &View<'_>) -> Result<Option<Seen<IpAdd
     };
     let interfaces = host.interfaces.get()?;
     let own = |addr: IpAddr| addr.is_loopback() || interfaces.iter().any(|interface| interface.holds(addr));
-    let listed: BTreeSet<IpAddr> = nodes.iter().flat_map(addresses).collect();
+    let listed: BTreeSet<IpAddr> = nodes.iter().flat_map(addresses).into_set();
     let unlisted: Vec<_> = callers.iter().filter(|addr| !listed.contains(addr) && !own(**addr)).collect();
     Ok(match unlisted.as_slice() {
         [one] => Some(Seen { value: **one, source: callers.source.clone() }),

@@ -3,6 +3,7 @@
 use super::missing_image::is_missing_image;
 use crate::View;
 use catalogue::{Kind, shows};
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::service::{Service, Task};
 use facts::swarm::NodeState;
@@ -169,12 +170,12 @@ pub fn is_on_down_node(task: &Task, nodes: &[facts::swarm::Node]) -> bool {
 
 /// The nodes of these tasks, by name where the node list has them.
 pub fn nodes_of<'a>(tasks: impl IntoIterator<Item = &'a Task>, view: &View<'_>) -> Vec<NodeName> {
-    let ids: BTreeSet<&NodeId> = tasks.into_iter().filter_map(|task| task.node.as_ref()).collect();
+    let ids: BTreeSet<&NodeId> = tasks.into_iter().filter_map(|task| task.node.as_ref()).into_set();
     let name = |id: &NodeId| match view.node(id) {
         Ok(Some(node)) => node.name.clone(),
         _ => NodeName(id.to_string()),
     };
-    let names: BTreeSet<NodeName> = ids.into_iter().map(name).collect();
+    let names: BTreeSet<NodeName> = ids.into_iter().map(name).into_set();
     names.into_iter().collect()
 }
 

@@ -3,6 +3,7 @@
 use super::layout::{Layout, Point};
 use diagnosis::judge::{Diagnosis, Link, Map, Role, Spot};
 use diagnosis::matrix::{Layer, State};
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use model::{Severity, Subject};
 use std::collections::BTreeMap;
@@ -59,7 +60,7 @@ impl<'a> Picture<'a> {
     pub(super) fn of(diagnosis: &'a Diagnosis) -> Self {
         let map = &diagnosis.map;
         let labels: BTreeMap<&str, usize> =
-            map.spots.iter().enumerate().map(|(at, spot)| (spot.label.as_str(), at)).collect();
+            map.spots.iter().enumerate().map(|(at, spot)| (spot.label.as_str(), at)).into_map();
         let mut spots: Vec<Health> = map.spots.iter().map(standing).collect();
         let mut links = BTreeMap::new();
         let mut broken = BTreeMap::new();

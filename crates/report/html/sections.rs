@@ -6,6 +6,7 @@ use crate::page_of;
 use crate::{evidence, grouping};
 use diagnosis::judge::{Cause, Diagnosis, Ignored, Status, Verdict};
 use diagnosis::matrix::{Layer, State};
+use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::Timestamp;
 use model::{Evidence, Finding, Remedy, Step};
@@ -192,7 +193,7 @@ pub(super) fn paths(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
     }
     let title = if few { "Network paths" } else { "Broken network paths" };
     let layers: BTreeSet<Layer> =
-        map.links.iter().flat_map(|link| link.paths.iter().map(|path| path.layer)).collect();
+        map.links.iter().flat_map(|link| link.paths.iter().map(|path| path.layer)).into_set();
     writeln!(
         out,
         "<section>\n<h2>{title}</h2>\n<div class=\"scroll\">\n<table>\n<thead><tr><th>from</th><th>to</th>"
@@ -251,7 +252,7 @@ pub(super) fn checks(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<(
     incomplete(diagnosis, out)?;
     let of = |status: Status| diagnosis.verdicts.iter().filter(move |verdict| verdict.status == status);
     let skipped = of(Status::Skipped).map(|verdict| {
-        let reasons: BTreeSet<String> = verdict.unknown.iter().map(|(_, gap)| gap.why.to_string()).collect();
+        let reasons: BTreeSet<String> = verdict.unknown.iter().map(|(_, gap)| gap.why.to_string()).into_set();
         (verdict, reasons.into_iter().collect::<Vec<_>>().join("; "))
     });
     listed("skipped", skipped.collect(), out)?;

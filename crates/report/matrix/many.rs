@@ -2,6 +2,7 @@
 
 use comfy_table::{ContentArrangement, Table, presets};
 use diagnosis::matrix::{Layer, Matrix, Path, State};
+use facts::IntoOrdered as _;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
@@ -71,7 +72,7 @@ fn worst(paths: &[Path]) -> State {
 }
 
 fn grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<()> {
-    let mut nodes: BTreeSet<&str> = matrices.iter().map(|matrix| matrix.host.as_str()).collect();
+    let mut nodes: BTreeSet<&str> = matrices.iter().map(|matrix| matrix.host.as_str()).into_set();
     nodes.extend(matrices.iter().flat_map(|matrix| &matrix.peers).map(|row| row.name.as_str()));
     let all = nodes.len();
     if all > MOST {
@@ -79,7 +80,7 @@ fn grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<()> {
             let rows = matrix.peers.iter().filter(|row| worst(&row.paths) == State::Refuted);
             rows.flat_map(|row| [matrix.host.as_str(), row.name.as_str()])
         });
-        nodes = broken.take(MOST * MOST).collect::<BTreeSet<_>>().into_iter().take(MOST).collect();
+        nodes = broken.take(MOST * MOST).into_set().into_iter().take(MOST).into_set();
         let text = format!("{all} nodes; only the {} with a broken path are shown", nodes.len());
         writer.flow(Indent(0, 2), &[Span::new(Style::Faint, text)])?;
     }
@@ -95,7 +96,7 @@ fn grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<()> {
             .iter()
             .flat_map(|matrix| &matrix.peers)
             .map(|row| (row.name.as_str(), worst(&row.paths)))
-            .collect();
+            .into_map();
         let cell = |to: &&str| match rows.get(to) {
             Some(state) => writer.symbol(super::symbol(*state)).to_owned(),
             None if to == from => String::new(),

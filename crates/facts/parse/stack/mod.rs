@@ -14,6 +14,7 @@ mod withhold;
 mod yaml;
 
 use super::{Stored, source};
+use crate::IntoOrdered as _;
 use crate::Order as _;
 use crate::encoding::undecoded_line;
 use crate::engine::Fault;
@@ -359,7 +360,7 @@ fn resource(kind: Kind, key: &str, line: u32, value: &Yaml) -> StackResource {
             .filter_map(|(name, line, value)| {
                 Some((name.clone(), At { line: *line, value: value.text()?.to_owned() }))
             })
-            .collect(),
+            .into_map(),
     }
 }
 

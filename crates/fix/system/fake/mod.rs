@@ -8,6 +8,7 @@ mod programs;
 use super::{Answer, Identity, NeighbourStatus, ServiceManager, System};
 use crate::error::{CommandFailure, FixError, Result};
 use crate::signals::{Interrupts, Signal};
+use facts::IntoOrdered as _;
 use facts::join::{Greeting, RootCa, TlsAnswer};
 use facts::log::Log;
 use facts::swarm::RaftLog;
@@ -155,7 +156,7 @@ impl FakeSystem {
             network["Id"] = Value::Null;
         }
         state.networks =
-            state.networks.into_values().map(|network| (network["Name"].to_string(), network)).collect();
+            state.networks.into_values().map(|network| (network["Name"].to_string(), network)).into_map();
         state
     }
 
@@ -358,7 +359,7 @@ impl System for FakeSystem {
             let names: BTreeSet<String> = all
                 .filter_map(|path| path.strip_prefix(directory).ok()?.components().next())
                 .map(|name| name.as_os_str().to_string_lossy().into_owned())
-                .collect();
+                .into_set();
             names.into_iter().collect()
         })
     }

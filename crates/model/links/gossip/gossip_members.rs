@@ -1,6 +1,7 @@
 //! The names that nodes have in gossip.
 
 use facts::Host;
+use facts::IntoOrdered as _;
 use facts::log::Line;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -38,7 +39,7 @@ pub fn addresses<'a>(host: &'a Host, lines: &'a [Line]) -> BTreeMap<&'a str, IpA
         .map(|it| (it.member, it.addr));
     let networks = host.networks.items();
     let peers = networks.iter().flat_map(|network| network.peers.iter().flatten());
-    joined.chain(peers.map(|peer| (peer.name.as_str(), peer.addr))).collect()
+    joined.chain(peers.map(|peer| (peer.name.as_str(), peer.addr))).into_map()
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use crate::{Findings, View};
 use catalogue::engine_version::EngineVersion;
+use facts::IntoOrdered as _;
 use facts::container::{Container, Netns};
 use facts::network::{EndpointRecord, Network};
 use facts::service::{Service, Task};
@@ -61,10 +62,10 @@ impl<'a> Expected<'a> {
             tasks,
             services,
             taken: snapshot.taken,
-            services_by_id: services.iter().map(|service| (&service.id, service)).collect(),
-            tasks_by_id: tasks.iter().map(|task| (&task.id, task)).collect(),
-            ready: ready.map(|node| (&node.id, node)).collect(),
-            node_addresses: nodes.iter().flat_map(addresses).collect(),
+            services_by_id: services.iter().map(|service| (&service.id, service)).into_map(),
+            tasks_by_id: tasks.iter().map(|task| (&task.id, task)).into_map(),
+            ready: ready.map(|node| (&node.id, node)).into_map(),
+            node_addresses: nodes.iter().flat_map(addresses).into_set(),
         })
     }
 
@@ -127,7 +128,7 @@ impl<'a> Expected<'a> {
             self.task(&record.task()?).filter(|task| is_live(task))?;
             record.host
         });
-        of_live.collect()
+        of_live.into_set()
     }
 }
 
