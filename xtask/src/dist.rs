@@ -23,17 +23,17 @@ pub(crate) fn dist() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A static binary. The options of the linker save two to three MB: relocations take a bit each, and functions with the same
-/// code are stored once.
-const FLAGS: &str =
-    "-C target-feature=+crt-static -C link-arg=-Wl,-z,pack-relative-relocs -C link-arg=-Wl,--icf=all";
+/// A static binary. It brings its own C library, so its relocations can be packed whatever the node has.
+const FLAGS: &str = r#"["-Ctarget-feature=+crt-static", "-Clink-arg=-Wl,-z,pack-relative-relocs"]"#;
 
 /// Builds a static binary with the given profile. `--target` keeps the flags from build scripts and macros,
 /// which are loaded by a compiler that is not static.
 pub(crate) fn build(profile: &str) -> anyhow::Result<PathBuf> {
     let status = crate::cargo()
         .args(["build", "--package", "swarm-doctor", "--profile", profile, "--target", TARGET])
-        .env("RUSTFLAGS", FLAGS)
+        // These join the flags of .cargo/config.toml, which RUSTFLAGS would replace.
+        .args(["--config", &format!("target.{TARGET}.rustflags={FLAGS}")])
+        .env_remove("RUSTFLAGS")
         .envs(origin())
         .status()
         .context("failed to start cargo")?;

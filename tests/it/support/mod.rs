@@ -10,6 +10,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 use swarm_doctor::examine::diagnose_by;
 use swarm_doctor::policy::Policy;
 use swarm_doctor::report::{Format, Json};
@@ -20,6 +21,7 @@ pub(crate) fn fixtures() -> PathBuf {
 }
 
 /// One scenario of one check.
+#[derive(Clone)]
 pub(crate) struct Scenario {
     /// The id of the check it is for.
     pub(crate) check: String,
@@ -65,6 +67,11 @@ struct Plan {
 
 /// Every scenario, in the order of its path.
 pub(crate) fn scenarios() -> Vec<Scenario> {
+    static ALL: LazyLock<Vec<Scenario>> = LazyLock::new(read_scenarios);
+    ALL.clone()
+}
+
+fn read_scenarios() -> Vec<Scenario> {
     let mut scenarios = Vec::new();
     for check in checks::built_in() {
         let folder = fixtures().join(check.meta.id.as_ref());
