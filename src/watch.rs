@@ -2,8 +2,8 @@
 
 use diagnosis::judge::Diagnosis;
 use diagnosis::policy::Policy;
+use facts::SmallMap;
 use model::{Finding, Severity};
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use terminal::error::ExpectedError;
 use terminal::exit::ExitCode;
@@ -75,8 +75,8 @@ pub async fn watch(
 /// The identity of a finding: its check, its subject, and its number among those with the same two.
 type Key = (String, String, usize);
 
-fn keyed(diagnosis: &Diagnosis) -> BTreeMap<Key, &Finding> {
-    let mut keyed = BTreeMap::new();
+fn keyed(diagnosis: &Diagnosis) -> SmallMap<Key, &Finding> {
+    let mut keyed = SmallMap::new();
     for finding in diagnosis.all_findings() {
         let mut key = (finding.check.to_string(), finding.subject.to_string(), 0);
         while keyed.contains_key(&key) {
@@ -106,7 +106,7 @@ fn changes(before: &Diagnosis, now: &Diagnosis) -> Vec<(MessageKind, String)> {
     for (key, finding) in old.iter().filter(|(key, _)| !new.contains_key(*key)) {
         changes.push((MessageKind::Good, format!("{at} - {} · {} is resolved", finding.check, key.1)));
     }
-    let open = |diagnosis: &Diagnosis| -> BTreeMap<String, String> {
+    let open = |diagnosis: &Diagnosis| -> SmallMap<String, String> {
         let gaps = diagnosis.verdicts.iter().filter_map(|verdict| {
             let (_, gap) = verdict.open().next()?;
             Some((verdict.check.to_string(), gap.why.to_string()))

@@ -3,6 +3,7 @@ use super::known_errors::{Known, known};
 use catalogue::{Kind, shows};
 use facts::IntoOrdered as _;
 use facts::Order as _;
+use facts::SmallMap;
 use facts::link::{Attempt, Outcome, Probe};
 use facts::log::{Level, Line, Log, Program};
 use facts::{Host, Need, Seen, SignedDuration, Timestamp};
@@ -10,7 +11,6 @@ use model::conditions::Layer;
 use model::freshness;
 use model::phrase::{counted, second};
 use model::{Condition, Evidence, Finding, Findings, Judged, Severity, Subject, View};
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 check! {
@@ -73,7 +73,7 @@ fn run(host: &Host, view: &View<'_>, found: &[Finding], out: &mut Findings<'_>) 
     let log = host.log.get()?;
     let explained = quoted_shapes(found);
     let of_tasks = quoted_task_errors(found);
-    let mut groups: BTreeMap<String, Group<'_>> = BTreeMap::new();
+    let mut groups: SmallMap<String, Group<'_>> = SmallMap::new();
     let failed = failed_starts(log);
     let lines = log.lines.iter().enumerate().filter(|(at, _)| !failed.iter().any(|range| range.contains(at)));
     // Where the tasks are known, `service/crash-loop` judges programs that exit. A worker knows none of them, and an application
@@ -117,7 +117,7 @@ fn run(host: &Host, view: &View<'_>, found: &[Finding], out: &mut Findings<'_>) 
         (!routine || group.lasts()) && !answers_again(group.last, host, end)
     });
     let (connections, others): (Vec<_>, Vec<_>) =
-        groups.into_values().partition(|group| is_of_connection(group.last));
+        groups.into_iter().map(|(_, group)| group).partition(|group| is_of_connection(group.last));
     // A service without tasks is no reason for a connection that fails.
     report(host, view, log, connections, Layer::Data, out);
     report(host, view, log, others, Layer::Task, out);
@@ -176,7 +176,7 @@ fn failed_starts(log: &Log) -> Vec<std::ops::RangeInclusive<usize>> {
     failed
 }
 
-fn count_recent(log: &Log, view: &View<'_>, groups: &mut BTreeMap<String, Group<'_>>) {
+fn count_recent(log: &Log, view: &View<'_>, groups: &mut SmallMap<String, Group<'_>>) {
     if groups.is_empty() {
         return;
     }

@@ -22,7 +22,7 @@ pub(super) fn report(host: &Host, log: &Seen<Log>, found: &[Finding], out: &mut 
                 _ => None,
             },
         );
-    for (check, line) in judged.into_map() {
+    for (check, line) in judged.into_small_map() {
         let Some(meta) = built_in().map(|it| &it.meta).find(|meta| meta.id == check) else { continue };
         let evidence = Evidence::log(log, line);
         // A check that only shows a failure has other checks that read the log for it.

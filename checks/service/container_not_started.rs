@@ -1,6 +1,7 @@
 use super::start_error::start_step;
 use catalogue::{Found, Kind, Place, first_sign};
 use facts::Host;
+use facts::SmallMap;
 use facts::log::Line;
 use facts::service::Service;
 use model::freshness;
@@ -8,7 +9,7 @@ use model::phrase::because;
 use model::tasks::missing_image::is_missing_image;
 use model::tasks::present::got_to_its_image;
 use model::{Effect, Evidence, Findings, Judged, Step, Subject, Target, View};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 check! {
     /// The engine of a node fails again and again to start containers of tasks.
@@ -61,14 +62,14 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let starts = |line: &Line| {
         line.message == "pulling image failed" && !without_image.contains(&line.fields.get("task.id"))
     };
-    let mut by_state: BTreeMap<String, (Failure, u32, &Line)> = BTreeMap::new();
+    let mut by_state: SmallMap<String, (Failure, u32, &Line)> = SmallMap::new();
     for line in recent().filter(|line| !starts(line)) {
         let Some(failure) = failure(line, host, view) else { continue };
         let (_, count, last) = by_state.entry(failure.state.clone()).or_insert((failure, 0, line));
         *count += line.repeated;
         *last = line;
     }
-    let lasting = by_state.into_values().filter(|(_, count, last)| {
+    let lasting = by_state.into_iter().map(|(_, group)| group).filter(|(_, count, last)| {
         let is_over = last.is_task_failure() && got_to_its_image(log, last);
         !log.shows_less(*count, OFTEN)
             && age(last).is_some_and(|age| age.as_secs() <= PRESENT_SECONDS)
@@ -94,7 +95,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// The IDs of the tasks that were rejected for their image, or that log the error of their pull again and again.
 fn tasks_without_image<'a>(lines: impl Iterator<Item = &'a Line>) -> BTreeSet<Option<&'a String>> {
-    let mut pulls: BTreeMap<&String, u32> = BTreeMap::new();
+    let mut pulls: SmallMap<&String, u32> = SmallMap::new();
     let mut tasks = BTreeSet::new();
     for line in lines {
         let lacks_image = match (line.message.as_str(), line.fields.get("task.id")) {

@@ -1,13 +1,13 @@
 use catalogue::claim::Writer;
 use catalogue::{Kind, shows};
 use facts::Host;
+use facts::SmallMap;
 use facts::log::Line;
 use model::KnownRemedy as _;
 use model::freshness;
 use model::phrase::because;
 use model::tasks::last_words::{exited, explained, last_lines, last_words};
 use model::{Condition, Confidence, Evidence, Finding, Findings, Judged, Subject, Target, View};
-use std::collections::BTreeMap;
 
 check! {
     /// The containers of a service exit again and again on a node.
@@ -43,7 +43,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let now = log.now(view.snapshot.taken);
     let age = |line: &Line| line.at.map(|at| now.duration_since(at));
-    let mut by_service: BTreeMap<&str, (u32, &Line)> = BTreeMap::new();
+    let mut by_service: SmallMap<&str, (u32, &Line)> = SmallMap::new();
     let recent = |line: &&Line| is_exit(line) && age(line).is_some_and(|age| age.as_mins() <= MINUTES);
     for line in log.lines.iter().filter(recent) {
         let Some(service) = line.fields.get("service.id") else { continue };

@@ -1,13 +1,13 @@
 use super::port_holder::Holder;
 use super::start_error::start_step;
 use catalogue::{Found, Kind, Place, When};
+use facts::SmallMap;
 use facts::service::{Service, Task};
 use facts::{NodeName, Seen, TaskState};
 use model::phrase::because;
 use model::remedies::roll_back::or_roll_back;
 use model::tasks::task_slots::{is_superseded, lacks_image, listed, nodes_of, slots};
 use model::{Evidence, Findings, Judged, Remedy, Subject, Target, View};
-use std::collections::BTreeMap;
 
 check! {
     /// Nodes cannot start a container for the service.
@@ -45,7 +45,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             let all = slot.refused(view);
             all.clone().into_iter().filter(move |task| !lacks_image(task) && !is_superseded(task, &all))
         });
-        let mut by_state: BTreeMap<String, (Found, Vec<&Task>)> = BTreeMap::new();
+        let mut by_state: SmallMap<String, (Found, Vec<&Task>)> = SmallMap::new();
         for task in refused {
             let Some(failure) = view.errors.find(Place::TaskStart, &task.error) else { continue };
             // A mount may be what has the program on the other nodes.

@@ -1,8 +1,8 @@
 use facts::Order as _;
+use facts::SmallMap;
 use facts::swarm::{Node, NodeState};
 use model::phrase::joined;
 use model::{Evidence, Findings, Judged, Subject, View};
-use std::collections::BTreeMap;
 
 check! {
     /// Two nodes of the swarm have the same hostname.
@@ -26,7 +26,7 @@ check! {
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let nodes = view.snapshot.nodes.get()?;
-    let mut by_name: BTreeMap<&str, Vec<&Node>> = BTreeMap::new();
+    let mut by_name: SmallMap<&str, Vec<&Node>> = SmallMap::new();
     for node in nodes.iter().filter(|node| node.state == NodeState::Ready) {
         by_name.entry(node.name.as_str()).or_default().push(node);
     }

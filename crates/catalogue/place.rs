@@ -1,12 +1,25 @@
 //! Where a text occurs, and the files with the rows of each place.
 
 use super::{Row, embedded};
+use flate2::bufread::DeflateDecoder;
 use serde::Deserialize;
 use std::sync::LazyLock;
 
 #[derive(Deserialize)]
 struct File {
     error: Vec<Row>,
+}
+
+/// The rows of files that `build.rs` has compressed.
+#[expect(clippy::expect_used, reason = "a test reads each of these files")]
+fn unpack(files: &[&[u8]]) -> Vec<Row> {
+    let mut rows = Vec::new();
+    for packed in files {
+        let text =
+            std::io::read_to_string(DeflateDecoder::new(*packed)).expect("the build has packed a text");
+        rows.extend(embedded::<File>(&text).error);
+    }
+    rows
 }
 
 /// Declares the places: `Name "what begins its ids" "what the text is" [values that the check adds] [files, in order];`
@@ -39,8 +52,8 @@ macro_rules! places {
             pub fn rows(self) -> &'static [Row] {
                 match self { $(Self::$place => {
                     static ROWS: LazyLock<Vec<Row>> = LazyLock::new(|| {
-                        let files = [$(include_str!(concat!("errors/", $file, ".toml"))),*];
-                        files.into_iter().flat_map(|text| embedded::<File>(text).error).collect()
+                        let files = [$(include_bytes!(concat!(env!("OUT_DIR"), "/", $file, ".deflate")).as_slice()),*];
+                        unpack(&files)
                     });
                     &ROWS
                 })* }

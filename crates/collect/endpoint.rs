@@ -3,7 +3,6 @@
 use super::files;
 use facts::Why;
 use serde::Deserialize;
-use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io::ErrorKind;
@@ -171,7 +170,7 @@ impl Endpoint {
     }
 
     fn of_context(name: &str, config: &Path) -> Result<Self, EndpointError> {
-        let digest: String = Sha256::digest(name).iter().map(|byte| format!("{byte:02x}")).collect();
+        let digest = os::sha256::of(name);
         let meta = config.join("contexts/meta").join(&digest).join("meta.json");
         let Some(Meta { endpoints }) = read_json(&meta)? else {
             return Err(EndpointError::Context { name: name.to_owned(), looked: meta });

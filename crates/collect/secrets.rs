@@ -2,6 +2,7 @@
 
 use super::netns::Process;
 use super::{Session, apart};
+use facts::SmallMap;
 use facts::artifact::{self, Artifact as _};
 use facts::bundle::Bundle;
 use facts::messages;
@@ -10,7 +11,6 @@ use facts::{ContainerId, Why};
 use redaction::{Secrets, redact, redact_tokens};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ const READ_WITHIN: Duration = Duration::from_secs(1);
 
 /// The secrets that were seen so far, by the id of a service or of a container.
 #[derive(Default)]
-pub(super) struct KnownSecrets(Mutex<BTreeMap<String, Secrets>>);
+pub(super) struct KnownSecrets(Mutex<SmallMap<String, Secrets>>);
 
 impl KnownSecrets {
     /// Learns from the list of services, before and after it was redacted.
@@ -75,7 +75,7 @@ impl KnownSecrets {
         self.by_owner().entry(owner.to_owned()).or_default().extend(&secrets);
     }
 
-    fn by_owner(&self) -> MutexGuard<'_, BTreeMap<String, Secrets>> {
+    fn by_owner(&self) -> MutexGuard<'_, SmallMap<String, Secrets>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -3,6 +3,7 @@
 use super::{Artifact, Session, netlink, why};
 use facts::IntoOrdered as _;
 use facts::Order as _;
+use facts::SmallMap;
 use facts::artifact;
 use facts::host::{Listener, Owner, Protocol};
 use netlink_packet_core::Nla as _;
@@ -10,7 +11,7 @@ use netlink_packet_sock_diag::SockDiagMessage;
 use netlink_packet_sock_diag::inet::nlas::Nla;
 use netlink_packet_sock_diag::inet::{ExtensionFlags, InetRequest, SocketId, StateFlags};
 use netlink_sys::protocols::NETLINK_SOCK_DIAG;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::{fs, io};
 
@@ -112,13 +113,13 @@ fn owners(bound: Vec<Bound>, engine: Option<u32>) -> io::Result<Vec<Listener>> {
 /// A search for the processes that own sockets.
 struct Search {
     sought: BTreeSet<u64>,
-    found: BTreeMap<u64, Owner>,
+    found: SmallMap<u64, Owner>,
     files: usize,
 }
 
 impl Search {
     fn new(bound: &[Bound]) -> Self {
-        Self { sought: bound.iter().map(|socket| socket.inode).into_set(), found: BTreeMap::new(), files: 0 }
+        Self { sought: bound.iter().map(|socket| socket.inode).into_set(), found: SmallMap::new(), files: 0 }
     }
 
     /// Examines the other processes until every socket has an owner. Returns whether all processes could be read.

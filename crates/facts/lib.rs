@@ -51,7 +51,7 @@ pub use ids::{ContainerId, NetworkId, NodeId, NodeName, ServiceId, TaskId};
 pub use jiff::{SignedDuration, Timestamp};
 pub use json_repair::{JsonRepair, JsonRepairKind, repair_json};
 pub use netfilter as firewall;
-pub use order::{IntoOrdered, Order};
+pub use order::{IntoOrdered, Order, SmallMap};
 pub use peers::{are_paired, is_probed_whole, peers_of, sample_of};
 #[cfg(feature = "schema")]
 pub use schema::schema;

@@ -62,6 +62,11 @@ fn permute(mut sources: Vec<usize>, swap: &mut dyn FnMut(usize, usize)) {
     }
 }
 
+/// A map in the order of its keys, as a sorted list. It compiles to a tenth of a `BTreeMap`.
+///
+/// A new key moves those behind it, so it suits groups by node, service or error, and not an index of all tasks.
+pub type SmallMap<K, V> = litemap::LiteMap<K, V>;
+
 /// Use these in place of `collect`, which compiles the standard sort again for each type of set or map.
 pub trait IntoOrdered: Iterator + Sized {
     /// The different items.
@@ -82,6 +87,18 @@ pub trait IntoOrdered: Iterator + Sized {
         Self: Iterator<Item = (K, V)>,
     {
         let mut map = BTreeMap::new();
+        for (key, value) in self {
+            map.insert(key, value);
+        }
+        map
+    }
+
+    /// The same as a [`SmallMap`].
+    fn into_small_map<K: Ord, V>(self) -> SmallMap<K, V>
+    where
+        Self: Iterator<Item = (K, V)>,
+    {
+        let mut map = SmallMap::new();
         for (key, value) in self {
             map.insert(key, value);
         }

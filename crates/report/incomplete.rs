@@ -3,9 +3,10 @@
 use diagnosis::judge::{Diagnosis, NOT_EXAMINED};
 use facts::IntoOrdered as _;
 use facts::Order as _;
+use facts::SmallMap;
 use facts::{Gap, Need, Why};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// What the engine's API is asked for.
 const OF_ENGINE: [Need; 9] = [
@@ -32,7 +33,7 @@ pub(super) struct Reason {
 
 /// The reasons with the number of checks that each stopped, the largest first. Nodes that were not examined are not among them.
 pub(super) fn reasons(diagnosis: &Diagnosis) -> Vec<(Reason, usize)> {
-    let mut reasons: BTreeMap<String, (Option<&str>, BTreeSet<&str>)> = BTreeMap::new();
+    let mut reasons: SmallMap<String, (Option<&str>, BTreeSet<&str>)> = SmallMap::new();
     let denied = denied(diagnosis);
     for verdict in diagnosis.open().filter(|verdict| verdict.check != NOT_EXAMINED) {
         for (_, gap) in verdict.open() {

@@ -4,6 +4,7 @@ use super::remedy::{BlockingRule, firewall_remedy, nft_chain};
 use super::required_flow::{FlowKind, Port, RequiredFlow};
 use super::rule_owner::{RuleOwner, render};
 use facts::IntoOrdered as _;
+use facts::SmallMap;
 use facts::firewall::{Direction, Location, Outcome, Ruleset, conditions, evaluate};
 use facts::host::{NeighbourState, Protocol};
 use facts::link::{self, Peer};
@@ -19,7 +20,7 @@ use model::{
     Confidence, Evidence, Finding, Findings, FirewallChange, Flow, Judged, Remedy, Severity, Step, Subject,
     Target, View,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// What rules do with a flow.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,7 +38,7 @@ enum Effect {
 struct Blocked<'a> {
     rules: Vec<BlockingRule<'a>>,
     /// The blocked flows, each with the affected peers.
-    flows: BTreeMap<(FlowKind, Port), BTreeSet<&'a Peer>>,
+    flows: SmallMap<(FlowKind, Port), BTreeSet<&'a Peer>>,
     rejects: bool,
     /// What was lost, where the rules block a part or may block all.
     lost: Vec<Evidence>,
@@ -55,7 +56,7 @@ pub(in crate::host) fn report_blocked(
         return Ok(());
     }
     let firewall = host.firewall.get()?;
-    let mut by_owner: BTreeMap<(RuleOwner, Effect), Blocked<'_>> = BTreeMap::new();
+    let mut by_owner: SmallMap<(RuleOwner, Effect), Blocked<'_>> = SmallMap::new();
     let mut undetermined = None;
     for flow in flows {
         let mut lost = None;
@@ -97,7 +98,7 @@ pub(in crate::host) fn report_blocked(
             }),
         }
     }
-    let mut peers: BTreeMap<(FlowKind, Port), BTreeSet<&Peer>> = BTreeMap::new();
+    let mut peers: SmallMap<(FlowKind, Port), BTreeSet<&Peer>> = SmallMap::new();
     for flow in flows {
         peers.entry((flow.kind, flow.port)).or_default().insert(&flow.peer);
     }
@@ -189,7 +190,7 @@ fn report<'out>(
         }
     );
     let shown = |one: &BlockingRule<'_>| {
-        let mut kinds: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        let mut kinds: SmallMap<&str, Vec<String>> = SmallMap::new();
         for (kind, port) in &one.flows {
             kinds.entry(kind.as_str()).or_default().push(port.to_string());
         }

@@ -2,6 +2,7 @@
 
 use catalogue::{Kind, shows};
 use facts::IntoOrdered as _;
+use facts::SmallMap;
 use facts::host::{Address, Protocol};
 use facts::log::{Line, Log, Program};
 use facts::{Host, Seen};
@@ -10,7 +11,7 @@ use model::links::gossip::gossip_members::joined_addr;
 use model::links::open_port::{Direction, open_port};
 use model::members::local_addresses::is_private;
 use model::{Confidence, Evidence, Findings, Flow, Subject, View};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// The last packet must not be older than this, in seconds: firewalls log a few packets a minute at most.
@@ -64,7 +65,7 @@ pub(in crate::host) fn report_logged(
     out: &mut Findings<'_>,
 ) -> bool {
     let now = log.now(view.snapshot.taken);
-    let mut blocked: BTreeMap<(IpAddr, u16, Protocol), (u32, &Line)> = BTreeMap::new();
+    let mut blocked: SmallMap<(IpAddr, u16, Protocol), (u32, &Line)> = SmallMap::new();
     for line in log.lines.iter().filter(|line| line.age(now) <= freshness::RECENT.as_secs()) {
         let packet = Some(line).filter(|line| line.program == Program::Kernel);
         let Some(packet) = packet.and_then(|line| Packet::of(&line.message)) else { continue };

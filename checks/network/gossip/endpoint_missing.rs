@@ -1,4 +1,5 @@
 use facts::IntoOrdered as _;
+use facts::SmallMap;
 use facts::network::Network;
 use facts::service::Task;
 use facts::{Host, NodeName, Seen, TaskState};
@@ -7,7 +8,7 @@ use model::links::gossip::service_discovery::{
 };
 use model::phrase::joined;
 use model::{Evidence, Findings, Judged, Subject, Target, View};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 check! {
     /// A running task is missing in the service discovery of a node.
@@ -46,7 +47,7 @@ struct Missing<'a> {
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let expected = Expected::of(view)?;
-    let mut missing: BTreeMap<&str, Vec<Missing<'_>>> = BTreeMap::new();
+    let mut missing: SmallMap<&str, Vec<Missing<'_>>> = SmallMap::new();
     for host in &view.snapshot.hosts {
         let Some(networks) = out.known(host, host.networks.get()) else { continue };
         if !expected.covers(host) {

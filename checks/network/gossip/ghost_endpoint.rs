@@ -1,10 +1,11 @@
 use facts::IntoOrdered as _;
+use facts::SmallMap;
 use facts::network::{EndpointRecord, Network};
 use facts::{Gap, Host, NodeName, Seen, TaskState};
 use model::links::gossip::service_discovery::{Expected, SETTLED_SECONDS, is_live, lasted, settled_overlays};
 use model::phrase::joined;
 use model::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 check! {
@@ -36,7 +37,7 @@ const SHOWN: usize = 5;
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let expected = Expected::of(view)?;
-    let mut ghosts: BTreeMap<&str, Vec<Ghost<'_>>> = BTreeMap::new();
+    let mut ghosts: SmallMap<&str, Vec<Ghost<'_>>> = SmallMap::new();
     for host in &view.snapshot.hosts {
         let Some(networks) = out.known(host, host.networks.get()) else { continue };
         for (network, records) in settled_overlays(host, networks) {

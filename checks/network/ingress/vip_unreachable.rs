@@ -1,4 +1,5 @@
 use facts::IntoOrdered as _;
+use facts::SmallMap;
 use facts::container::{Connect, Container, Netns};
 use facts::host::ModuleState;
 use facts::link::Outcome;
@@ -6,7 +7,7 @@ use facts::{Host, Seen};
 use model::phrase::joined;
 use model::remedy::shell_quote;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Target, View};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 check! {
@@ -44,7 +45,7 @@ struct Silent<'a> {
 
 fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let containers = host.containers.get()?;
-    let mut silent = BTreeMap::new();
+    let mut silent = SmallMap::new();
     for container in &containers.value {
         let found = out.known(container, container.netns.get()).and_then(|netns| judge(container, netns));
         silent.extend(found.map(|found| (container.service_name.as_str(), found)));

@@ -1,5 +1,6 @@
 use catalogue::{Kind, sign};
 use facts::IntoOrdered as _;
+use facts::SmallMap;
 use facts::host::mac_bytes;
 use facts::join_progress::since_start;
 use facts::log::Line;
@@ -13,7 +14,7 @@ use model::links::overlay_echo::{
 use model::links::reachability::by_peer;
 use model::phrase::joined;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Subject, Target, View};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 
 check! {
@@ -180,7 +181,7 @@ fn unknown_endpoints(host: &Host, view: &View<'_>, networks: &Seen<Vec<Network>>
     let Ok(log) = host.log.get() else { return };
     let now = log.now(view.snapshot.taken);
     let age = |line: &Line| line.at.map_or(i64::MAX, |at| now.duration_since(at).as_secs());
-    let mut missed: BTreeMap<Ipv4Addr, (u32, &Line)> = BTreeMap::new();
+    let mut missed: SmallMap<Ipv4Addr, (u32, &Line)> = SmallMap::new();
     for line in since_start(log).iter().filter(|line| age(line) <= MISSED_SECONDS) {
         let found = sign(Kind::EndpointUnknown, &line.message);
         let Some(addr) = found.and_then(|it| it.value("addr")?.parse().ok()) else { continue };

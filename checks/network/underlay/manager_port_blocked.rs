@@ -1,4 +1,5 @@
 use facts::Host;
+use facts::SmallMap;
 use facts::link::{Outcome, Peer};
 use facts::swarm::{LocalState, Node};
 use model::links::blocked_port::report;
@@ -6,7 +7,6 @@ use model::links::reachability::{Reach, by_peer, note_untested};
 use model::members::node_entries::replacement;
 use model::remedies::retry_join::join_again;
 use model::{Findings, Judged, Remedy, View};
-use std::collections::BTreeMap;
 
 check! {
     /// The manager port of another node is not reachable from this node, although its host is.
@@ -35,7 +35,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let reaches = by_peer(probes);
     let is_manager = |reach: &&Reach<'_>| reach.manager().is_some() && !is_stale_entry(view, reach.peer);
     let managers: Vec<_> = reaches.iter().filter(is_manager).collect();
-    let mut blocked: BTreeMap<u16, Vec<_>> = BTreeMap::new();
+    let mut blocked: SmallMap<u16, Vec<_>> = SmallMap::new();
     for reach in &managers {
         let (Some(outcome), Some(port)) = (reach.manager(), reach.peer.manager_port) else { continue };
         // The engine runs, and this port alone takes no connection.

@@ -3,11 +3,12 @@
 use crate::netns::Process;
 use crate::{Session, apart, filters};
 use facts::IntoOrdered as _;
+use facts::SmallMap;
 use facts::container::Container;
 use facts::detail::Unmounted;
 use serde::Deserialize;
 use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// A folder with one of these in its path holds nothing that is meant to last.
@@ -74,7 +75,7 @@ async fn created(session: &Session, container: &str) -> Option<BTreeSet<PathBuf>
 }
 
 fn by_folder(paths: &BTreeSet<PathBuf>, container: &str, is_lost: bool) -> Vec<Unmounted> {
-    let mut counts: BTreeMap<&Path, usize> = BTreeMap::new();
+    let mut counts: SmallMap<&Path, usize> = SmallMap::new();
     for folder in paths.iter().filter_map(|path| path.parent()).filter(|folder| folder.parent().is_some()) {
         *counts.entry(folder).or_default() += 1;
     }

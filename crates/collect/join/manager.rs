@@ -11,9 +11,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http2;
 use hyper::{Request, header};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use sha2::{Digest, Sha256};
 use std::error::Error;
-use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -92,11 +90,7 @@ async fn root_ca(stream: TlsStream<TcpStream>, addr: SocketAddr) -> Result<RootC
 }
 
 fn returned(pem: &[u8]) -> RootCa {
-    let digest = Sha256::digest(pem).iter().fold(String::new(), |mut hex, byte| {
-        // Writing into a string does not fail.
-        let _ = write!(hex, "{byte:02x}");
-        hex
-    });
+    let digest = os::sha256::of(pem);
     RootCa::Returned { certificate: certificate_of_pem(pem).ok(), digest }
 }
 

@@ -4,9 +4,10 @@ use super::cgroup::field;
 use crate::netns::Process;
 use facts::IntoOrdered as _;
 use facts::Order as _;
+use facts::SmallMap;
 use facts::usage::{Connections, Gauge, Processes, Resource};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::net::{IpAddr, Ipv6Addr};
 
@@ -127,7 +128,7 @@ fn end(text: &str) -> Option<(IpAddr, u16)> {
 }
 
 fn most_frequent<T: Ord>(items: impl Iterator<Item = T>) -> impl Iterator<Item = (T, usize)> {
-    let mut counts = BTreeMap::new();
+    let mut counts = SmallMap::new();
     items.for_each(|item| *counts.entry(item).or_default() += 1);
     let mut counts: Vec<(T, usize)> = counts.into_iter().collect();
     counts.order_by_key(|(_, count)| Reverse(*count));

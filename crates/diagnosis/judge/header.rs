@@ -2,10 +2,10 @@
 
 use crate::matrix::{Path, State, rows};
 use facts::IntoOrdered as _;
+use facts::SmallMap;
 use facts::bundle::Manifest;
 use facts::link::{Attempt, Outcome, Peer, Probe};
 use facts::{Host, NodeName, Snapshot, TaskState, Timestamp, Why};
-use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -135,8 +135,8 @@ fn role(snapshot: &Snapshot) -> String {
 }
 
 /// How many echoes a machine sent to each of the others over the overlays.
-fn echoes(host: &Host) -> BTreeMap<IpAddr, u32> {
-    let mut sent = BTreeMap::new();
+fn echoes(host: &Host) -> SmallMap<IpAddr, u32> {
+    let mut sent = SmallMap::new();
     let overlays = host.overlays.get().map(|overlays| overlays.value.as_slice()).unwrap_or_default();
     let planes = overlays.iter().filter_map(|one| one.data_plane.as_ref().ok());
     for peer in planes.flat_map(|plane| &plane.peers) {

@@ -12,12 +12,13 @@ use super::{Diagnosis, Header, Map, concluded, header, looked};
 use crate::policy::Policy;
 use facts::IntoOrdered as _;
 use facts::Order as _;
+use facts::SmallMap;
 use facts::bundle::Manifest;
 use facts::log::Level;
 use facts::{Fact, Gap, Host, Need, NodeName, Snapshot, Source};
 use model::conditions::Observation;
 use model::{Check, Confidence, Finding, Findings, Severity, Subject, View};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::num::NonZero;
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
@@ -312,7 +313,7 @@ impl<'a> Whole<'a> {
     fn united(mut self, hosts: &[NodeName]) -> (Findings<'a>, Duration) {
         // The hosts ended in no order.
         self.found.order_by_key(|(place, _)| *place);
-        let mut reported: BTreeMap<&Subject, (usize, (Severity, Confidence, bool))> = BTreeMap::new();
+        let mut reported: SmallMap<&Subject, (usize, (Severity, Confidence, bool))> = SmallMap::new();
         for (place, finding) in &self.found {
             let own = hosts.get(*place).is_some_and(|host| finding.subject == Subject::Node(host.clone()));
             let rank = (finding.severity, finding.confidence, own);

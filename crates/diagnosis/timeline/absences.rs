@@ -6,8 +6,9 @@ use super::records::{Records, Witness};
 use super::signs::{Kind, Sign};
 use facts::IntoOrdered as _;
 use facts::Order as _;
+use facts::SmallMap;
 use facts::Timestamp;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// For how many seconds gossip may suspect a member before it gives the member up.
 const SUSPECTED: i64 = 45;
@@ -157,7 +158,7 @@ fn sessions(witness: &Witness<'_>) -> Vec<Absence> {
 
 /// The members that gossip lost. A node that is cut off loses the others, so it is the one that more nodes have lost.
 fn gossip(records: &Records<'_>) -> Vec<Absence> {
-    let mut by_node: BTreeMap<String, Vec<Absence>> = BTreeMap::new();
+    let mut by_node: SmallMap<String, Vec<Absence>> = SmallMap::new();
     let mut all = Vec::new();
     for witness in &records.witnesses {
         let (lost, peers) = lost_members(witness, records);
@@ -182,8 +183,8 @@ fn gossip(records: &Records<'_>) -> Vec<Absence> {
     let by = |absence: &Absence| {
         if let Seen::Gossip { by, .. } = &absence.seen { by.clone() } else { String::new() }
     };
-    let groups: BTreeMap<_, _> =
-        by_node.into_iter().map(|(node, lost)| (node, grouped(lost, 0, |it| it.period))).into_map();
+    let groups: SmallMap<_, _> =
+        by_node.into_iter().map(|(node, lost)| (node, grouped(lost, 0, |it| it.period))).into_small_map();
     for (node, (period, lost)) in
         groups.iter().flat_map(|(node, all)| all.iter().map(move |group| (node, group)))
     {
@@ -206,7 +207,7 @@ fn gossip(records: &Records<'_>) -> Vec<Absence> {
 /// The members that one node lost, and the number of its peers.
 fn lost_members(witness: &Witness<'_>, records: &Records<'_>) -> (Vec<Absence>, usize) {
     let mut all = Vec::new();
-    let mut open: BTreeMap<&str, (&str, Absence)> = BTreeMap::new();
+    let mut open: SmallMap<&str, (&str, Absence)> = SmallMap::new();
     let mut peers = BTreeSet::new();
     // While it shuts down, a node logs the end of its own membership.
     let mut is_stopping = false;
@@ -251,7 +252,7 @@ fn lost_members(witness: &Witness<'_>, records: &Records<'_>) -> (Vec<Absence>, 
             _ => {}
         }
     }
-    all.extend(open.into_values().map(|(_, absence)| absence));
+    all.extend(open.into_iter().map(|(_, (_, absence))| absence));
     (all, peers.len().max(records.nodes.len().saturating_sub(1)))
 }
 
@@ -266,7 +267,7 @@ fn down(records: &Records<'_>) -> Vec<Absence> {
     }
     changes.order_by_key(|(.., proof)| proof.at);
     let mut all = Vec::new();
-    let mut open: BTreeMap<&str, Proof> = BTreeMap::new();
+    let mut open: SmallMap<&str, Proof> = SmallMap::new();
     let mut add = |id: &str, proof: Proof, end| {
         all.push(Absence {
             node: records.name(id),

@@ -7,10 +7,11 @@ use super::{Episode, Kind, Proof};
 use catalogue::{Kind as Error, shows};
 use facts::IntoOrdered as _;
 use facts::Order as _;
+use facts::SmallMap;
 use facts::TaskState;
 use facts::service::Task;
 use model::conditions::Condition;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 use terminal::text::count;
 
 /// Failures of a service with at most so many seconds between them are one episode.
@@ -35,7 +36,7 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
     {
         episode.effects.extend(moves(episode, &successors, records));
     }
-    let mut by_service: BTreeMap<String, Vec<Failure>> = BTreeMap::new();
+    let mut by_service: SmallMap<String, Vec<Failure>> = SmallMap::new();
     for failure in failures(records) {
         let at = failure.proof.at;
         let of_node = |it: &Episode| {
@@ -58,7 +59,7 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
             None => by_service.entry(failure.service.clone()).or_default().push(failure),
         }
     }
-    let next: BTreeMap<_, _> = successors.iter().map(|(old, new)| (old.id.as_str(), *new)).into_map();
+    let next: HashMap<_, _> = successors.iter().map(|(old, new)| (old.id.as_str(), *new)).collect();
     for (service, failures) in by_service {
         for (mut period, failures) in grouped(failures, AGAIN, |it| Period::at(it.proof.at)) {
             let Some(last) = failures.last() else { continue };
@@ -107,12 +108,12 @@ fn moves(episode: &Episode, successors: &[(&Task, &Task)], records: &Records<'_>
         records.of_leader(new.created).is_some_and(|at| period.has(at))
             && records.node_of(old).as_ref() == Some(&episode.subject)
     });
-    let mut targets: BTreeMap<String, BTreeSet<Option<String>>> = BTreeMap::new();
+    let mut targets: SmallMap<String, BTreeSet<Option<String>>> = SmallMap::new();
     for (_, new) in replaced {
         targets.entry(records.service(new.service.as_str())).or_default().insert(records.node_of(new));
     }
     // Services that went to the same nodes are named together.
-    let mut alike: BTreeMap<BTreeSet<Option<String>>, Vec<String>> = BTreeMap::new();
+    let mut alike: SmallMap<BTreeSet<Option<String>>, Vec<String>> = SmallMap::new();
     targets.into_iter().for_each(|(service, nodes)| alike.entry(nodes).or_default().push(service));
     let effect = |(nodes, services): (BTreeSet<Option<String>>, Vec<String>)| {
         let others: Vec<_> =

@@ -3,6 +3,7 @@
 use super::{Explanation, Hop, State, is_about};
 use crate::Examination;
 use facts::IntoOrdered as _;
+use facts::SmallMap;
 use facts::connection::sockets;
 use facts::host::Protocol;
 use facts::service::{RestartCondition, Service, Task};
@@ -10,7 +11,6 @@ use facts::{ServiceId, SignedDuration, TaskState, Timestamp};
 use model::paths::Server;
 use model::tasks::task_slots::seconds_since;
 use model::{Condition, Finding, Severity, Subject, View};
-use std::collections::BTreeMap;
 use terminal::error::ExpectedError;
 use terminal::spelling::hint;
 
@@ -25,7 +25,7 @@ const LEFT_OVER: SignedDuration = SignedDuration::from_mins(15);
 pub struct Deployment {
     name: String,
     /// When each was changed. What ended before that does not count.
-    began: BTreeMap<ServiceId, Option<Timestamp>>,
+    began: SmallMap<ServiceId, Option<Timestamp>>,
     left_over: Vec<String>,
 }
 
@@ -64,7 +64,7 @@ impl Deployment {
         let (old, new): (Vec<&Service>, Vec<&Service>) = own.into_iter().partition(is_old);
         Ok(Self {
             name: name.to_owned(),
-            began: new.into_iter().map(|service| (service.id.clone(), began(service))).into_map(),
+            began: new.into_iter().map(|service| (service.id.clone(), began(service))).into_small_map(),
             left_over: old.into_iter().map(|service| service.name.clone()).collect(),
         })
     }

@@ -7,7 +7,6 @@ use facts::Why;
 use facts::bundle::Bundle;
 use options::SshArguments;
 use os::process_group::ProcessGroup;
-use sha2::{Digest, Sha256};
 use std::io::{self, Read as _};
 use std::process::ExitStatus;
 use std::time::Duration;
@@ -249,7 +248,7 @@ async fn greeting(out: &mut BufReader<ChildStdout>) -> Option<Answer> {
 /// The digest of this program.
 async fn digest() -> io::Result<String> {
     let read = || {
-        let (mut file, mut digest) = (std::fs::File::open(PROGRAM)?, Sha256::new());
+        let (mut file, mut digest) = (std::fs::File::open(PROGRAM)?, os::sha256::start());
         let mut piece = vec![0; 1 << 20];
         loop {
             match file.read(&mut piece)? {
@@ -257,7 +256,7 @@ async fn digest() -> io::Result<String> {
                 length => digest.update(piece.get(..length).unwrap_or_default()),
             }
         }
-        Ok(os::sha256::hex(&digest.finalize()))
+        Ok(os::sha256::hex(digest.finish()))
     };
     tokio::task::spawn_blocking(read).await.map_err(io::Error::other)?
 }

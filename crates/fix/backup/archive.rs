@@ -6,7 +6,6 @@ use facts::Timestamp;
 use facts::swarm::RaftLog;
 use os::sha256;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read, Write};
@@ -65,7 +64,7 @@ fn listing(state: &Path, folder: &Path) -> io::Result<BTreeMap<PathBuf, (u64, Sy
 }
 
 /// Computes the digest of what is read through it.
-struct Digesting<R>(R, Sha256);
+struct Digesting<R>(R, os::sha256::Context);
 
 impl<R: Read> Read for Digesting<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
@@ -92,9 +91,10 @@ pub(super) fn pack(state: &Path, origin: &Origin, out: impl Write) -> io::Result
     let mut files = BTreeMap::new();
     for (path, size) in before.iter().map(|(path, (size, _))| (path, size)).chain(&log.files) {
         let file = File::open(state.join(path))?;
-        let (name, mut content) = (Path::new(STATE).join(path), Digesting(file.take(*size), Sha256::new()));
+        let (name, mut content) =
+            (Path::new(STATE).join(path), Digesting(file.take(*size), os::sha256::start()));
         append(&name, *size, &mut content)?;
-        files.insert(name, sha256::hex(&content.1.finalize()));
+        files.insert(name, sha256::hex(content.1.finish()));
     }
     if listing(state, Path::new(""))? != before {
         return Err(io::Error::other("its keys or settings changed during each copy, which --stop prevents"));
@@ -158,9 +158,9 @@ fn unpack(archive: impl Read, directory: &Path) -> io::Result<Manifest> {
         }
         let place = directory.join(&path);
         DirBuilder::new().recursive(true).mode(0o700).create(place.parent().unwrap_or(directory))?;
-        let mut content = Digesting(entry, Sha256::new());
+        let mut content = Digesting(entry, os::sha256::start());
         io::copy(&mut content, &mut File::options().write(true).create_new(true).mode(0o600).open(place)?)?;
-        files.insert(path, sha256::hex(&content.1.finalize()));
+        files.insert(path, sha256::hex(content.1.finish()));
     }
     // The checksum of the whole stands at its end.
     io::copy(&mut tar.into_inner().take(MAX_MANIFEST), &mut io::sink())?;

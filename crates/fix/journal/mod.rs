@@ -9,7 +9,6 @@ use super::ops::Operation;
 use super::system::{Identity, System};
 use facts::Timestamp;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 use std::path::{Path, PathBuf};
 
 /// The version of the format.
@@ -224,8 +223,8 @@ impl<'a> Receipt<'a> {
 
 /// The first digits of the SHA-256 of all lines before and of this one.
 fn checksum(before: &[u8], json: &str) -> String {
-    let digest = Sha256::new().chain_update(before).chain_update(json).finalize();
-    os::sha256::hex(&digest)[..DIGITS].to_owned()
+    let digest = os::sha256::of([before, json.as_bytes()].concat());
+    digest[..DIGITS].to_owned()
 }
 
 fn damaged(directory: &Path, damage: String) -> FixError {

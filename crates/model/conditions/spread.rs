@@ -4,11 +4,12 @@ use super::{Condition, Model, edges};
 use crate::{Finding, Flow, Meta, Severity, Str, Subject};
 use facts::IntoOrdered as _;
 use facts::Order as _;
+use facts::SmallMap;
 use facts::host::Protocol;
 use facts::swarm::GOSSIP_PORT;
 use facts::{NodeName, Timestamp};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 
 /// Findings, each with its position.
 type Listed<'a> = Vec<(usize, &'a Finding)>;
@@ -17,8 +18,8 @@ type Listed<'a> = Vec<(usize, &'a Finding)>;
 pub(super) struct Spread<'a> {
     found: &'a [Finding],
     /// Grouped by check: its findings do not explain each other, and there may be thousands.
-    broken: BTreeMap<Condition, BTreeMap<&'a str, Listed<'a>>>,
-    by_check: BTreeMap<&'a str, Listed<'a>>,
+    broken: SmallMap<Condition, SmallMap<&'a str, Listed<'a>>>,
+    by_check: SmallMap<&'a str, Listed<'a>>,
     now: Timestamp,
     has_several_hosts: bool,
 }
@@ -28,8 +29,8 @@ impl<'a> Spread<'a> {
         let (found, snapshot) = (model.found, model.view.snapshot);
         let mut spread = Self {
             found,
-            broken: BTreeMap::new(),
-            by_check: BTreeMap::new(),
+            broken: SmallMap::new(),
+            by_check: SmallMap::new(),
             now: snapshot.taken,
             has_several_hosts: snapshot.hosts.len() > 1,
         };
@@ -124,8 +125,8 @@ impl<'a> Spread<'a> {
 }
 
 /// The conditions whose failure may lead to a finding of a check, each with the number of needs between them.
-fn below(check: &str, shown: &[Condition], rests_on: &[Condition]) -> BTreeMap<Condition, usize> {
-    let mut distances = BTreeMap::new();
+fn below(check: &str, shown: &[Condition], rests_on: &[Condition]) -> SmallMap<Condition, usize> {
+    let mut distances = SmallMap::new();
     let rests_on = edges::of(check).chain(rests_on.iter().copied());
     let mut next: VecDeque<_> = shown.iter().map(|it| (*it, 0)).chain(rests_on.map(|it| (it, 1))).collect();
     while let Some((condition, distance)) = next.pop_front() {

@@ -5,10 +5,11 @@ use crate::View;
 use catalogue::{Kind, shows};
 use facts::IntoOrdered as _;
 use facts::Order as _;
+use facts::SmallMap;
 use facts::service::{Service, Task};
 use facts::swarm::NodeState;
 use facts::{NodeId, NodeName, TaskState, Timestamp};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// How long a single rejection counts as a retry and not yet as a failure, in seconds.
 const RETRY_SECONDS: i64 = 15;
@@ -38,12 +39,12 @@ fn all_slots<'a>(service: &Service, view: &View<'a>) -> Vec<Slot<'a>> {
     if service.replicas == Some(0) {
         return Vec::new();
     }
-    let mut slots: BTreeMap<(u64, Option<&NodeId>), Vec<&Task>> = BTreeMap::new();
+    let mut slots: SmallMap<(u64, Option<&NodeId>), Vec<&Task>> = SmallMap::new();
     for task in view.tasks_of(service) {
         let node = task.node.as_ref().filter(|_| task.slot == 0);
         slots.entry((task.slot, node)).or_default().push(task);
     }
-    let mut slots: Vec<Slot<'_>> = slots.into_values().map(|tasks| Slot { tasks }).collect();
+    let mut slots: Vec<Slot<'_>> = slots.into_iter().map(|(_, tasks)| Slot { tasks }).collect();
     for slot in &mut slots {
         slot.tasks.order_by(|a, b| (b.created, &b.id).cmp(&(a.created, &a.id)));
     }

@@ -5,8 +5,8 @@ use diagnosis::judge::{Diagnosis, Link, Map, Role, Spot};
 use diagnosis::matrix::{Layer, State};
 use facts::IntoOrdered as _;
 use facts::Order as _;
+use facts::SmallMap;
 use model::{Severity, Subject};
-use std::collections::BTreeMap;
 use std::io::{self, Write};
 use terminal::text::{clean, cut, markup};
 
@@ -51,19 +51,19 @@ pub(super) struct Picture<'a> {
     /// The state of each node.
     pub(super) spots: Vec<Health>,
     /// The paths between two nodes, both directions together.
-    links: BTreeMap<(usize, usize), Health>,
+    links: SmallMap<(usize, usize), Health>,
     /// What is broken between two nodes, in a word or two.
-    labels: BTreeMap<(usize, usize), String>,
+    labels: SmallMap<(usize, usize), String>,
 }
 
 impl<'a> Picture<'a> {
     pub(super) fn of(diagnosis: &'a Diagnosis) -> Self {
         let map = &diagnosis.map;
-        let labels: BTreeMap<&str, usize> =
-            map.spots.iter().enumerate().map(|(at, spot)| (spot.label.as_str(), at)).into_map();
+        let labels: SmallMap<&str, usize> =
+            map.spots.iter().enumerate().map(|(at, spot)| (spot.label.as_str(), at)).into_small_map();
         let mut spots: Vec<Health> = map.spots.iter().map(standing).collect();
-        let mut links = BTreeMap::new();
-        let mut broken = BTreeMap::new();
+        let mut links = SmallMap::new();
+        let mut broken = SmallMap::new();
         for link in map.links.iter().filter(|link| link.from != link.to) {
             worsen(&mut links, link.from, link.to, quality(link));
             if let Some(label) = label(link) {
@@ -103,7 +103,10 @@ impl<'a> Picture<'a> {
         let worst =
             diagnosis.all_findings().map(|found| Health::of(found.severity)).max().unwrap_or(Health::Healthy);
         let limit = worst.max(Health::Warning);
-        spots.iter_mut().chain(links.values_mut()).for_each(|health| *health = (*health).min(limit));
+        spots
+            .iter_mut()
+            .chain(links.iter_mut().map(|(_, health)| health))
+            .for_each(|health| *health = (*health).min(limit));
         Self { map, spots, links, labels: broken }
     }
 
@@ -247,7 +250,7 @@ fn label(link: &Link) -> Option<String> {
     order.iter().find(|layer| broken(layer)).map(|layer| format!("{layer} ✗"))
 }
 
-fn worsen(links: &mut BTreeMap<(usize, usize), Health>, from: usize, to: usize, health: Health) {
+fn worsen(links: &mut SmallMap<(usize, usize), Health>, from: usize, to: usize, health: Health) {
     let entry = links.entry((from.min(to), from.max(to))).or_insert(Health::Unknown);
     *entry = health.max(*entry);
 }

@@ -8,9 +8,10 @@ use diagnosis::judge::{Cause, Diagnosis, Ignored, Status, Verdict};
 use diagnosis::matrix::{Layer, State};
 use facts::IntoOrdered as _;
 use facts::Order as _;
+use facts::SmallMap;
 use facts::Timestamp;
 use model::{Evidence, Finding, Remedy, Step};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 use terminal::risk_line;
 use terminal::text::{clean, count, cut, cut_end, markup};
@@ -268,7 +269,7 @@ pub(super) fn checks(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<(
 
 /// One missing fact stops many checks, so they are grouped by the reason.
 fn incomplete(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-    let mut reasons: BTreeMap<String, (BTreeSet<&str>, BTreeSet<&str>)> = BTreeMap::new();
+    let mut reasons: SmallMap<String, (BTreeSet<&str>, BTreeSet<&str>)> = SmallMap::new();
     for verdict in diagnosis.open() {
         for (_, gap) in verdict.open() {
             let (origins, checks) = reasons.entry(gap.why.to_string()).or_default();

@@ -3,8 +3,9 @@
 use comfy_table::{ContentArrangement, Table, presets};
 use diagnosis::matrix::{Layer, Matrix, Path, State};
 use facts::IntoOrdered as _;
+use facts::SmallMap;
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 use terminal::Terminal;
 use terminal::text::count;
@@ -92,11 +93,11 @@ fn grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<()> {
     );
     for from in &nodes {
         let matrix = matrices.iter().find(|matrix| matrix.host.as_str() == *from);
-        let rows: BTreeMap<&str, State> = matrix
+        let rows: SmallMap<&str, State> = matrix
             .iter()
             .flat_map(|matrix| &matrix.peers)
             .map(|row| (row.name.as_str(), worst(&row.paths)))
-            .into_map();
+            .into_small_map();
         let cell = |to: &&str| match rows.get(to) {
             Some(state) => writer.symbol(super::symbol(*state)).to_owned(),
             None if to == from => String::new(),

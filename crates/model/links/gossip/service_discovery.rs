@@ -8,7 +8,7 @@ use facts::network::{EndpointRecord, Network};
 use facts::service::{Service, Task};
 use facts::swarm::{Node, NodeState};
 use facts::{Host, NodeId, Seen, TaskId, TaskState, Timestamp};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 
 /// For how many seconds a state must have lasted until every node has to know it. Gossip sends a change within seconds;
@@ -30,8 +30,8 @@ pub struct Expected<'a> {
     pub services: &'a Seen<Vec<Service>>,
     taken: Timestamp,
     /// Where to find an entry, because each of many hosts is compared with all lists.
-    services_by_id: BTreeMap<&'a facts::ServiceId, &'a Service>,
-    tasks_by_id: BTreeMap<&'a TaskId, &'a Task>,
+    services_by_id: HashMap<&'a facts::ServiceId, &'a Service>,
+    tasks_by_id: HashMap<&'a TaskId, &'a Task>,
     ready: BTreeMap<&'a NodeId, &'a Node>,
     node_addresses: BTreeSet<IpAddr>,
 }
@@ -62,8 +62,8 @@ impl<'a> Expected<'a> {
             tasks,
             services,
             taken: snapshot.taken,
-            services_by_id: services.iter().map(|service| (&service.id, service)).into_map(),
-            tasks_by_id: tasks.iter().map(|task| (&task.id, task)).into_map(),
+            services_by_id: services.iter().map(|service| (&service.id, service)).collect(),
+            tasks_by_id: tasks.iter().map(|task| (&task.id, task)).collect(),
             ready: ready.map(|node| (&node.id, node)).into_map(),
             node_addresses: nodes.iter().flat_map(addresses).into_set(),
         })
