@@ -3,14 +3,14 @@
 use facts::NodeId;
 use facts::service::Task;
 use model::tasks::task_slots::lacks_image;
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 /// For each image and node, the newest task that got a container there or was rejected for its image.
-pub(super) struct Images<'a>(BTreeMap<(&'a str, &'a NodeId), &'a Task>);
+pub(super) struct Images<'a>(HashMap<(&'a str, &'a NodeId), &'a Task>);
 
 impl<'a> Images<'a> {
     pub(super) fn from_tasks(tasks: &'a [Task]) -> Self {
-        let mut newest = BTreeMap::new();
+        let mut newest = HashMap::new();
         for task in tasks.iter().filter(|task| task.container.is_some() || lacks_image(task)) {
             let Some(node) = &task.node else { continue };
             let known = newest.entry((task.image.as_str(), node)).or_insert(task);

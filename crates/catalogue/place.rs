@@ -1,7 +1,7 @@
 //! Where a text occurs, and the files with the rows of each place.
 
 use super::{Row, embedded};
-use flate2::bufread::DeflateDecoder;
+use rows::{include_packed, unpack};
 use serde::Deserialize;
 use std::sync::LazyLock;
 
@@ -10,16 +10,8 @@ struct File {
     error: Vec<Row>,
 }
 
-/// The rows of files that `build.rs` has compressed.
-#[expect(clippy::expect_used, reason = "a test reads each of these files")]
-fn unpack(files: &[&[u8]]) -> Vec<Row> {
-    let mut rows = Vec::new();
-    for packed in files {
-        let text =
-            std::io::read_to_string(DeflateDecoder::new(*packed)).expect("the build has packed a text");
-        rows.extend(embedded::<File>(&text).error);
-    }
-    rows
+fn read(files: &[&[u8]]) -> Vec<Row> {
+    files.iter().flat_map(|packed| embedded::<File>(&unpack(packed)).error).collect()
 }
 
 /// Declares the places: `Name "what begins its ids" "what the text is" [values that the check adds] [files, in order];`
@@ -52,8 +44,7 @@ macro_rules! places {
             pub fn rows(self) -> &'static [Row] {
                 match self { $(Self::$place => {
                     static ROWS: LazyLock<Vec<Row>> = LazyLock::new(|| {
-                        let files = [$(include_bytes!(concat!(env!("OUT_DIR"), "/", $file, ".deflate")).as_slice()),*];
-                        unpack(&files)
+                        read(&[$(include_packed!("errors/", $file, ".toml")),*])
                     });
                     &ROWS
                 })* }

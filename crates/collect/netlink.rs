@@ -6,6 +6,7 @@
 use super::{Artifact, Session, why};
 use facts::IntoOrdered as _;
 use facts::Order as _;
+use facts::SmallMap;
 use facts::host::{Address, Interface, PolicyRule, Route, RouteKind, RouteTable};
 use facts::{Why, artifact};
 use netlink_packet_core::{
@@ -24,7 +25,6 @@ use netlink_packet_route::rule::{RuleAction, RuleAttribute, RuleFlags, RuleHeade
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
 use netlink_sys::{Socket, SocketAddr, protocols::NETLINK_ROUTE};
 use nix::sys::{socket::setsockopt, socket::sockopt::ReceiveTimeout, time::TimeVal};
-use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -71,8 +71,8 @@ pub(super) fn spelled(bytes: &[u8]) -> String {
 
 /// The interfaces of the network namespace of this thread, by index.
 pub(super) fn links() -> io::Result<Vec<Interface>> {
-    let mut interfaces: BTreeMap<_, _> =
-        link_messages()?.into_iter().map(|link| (link.header.index, interface(link))).into_map();
+    let mut interfaces: SmallMap<_, _> =
+        link_messages()?.into_iter().map(|link| (link.header.index, interface(link))).into_small_map();
     for message in dump(NETLINK_ROUTE, RouteNetlinkMessage::GetAddress(AddressMessage::default()))? {
         if let RouteNetlinkMessage::NewAddress(message) = message
             && let Some(interface) = interfaces.get_mut(&message.header.index)
@@ -81,12 +81,12 @@ pub(super) fn links() -> io::Result<Vec<Interface>> {
             interface.addresses.push(Address { addr, prefix: message.header.prefix_len });
         }
     }
-    Ok(interfaces.into_values().collect())
+    Ok(interfaces.into_iter().map(|(_, interface)| interface).collect())
 }
 
 /// The names of these interfaces, by index.
-pub(super) fn link_names() -> io::Result<BTreeMap<u32, String>> {
-    Ok(link_messages()?.into_iter().map(interface).map(|link| (link.index, link.name)).into_map())
+pub(super) fn link_names() -> io::Result<SmallMap<u32, String>> {
+    Ok(link_messages()?.into_iter().map(interface).map(|link| (link.index, link.name)).into_small_map())
 }
 
 /// These interfaces as the kernel lists them, with the attributes of [`Link`].
@@ -194,9 +194,9 @@ pub(super) fn main_table() -> io::Result<Vec<Route>> {
 }
 
 /// The routes in the network namespace of this thread, by the number of their table.
-fn tables() -> io::Result<BTreeMap<u32, Vec<Route>>> {
+fn tables() -> io::Result<SmallMap<u32, Vec<Route>>> {
     let names = link_names()?;
-    let mut tables: BTreeMap<u32, Vec<Route>> = BTreeMap::new();
+    let mut tables: SmallMap<u32, Vec<Route>> = SmallMap::new();
     for message in dump(NETLINK_ROUTE, RouteNetlinkMessage::GetRoute(RouteMessage::default()))? {
         if let RouteNetlinkMessage::NewRoute(message) = message
             && let Some(kind) = kind(message.header.kind)
@@ -205,7 +205,7 @@ fn tables() -> io::Result<BTreeMap<u32, Vec<Route>>> {
             tables.entry(table_of(&message)).or_default().extend(routes);
         }
     }
-    for routes in tables.values_mut() {
+    for (_, routes) in tables.iter_mut() {
         routes.order_by(|a: &Route, b: &Route| {
             (a.network, a.prefix, a.gateway, &a.interface).cmp(&(
                 b.network,
@@ -294,7 +294,7 @@ fn kind(kind: RouteType) -> Option<RouteKind> {
 }
 
 /// One route for each next hop of a message.
-fn hops(message: &RouteMessage, names: &BTreeMap<u32, String>) -> Vec<Route> {
+fn hops(message: &RouteMessage, names: &SmallMap<u32, String>) -> Vec<Route> {
     let network = match message.header.address_family {
         AddressFamily::Inet => IpAddr::from(Ipv4Addr::UNSPECIFIED),
         AddressFamily::Inet6 => Ipv6Addr::UNSPECIFIED.into(),

@@ -9,6 +9,7 @@ mod row;
 mod text;
 
 pub use literal::has_part;
+pub use packed::include_packed;
 pub use pattern::Pattern;
 pub use row::{Row, selects};
 pub use text::Text;
@@ -26,4 +27,11 @@ pub fn embedded<T: DeserializeOwned>(text: &str) -> T {
 
 fn untyped(text: &str) -> serde_json::Result<serde_json::Value> {
     toml::from_str(text).map_err(serde::de::Error::custom)
+}
+
+/// The text of a file from [`include_packed!`].
+#[expect(clippy::expect_used, reason = "a test reads each of these files")]
+pub fn unpack(packed: &[u8]) -> String {
+    std::io::read_to_string(flate2::bufread::DeflateDecoder::new(packed))
+        .expect("the build has packed a text")
 }

@@ -6,8 +6,9 @@ use cel::common::ast::{CallExpr, EntryExpr, Expr, IdedExpr, LiteralValue, operat
 use cel::parser::PrattParser;
 use cel::{Context, Env, ExecutionError, Value};
 use facts::IntoOrdered as _;
+use facts::SmallMap;
 use facts::Timestamp;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, LazyLock};
 use terminal::spelling::hint;
@@ -83,7 +84,7 @@ pub(super) struct Expression {
     /// The single values that it reads, each an expression.
     pub(super) values: BTreeSet<String>,
     /// All that it reads, and how often as a whole instead of one field or each element of it.
-    pub(super) parts: BTreeMap<Path, usize>,
+    pub(super) parts: SmallMap<Path, usize>,
     tree: IdedExpr,
 }
 
@@ -97,7 +98,7 @@ pub(super) struct Wrong {
 
 impl Expression {
     /// Parses an expression over these variables.
-    pub(super) fn parse(text: &str, variables: &BTreeMap<&'static str, Shape>) -> Result<Self, Vec<Wrong>> {
+    pub(super) fn parse(text: &str, variables: &SmallMap<&'static str, Shape>) -> Result<Self, Vec<Wrong>> {
         let whole = |what: String| vec![Wrong { at: 0, what }];
         if text.trim().is_empty() {
             return Err(whole("an expression is expected".into()));
@@ -130,17 +131,18 @@ impl Expression {
             scope: variables
                 .iter()
                 .map(|(name, shape)| ((*name).to_owned(), Typed::root(name, *shape)))
-                .into_map(),
+                .into_small_map(),
             facts: BTreeSet::new(),
-            values: BTreeMap::new(),
-            parts: BTreeMap::new(),
+            values: SmallMap::new(),
+            parts: SmallMap::new(),
             wrong: Vec::new(),
         };
         reader.read(&tree);
         if !reader.wrong.is_empty() {
             return Err(reader.wrong);
         }
-        let (facts, values, parts) = (reader.facts, reader.values.into_values().into_set(), reader.parts);
+        let (facts, values, parts) =
+            (reader.facts, reader.values.into_iter().map(|(_, value)| value).into_set(), reader.parts);
         let is_value = |step: &Step| matches!(step, Step::Field(name) if VALUES.contains(&name.as_str()));
         budget::count(&mut tree, parts.keys().flat_map(|path| &path.steps).any(is_value));
         Ok(Self { text: text.to_owned(), facts, values, parts, tree })
@@ -262,10 +264,10 @@ impl Typed {
 /// Reads an expression: what it reads, and which names in it do not exist.
 struct Reader<'a> {
     text: &'a str,
-    scope: BTreeMap<String, Typed>,
+    scope: SmallMap<String, Typed>,
     facts: BTreeSet<Path>,
-    values: BTreeMap<Path, String>,
-    parts: BTreeMap<Path, usize>,
+    values: SmallMap<Path, String>,
+    parts: SmallMap<Path, usize>,
     wrong: Vec<Wrong>,
 }
 

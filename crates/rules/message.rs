@@ -5,7 +5,7 @@ use super::schema::Shape;
 use cel::objects::Key;
 use cel::{Context, Value};
 use facts::Order as _;
-use std::collections::BTreeMap;
+use facts::SmallMap;
 
 /// The most characters of one value in a text.
 const MOST: usize = 200;
@@ -22,7 +22,7 @@ enum Part {
 
 impl Message {
     /// Parses a text over these variables.
-    pub(super) fn parse(text: &str, variables: &BTreeMap<&'static str, Shape>) -> Result<Self, Vec<Wrong>> {
+    pub(super) fn parse(text: &str, variables: &SmallMap<&'static str, Shape>) -> Result<Self, Vec<Wrong>> {
         let mut parts = Vec::new();
         let mut plain = String::new();
         let mut rest = text;

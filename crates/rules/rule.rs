@@ -8,10 +8,11 @@ use super::values::{self, Part};
 use cel::common::value::Val;
 use cel::{Context, Value};
 use facts::IntoOrdered as _;
+use facts::SmallMap;
 use facts::{Gap, Host, Need, NodeName, Snapshot, Source, Why};
 use model::{Check, Effect, Evidence, Findings, Meta, Subject, Target, View, shell_quote};
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// The most findings of one rule; the last one says how many more there are.
 const MOST_FINDINGS: usize = 100;
@@ -97,7 +98,7 @@ impl Check for Rule {
         let (swarm, host) = self.fields();
         let lists = [Subjects::Node, Subjects::Service, Subjects::Task];
         let fields =
-            lists.into_iter().filter_map(|list| Some((list.root()?, self.fields_of(list)?))).into_map();
+            lists.into_iter().filter_map(|list| Some((list.root()?, self.fields_of(list)?))).into_small_map();
         let facts = Facts::of(view.snapshot, &swarm, &fields, &host);
         let mut context = expression::context(view.snapshot.taken);
         for (name, valued) in &facts.swarm {
@@ -443,8 +444,8 @@ fn peer(probe: &dyn Val) -> NodeName {
 
 /// The names of services and nodes by their ids.
 struct Names<'a> {
-    services: BTreeMap<&'a str, &'a str>,
-    nodes: BTreeMap<&'a str, &'a NodeName>,
+    services: SmallMap<&'a str, &'a str>,
+    nodes: SmallMap<&'a str, &'a NodeName>,
 }
 
 impl<'a> Names<'a> {
@@ -452,8 +453,8 @@ impl<'a> Names<'a> {
         let services = snapshot.services.get().into_iter().flat_map(|seen| &seen.value);
         let nodes = snapshot.nodes.get().into_iter().flat_map(|seen| &seen.value);
         Self {
-            services: services.map(|service| (service.id.as_str(), service.name.as_str())).into_map(),
-            nodes: nodes.map(|node| (node.id.as_str(), &node.name)).into_map(),
+            services: services.map(|service| (service.id.as_str(), service.name.as_str())).into_small_map(),
+            nodes: nodes.map(|node| (node.id.as_str(), &node.name)).into_small_map(),
         }
     }
 

@@ -16,7 +16,7 @@ use facts::service::{Service, Task};
 use facts::swarm::NodeState;
 use facts::{NodeId, TaskState, Timestamp, artifact};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ pub(super) async fn clients(
     here: &BTreeSet<String>,
 ) -> Vec<Client> {
     let others = directory.services().iter().filter(|it| !it.job && !here.contains(&it.name));
-    let others: BTreeMap<_, _> = others.map(|service| (&service.id, service)).collect();
+    let others: HashMap<_, _> = others.map(|service| (&service.id, service)).collect();
     if others.is_empty() {
         return Vec::new();
     }

@@ -1,12 +1,13 @@
 //! The services, what each connects to, and the state of those connections.
 
 use facts::IntoOrdered as _;
+use facts::SmallMap;
 use facts::{NodeName, TaskState};
 use model::conditions::State;
 use model::paths::{Caller, Trace};
 use model::tasks::task_slots::is_on_down_node;
 use model::{Finding, Severity, Subject, View};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// With more services than this, connections are not drawn.
 const MOST_CONNECTED: usize = 300;
@@ -72,10 +73,10 @@ impl ServiceMap {
     pub(super) fn of(view: &View<'_>, found: &[&Finding]) -> Option<Self> {
         let (listed, nodes) =
             (view.snapshot.tasks.peek().and(view.snapshot.services.peek())?, view.snapshot.nodes.peek()?);
-        let node_names: BTreeMap<_, _> = nodes.iter().map(|node| (&node.id, &node.name)).into_map();
+        let node_names: HashMap<_, _> = nodes.iter().map(|node| (&node.id, &node.name)).collect();
         let errors = found.iter().rev().filter(|finding| finding.severity == Severity::Error);
-        let errors: BTreeMap<&Subject, &String> =
-            errors.map(|finding| (&finding.subject, &finding.summary)).into_map();
+        let errors: SmallMap<&Subject, &String> =
+            errors.map(|finding| (&finding.subject, &finding.summary)).into_small_map();
         let mut services = Vec::new();
         for service in listed {
             let current = view

@@ -77,8 +77,25 @@ impl<'a> Stored<'a> {
 
     /// The value of JSON that has to be there.
     pub(crate) fn json<T: DeserializeOwned>(self) -> Fact<T> {
-        match self.optional_json() {
-            Fact::Seen(Seen { value: Some(value), source }) => Fact::Seen(Seen { value, source }),
+        self.json_with(|text| serde_json::from_str(text))
+    }
+
+    /// The same with a reader that borrows from the text.
+    pub(crate) fn json_with<T>(self, read: fn(&str) -> serde_json::Result<T>) -> Fact<T> {
+        match self.required() {
+            Fact::Seen(Seen { value: text, source }) => match read(&text) {
+                Ok(value) => Fact::Seen(Seen { value, source }),
+                Err(error) => Fact::Unseen(malformed(source, &error)),
+            },
+            Fact::Unseen(gap) => Fact::Unseen(gap),
+        }
+    }
+
+    fn required(self) -> Fact<Cow<'a, str>> {
+        match self.content() {
+            Fact::Seen(Seen { value: Some(bytes), source }) => {
+                Fact::Seen(Seen { value: lossy(bytes), source })
+            }
             Fact::Seen(Seen { value: None, source }) => {
                 let what = format!("{} is not there", source.origin);
                 Fact::Unseen(Gap { source, why: Why::Unreachable { what } })
@@ -91,14 +108,7 @@ impl<'a> Stored<'a> {
     pub(crate) fn optional_json<T: DeserializeOwned>(self) -> Fact<Option<T>> {
         match self.content() {
             Fact::Seen(Seen { value: None, source }) => Fact::Seen(Seen { value: None, source }),
-            Fact::Seen(Seen { value: Some(bytes), source }) => match serde_json::from_str(&lossy(bytes)) {
-                Ok(value) => Fact::Seen(Seen { value: Some(value), source }),
-                Err(error) => {
-                    let line = u32::try_from(error.line()).unwrap_or(0);
-                    Fact::Unseen(Gap { source, why: Why::Malformed { line, what: error.to_string() } })
-                }
-            },
-            Fact::Unseen(gap) => Fact::Unseen(gap),
+            _ => self.json().map(Some),
         }
     }
 }
@@ -121,6 +131,11 @@ fn look<'a>(bundle: &'a Bundle, entry: &Entry) -> Fact<Option<&'a [u8]>> {
         ArtifactStatus::Absent => Fact::Seen(Seen { value: None, source }),
         ArtifactStatus::Failed { why } => Fact::Unseen(Gap { source, why: why.clone() }),
     }
+}
+
+fn malformed(source: Source, error: &serde_json::Error) -> Gap {
+    let line = u32::try_from(error.line()).unwrap_or(0);
+    Gap { source, why: Why::Malformed { line, what: error.to_string() } }
 }
 
 fn source(entry: &Entry) -> Source {

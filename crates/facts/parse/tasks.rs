@@ -8,11 +8,12 @@ use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId, TaskState};
 use rows::{Row, embedded};
 use serde::Deserialize;
 use serde_json::Value;
+use serde_json::value::RawValue;
 use std::sync::LazyLock;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(crate) struct TaskAnswer {
+struct TaskAnswer<'a> {
     #[serde(rename = "ID")]
     id: TaskId,
     #[serde(rename = "ServiceID", default, deserialize_with = "or_default")]
@@ -23,8 +24,8 @@ pub(crate) struct TaskAnswer {
     slot: u64,
     #[serde(default, deserialize_with = "or_default")]
     created_at: String,
-    #[serde(default)]
-    spec: Template,
+    #[serde(borrow)]
+    spec: Option<&'a RawValue>,
     #[serde(default, deserialize_with = "or_default")]
     status: TaskStatus,
     #[serde(default, deserialize_with = "or_default")]
@@ -34,15 +35,14 @@ pub(crate) struct TaskAnswer {
 }
 
 /// What stays of a specification. All of them together would take most of the memory of a run.
-#[derive(Default, Deserialize)]
-#[serde(from = "Value")]
 struct Template {
     digest: Option<u64>,
     image: String,
 }
 
-impl From<Value> for Template {
-    fn from(spec: Value) -> Self {
+impl Template {
+    fn parse(spec: &str) -> Self {
+        let spec: Value = serde_json::from_str(spec).unwrap_or_default();
         let image = spec["ContainerSpec"]["Image"].as_str().unwrap_or_default().to_owned();
         Self { digest: digest(&spec), image }
     }
@@ -120,13 +120,19 @@ impl From<Attachment> for TaskAttachment {
     }
 }
 
-pub(crate) fn tasks(answers: Vec<TaskAnswer>) -> Vec<Task> {
-    let one = |answer: TaskAnswer| {
+pub(crate) fn tasks(list: &str) -> serde_json::Result<Vec<Task>> {
+    let answers: Vec<TaskAnswer<'_>> = serde_json::from_str(list)?;
+    // The tasks of a service repeat its specification, which is most of their text.
+    let mut templates = foldhash::HashMap::default();
+    let mut tasks = Vec::with_capacity(answers.len());
+    for answer in answers {
+        let spec = answer.spec.map_or("null", RawValue::get);
+        let template = templates.entry(spec).or_insert_with(|| Template::parse(spec));
         let attachments: Vec<TaskAttachment> =
             answer.networks_attachments.into_iter().map(TaskAttachment::from).collect();
         let error = error(&answer.status);
         let container = answer.status.container_status.filter(|it| !it.id.as_str().is_empty());
-        Task {
+        tasks.push(Task {
             id: answer.id,
             service: answer.service,
             node: Some(answer.node).filter(|node| !node.as_str().is_empty()),
@@ -139,13 +145,12 @@ pub(crate) fn tasks(answers: Vec<TaskAnswer>) -> Vec<Task> {
             container: container.map(|container| container.id),
             created: stamp(&answer.created_at),
             since: stamp(&answer.status.timestamp),
-            image: answer.spec.image,
-            template: answer.spec.digest,
+            image: template.image.clone(),
+            template: template.digest,
             addresses: attachments.iter().flat_map(|it| it.addresses.iter().copied()).collect(),
             attachments,
-        }
-    };
-    let mut tasks: Vec<_> = answers.into_iter().map(one).collect();
+        });
+    }
     tasks.order_by(|a, b| a.id.cmp(&b.id));
-    tasks
+    Ok(tasks)
 }

@@ -16,7 +16,7 @@
 use crate::{Command, Effect, Instruction, Remedy, ServiceChange, Step, Target, shell_quote};
 use catalogue::{embedded, fill};
 use serde::Deserialize;
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::{LazyLock, OnceLock};
 
 /// `remedy!("host/add-route", host, subnet, addr = own.addr)`: the remedy with this id, at a host or a [`Target`], with values.
@@ -102,23 +102,23 @@ enum Engine {
 }
 
 macro_rules! files {
-    ($($category:ident)*) => { [$((stringify!($category), include_str!(concat!("tables/", stringify!($category), ".toml")))),*] };
+    ($($category:literal)*) => { [$(($category, rows::include_packed!("remedies/tables/", $category, ".toml"))),*] };
 }
 
 /// The text of a table, and its content once it was needed: a run needs few of them, and reading all takes longer than the checks.
-type Unread = (&'static str, OnceLock<BTreeMap<String, Entry>>);
+type Unread = (String, OnceLock<HashMap<String, Entry>>);
 
 /// The tables by their ids. Each begins with a line `[name]`.
-static TABLES: LazyLock<BTreeMap<String, Unread>> = LazyLock::new(|| {
-    let mut tables = BTreeMap::new();
-    for (category, file) in
-        files!(dns engine host join network paths posture scheduling service shared stack swarm)
+static TABLES: LazyLock<HashMap<String, Unread>> = LazyLock::new(|| {
+    let mut tables = HashMap::new();
+    for (category, packed) in files!("dns" "engine" "host" "join" "network" "paths" "posture" "scheduling" "service" "shared" "stack" "swarm")
     {
+        let file = rows::unpack(packed);
         let starts =
             file.match_indices("\n[").map(|(at, _)| at + 1).filter(|at| !file[*at..].starts_with("[["));
         for [start, end] in Vec::from_iter(starts.chain([file.len()])).windows(2).map(|it| [it[0], it[1]]) {
             let name = file[start + 1..].split(']').next().unwrap_or_default();
-            tables.insert(format!("{category}/{name}"), (&file[start..end], OnceLock::new()));
+            tables.insert(format!("{category}/{name}"), (file[start..end].to_owned(), OnceLock::new()));
         }
     }
     tables
