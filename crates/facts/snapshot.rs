@@ -159,7 +159,7 @@ declare! {
         services: Vec<Service> =
             Services(Services, "engine/services.json", |it| it.json().map(parse::services::services));
         /// The tasks, from a manager.
-        tasks: Vec<Task> = Tasks(Tasks, "engine/tasks.json", |it| it.json_with(parse::tasks::tasks));
+        tasks: Vec<Task> = Tasks(Tasks, "engine/tasks.json", |it| it.json().map(parse::tasks::tasks));
     }
     hidden {
         /// The stack that is about to be deployed, where one was named.

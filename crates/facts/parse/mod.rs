@@ -13,6 +13,7 @@ mod spec_parts;
 pub(crate) mod stack;
 pub(crate) mod swarm;
 pub(crate) mod tasks;
+mod template;
 mod token;
 
 pub mod log;
@@ -77,13 +78,8 @@ impl<'a> Stored<'a> {
 
     /// The value of JSON that has to be there.
     pub(crate) fn json<T: DeserializeOwned>(self) -> Fact<T> {
-        self.json_with(|text| serde_json::from_str(text))
-    }
-
-    /// The same with a reader that borrows from the text.
-    pub(crate) fn json_with<T>(self, read: fn(&str) -> serde_json::Result<T>) -> Fact<T> {
         match self.required() {
-            Fact::Seen(Seen { value: text, source }) => match read(&text) {
+            Fact::Seen(Seen { value: text, source }) => match serde_json::from_str(&text) {
                 Ok(value) => Fact::Seen(Seen { value, source }),
                 Err(error) => Fact::Unseen(malformed(source, &error)),
             },

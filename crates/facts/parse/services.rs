@@ -19,7 +19,6 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::net::IpAddr;
 
 #[derive(Deserialize)]
@@ -562,16 +561,9 @@ fn seconds(nanoseconds: i64) -> u64 {
     u64::try_from(nanoseconds / 1_000_000_000).unwrap_or(0)
 }
 
-/// A digest of a task template; `None` where there is none.
+/// The same for a service and for the tasks that were made from its template.
 pub(super) fn digest(template: &Value) -> Option<u64> {
-    let entries = template.as_object().filter(|entries| !entries.is_empty())?;
-    let mut hasher = DefaultHasher::new();
-    // The engine names the runtime in services alone.
-    for (key, value) in entries.iter().filter(|(key, _)| *key != "Runtime") {
-        key.hash(&mut hasher);
-        value.hash(&mut hasher);
-    }
-    Some(hasher.finish())
+    super::template::Template::deserialize(template).ok()?.digest
 }
 
 fn port(port: Port) -> PublishedPort {

@@ -1,19 +1,18 @@
 //! `GET /tasks`.
 
 use super::or_default;
-use super::services::{bare, digest, stamp};
+use super::services::{bare, stamp};
+use super::template::Template;
 use crate::Order as _;
 use crate::service::{Task, TaskAttachment};
 use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId, TaskState};
 use rows::{Row, embedded};
 use serde::Deserialize;
-use serde_json::Value;
-use serde_json::value::RawValue;
 use std::sync::LazyLock;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct TaskAnswer<'a> {
+pub(crate) struct TaskAnswer {
     #[serde(rename = "ID")]
     id: TaskId,
     #[serde(rename = "ServiceID", default, deserialize_with = "or_default")]
@@ -24,28 +23,14 @@ struct TaskAnswer<'a> {
     slot: u64,
     #[serde(default, deserialize_with = "or_default")]
     created_at: String,
-    #[serde(borrow)]
-    spec: Option<&'a RawValue>,
+    #[serde(default)]
+    spec: Template,
     #[serde(default, deserialize_with = "or_default")]
     status: TaskStatus,
     #[serde(default, deserialize_with = "or_default")]
     desired_state: TaskState,
     #[serde(default, deserialize_with = "or_default")]
     networks_attachments: Vec<Attachment>,
-}
-
-/// What stays of a specification. All of them together would take most of the memory of a run.
-struct Template {
-    digest: Option<u64>,
-    image: String,
-}
-
-impl Template {
-    fn parse(spec: &str) -> Self {
-        let spec: Value = serde_json::from_str(spec).unwrap_or_default();
-        let image = spec["ContainerSpec"]["Image"].as_str().unwrap_or_default().to_owned();
-        Self { digest: digest(&spec), image }
-    }
 }
 
 #[derive(Default, Deserialize)]
@@ -120,19 +105,13 @@ impl From<Attachment> for TaskAttachment {
     }
 }
 
-pub(crate) fn tasks(list: &str) -> serde_json::Result<Vec<Task>> {
-    let answers: Vec<TaskAnswer<'_>> = serde_json::from_str(list)?;
-    // The tasks of a service repeat its specification, which is most of their text.
-    let mut templates = foldhash::HashMap::default();
-    let mut tasks = Vec::with_capacity(answers.len());
-    for answer in answers {
-        let spec = answer.spec.map_or("null", RawValue::get);
-        let template = templates.entry(spec).or_insert_with(|| Template::parse(spec));
+pub(crate) fn tasks(answers: Vec<TaskAnswer>) -> Vec<Task> {
+    let one = |answer: TaskAnswer| {
         let attachments: Vec<TaskAttachment> =
             answer.networks_attachments.into_iter().map(TaskAttachment::from).collect();
         let error = error(&answer.status);
         let container = answer.status.container_status.filter(|it| !it.id.as_str().is_empty());
-        tasks.push(Task {
+        Task {
             id: answer.id,
             service: answer.service,
             node: Some(answer.node).filter(|node| !node.as_str().is_empty()),
@@ -145,12 +124,13 @@ pub(crate) fn tasks(list: &str) -> serde_json::Result<Vec<Task>> {
             container: container.map(|container| container.id),
             created: stamp(&answer.created_at),
             since: stamp(&answer.status.timestamp),
-            image: template.image.clone(),
-            template: template.digest,
+            image: answer.spec.image,
+            template: answer.spec.digest,
             addresses: attachments.iter().flat_map(|it| it.addresses.iter().copied()).collect(),
             attachments,
-        });
-    }
+        }
+    };
+    let mut tasks: Vec<_> = answers.into_iter().map(one).collect();
     tasks.order_by(|a, b| a.id.cmp(&b.id));
-    Ok(tasks)
+    tasks
 }

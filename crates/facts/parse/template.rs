@@ -1,0 +1,145 @@
+//! What stays of the specification of a task. Specifications are most of the text of a large swarm, so they are digested as they
+//! are read.
+
+use foldhash::quality::FixedState;
+use serde::de::{Deserialize, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
+use std::fmt;
+use std::hash::{BuildHasher, Hash};
+
+#[derive(Default)]
+pub(super) struct Template {
+    /// It does not depend on the order of keys. `None` for an empty specification.
+    pub(super) digest: Option<u64>,
+    pub(super) image: String,
+}
+
+impl<'de> Deserialize<'de> for Template {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let mut image = String::new();
+        let digest = Reader { place: Place::Top, image: &mut image }.deserialize(from)?;
+        Ok(Self { digest: (digest != EMPTY && digest != NULL).then_some(digest), image })
+    }
+}
+
+/// The digests of `{}`, `null` and `[]`.
+const EMPTY: u64 = 0;
+const NULL: u64 = 1;
+const NO_ITEMS: u64 = 2;
+
+fn hash(value: impl Hash) -> u64 {
+    FixedState::default().hash_one(value)
+}
+
+/// Where a value stands in the specification.
+#[derive(Clone, Copy, PartialEq)]
+enum Place {
+    Top,
+    Container,
+    Image,
+    Other,
+}
+
+/// Reads one JSON value to its digest.
+struct Reader<'a> {
+    place: Place,
+    image: &'a mut String,
+}
+
+impl Reader<'_> {
+    fn at(&mut self, place: Place) -> Reader<'_> {
+        Reader { place, image: self.image }
+    }
+}
+
+impl<'de> DeserializeSeed<'de> for Reader<'_> {
+    type Value = u64;
+
+    fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<u64, D::Error> {
+        from.deserialize_any(self)
+    }
+}
+
+impl<'de> Visitor<'de> for Reader<'_> {
+    type Value = u64;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a JSON value")
+    }
+
+    fn visit_unit<E>(self) -> Result<u64, E> {
+        Ok(NULL)
+    }
+
+    fn visit_bool<E>(self, value: bool) -> Result<u64, E> {
+        Ok(hash(value))
+    }
+
+    fn visit_i64<E>(self, value: i64) -> Result<u64, E> {
+        Ok(hash(value))
+    }
+
+    fn visit_u64<E>(self, value: u64) -> Result<u64, E> {
+        Ok(hash(value))
+    }
+
+    fn visit_f64<E>(self, value: f64) -> Result<u64, E> {
+        Ok(hash(value.to_bits()))
+    }
+
+    fn visit_str<E>(self, value: &str) -> Result<u64, E> {
+        if self.place == Place::Image {
+            value.clone_into(self.image);
+        }
+        Ok(hash(value))
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut items: A) -> Result<u64, A::Error> {
+        let mut digest = NO_ITEMS;
+        while let Some(item) = items.next_element_seed(self.at(Place::Other))? {
+            digest = hash((digest, item));
+        }
+        Ok(digest)
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut entries: A) -> Result<u64, A::Error> {
+        let mut digest = EMPTY;
+        while let Some(key) = entries.next_key_seed(self.at(Place::Other))? {
+            let place = match self.place {
+                Place::Top if key == hash("ContainerSpec") => Place::Container,
+                Place::Container if key == hash("Image") => Place::Image,
+                _ => Place::Other,
+            };
+            let value = entries.next_value_seed(self.at(place))?;
+            // The engine names the runtime in services alone.
+            if self.place != Place::Top || key != hash("Runtime") {
+                digest = digest.wrapping_add(hash((key, value)));
+            }
+        }
+        Ok(digest)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Template;
+
+    fn read(text: &str) -> Template {
+        serde_json::from_str(text).unwrap()
+    }
+
+    #[test]
+    fn each_value_counts_but_not_the_runtime_or_the_order_of_keys() {
+        let task =
+            r#"{"ForceUpdate":0,"ContainerSpec":{"Image":"web:1","Args":["a","b"],"Labels":{"Image":"x"}}}"#;
+        let mut service: serde_json::Value = serde_json::from_str(task).unwrap();
+        service["Runtime"] = "container".into();
+        assert_eq!(read(task).image, "web:1");
+        assert_eq!(read(task).digest, crate::parse::services::digest(&service));
+        for (old, new) in
+            [(":0", ":1"), ("web:1", "web:2"), (r#""a","b""#, r#""b","a""#), ("Args", "Command")]
+        {
+            assert_ne!(read(task).digest, read(&task.replace(old, new)).digest, "{new}");
+        }
+        assert_eq!([read("{}").digest, read("null").digest], [None, None]);
+    }
+}
