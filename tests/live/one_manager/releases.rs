@@ -12,10 +12,14 @@ pub(super) fn routes_and_the_input_of_programs_are_kept(node: &Node) {
     // Some keys are there only where a container has a log.
     node.docker(&["run", "--network", "none", lab::IMAGE, "true"]).unwrap();
     let kept = release::live_interface(node).unwrap();
+    // Each release looks for large logs only where less than a fifth of the disk is free, and a lab is on the disk of its host.
+    let is_low = "echo $(( $(stat -f -c '%a < %b / 5' /var/lib/docker) ))";
+    let lists_logs = node.shell(is_low, &[]).unwrap().trim() == "1";
+    let is_due = |line: &&String| release::is_live(line) && (lists_logs || !line.contains(".largest_logs"));
     for set in sets() {
         let promised = promised(&set);
         assert!(promised.contains("route /metrics 200"), "{}", set.display());
-        let broken: Vec<_> = promised.difference(&kept).filter(|line| release::is_live(line)).collect();
+        let broken: Vec<_> = promised.difference(&kept).filter(is_due).collect();
         assert!(broken.is_empty(), "{} promises {broken:#?}", set.display());
     }
 }
