@@ -1,7 +1,7 @@
 //! A fix or an undo that ended between two of its operations. Its receipt is in no bundle, so only a run on that node finds it.
 
 use facts::{Need, Source};
-use model::{Check, Effect, Evidence, Findings, Meta, Remedy, Role, Severity, Step, View, shell_quote};
+use model::{Check, Evidence, Findings, Meta, Role, Severity, View};
 use std::borrow::Cow;
 
 /// What is known of the check before it runs.
@@ -57,17 +57,7 @@ impl Check for InterruptedFixes {
             let summary = format!("{what} {id} was interrupted and may be only half done");
             // A receipt without such an operation has left nothing behind.
             let Some(finding) = out.report_all(host, summary, evidence) else { continue };
-            let command = format!("swarm-doctor run --fix --state-dir {}", shell_quote(&self.state_dir));
-            finding.remedy(Remedy::new(
-                "Complete or roll back the interrupted fix",
-                "A rollback restarts the tasks or the engine that the fix has changed.",
-                vec![Step::manual(
-                    &host.name,
-                    Effect::Varies,
-                    "start a fix, which first deals with the open receipt",
-                    [command],
-                )],
-            ));
+            finding.remedy(remedy!("shared/finish-interrupted-fix", host, state_dir = self.state_dir));
         }
     }
 }

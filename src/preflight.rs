@@ -10,7 +10,8 @@ use examine::{live, offline};
 use facts::join::Found;
 use facts::swarm::LocalState;
 use facts::{Host, Need, Snapshot, Why};
-use model::{Effect, Severity, Step, shell_quote};
+use model::step;
+use model::{Severity, Step, shell_quote};
 use os::input;
 use std::collections::BTreeSet;
 use std::io;
@@ -167,12 +168,8 @@ fn deploying(stack: &StackFile) -> Step {
     let name = stack.name.as_deref().map_or_else(|| "NAME".to_owned(), shell_quote);
     let files = stack.all().map(|(path, _)| format!("-c {}", shell_quote(&path.to_string_lossy())));
     let files = files.collect::<Vec<_>>().join(" ");
-    Step::manual(
-        model::Target::AnyManager,
-        Effect::RestartsTasks,
-        "deploy the stack, and send the registry login to the nodes",
-        vec![format!("docker stack deploy --with-registry-auth {files} {name}")],
-    )
+    step!("stack/deploy", model::Target::AnyManager)
+        .running([format!("docker stack deploy --with-registry-auth {files} {name}")])
 }
 
 /// The commands to run when nothing was found.
@@ -199,15 +196,9 @@ fn next(snapshot: &Snapshot, token: &str) -> Vec<Step> {
 fn joining(host: &Host, command: String, token: bool) -> Vec<Step> {
     let mut steps = Vec::new();
     if !token {
-        steps.push(Step::manual(
-            model::Target::AnyManager,
-            Effect::Reads,
-            "print the join token for the role of this host",
-            join_tokens(),
-        ));
+        steps.push(step!("join/print-token-for-role", model::Target::AnyManager));
     }
-    steps.push(Step::manual(model::Target::from(&host.name), Effect::StartsTasks, "join; only the join itself shows whether the secret in the token is valid, and whether it makes a worker or a \
-               manager", vec![command]));
+    steps.push(step!("join/try-token", model::Target::from(&host.name)).running([command]));
     steps
 }
 
@@ -215,23 +206,8 @@ fn joining(host: &Host, command: String, token: bool) -> Vec<Step> {
 fn inviting(host: &Host) -> Vec<Step> {
     let Ok(info) = host.info.get() else { return Vec::new() };
     let Some(addr) = info.swarm.node_addr.filter(|_| info.swarm.control_available) else { return Vec::new() };
-    let manual = |node: model::Target, text: &str, commands: Vec<String>| {
-        Step::manual(node, Effect::Reads, text, commands)
-    };
     vec![
-        manual(
-            model::Target::from(&host.name),
-            "print the join token for a worker or a manager",
-            join_tokens(),
-        ),
-        manual(
-            model::Target::Described("the joining host"),
-            "check whether the host can join with that token",
-            vec![format!("swarm-doctor preflight --join {addr} --token TOKEN")],
-        ),
+        step!("join/print-tokens", host),
+        step!("join/check-with-token", model::Target::Described("the joining host"), addr),
     ]
-}
-
-fn join_tokens() -> Vec<String> {
-    ["worker", "manager"].map(|role| format!("docker swarm join-token {role}")).into()
 }

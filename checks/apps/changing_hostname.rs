@@ -1,7 +1,7 @@
 use facts::app::Requirement;
 use model::apps::app_member::members;
 use model::remedies::app_naming;
-use model::{Evidence, Findings, Judged, Remedy, ServiceChange, Step, View};
+use model::{Evidence, Findings, Judged, ServiceChange, Step, Target, View};
 
 check! {
     /// An application stores its data under its hostname, and its hostname changes with every task.
@@ -45,18 +45,18 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let services = view.snapshot.services.get()?;
         let shown = format!("{}: no hostname; {} is mounted at {}", spec.name, mount.source, mount.target);
         let hostname = ServiceChange::Hostname(app_naming::name(member));
-        out.report(member.subject(), summary, Evidence::value(services, shown)).remedy(Remedy::new(
-            format!("Give {} a fixed hostname", member.service),
-            "The tasks of the service restart. Data under another hostname stays in the volume.",
-            vec![Step::update(
-                member.service,
-                format!(
-                    "set a hostname; {} has a folder for each earlier one, whose name keeps its data",
-                    mount.target
+        out.report(member.subject(), summary, Evidence::value(services, shown)).remedy(
+            remedy!("apps/fixed-hostname", Target::AnyManager, service = member.service).then([
+                Step::update(
+                    member.service,
+                    format!(
+                        "set a hostname; {} has a folder for each earlier one, whose name keeps its data",
+                        mount.target
+                    ),
+                    vec![hostname],
                 ),
-                vec![hostname],
-            )],
-        ));
+            ]),
+        );
     }
     Ok(())
 }

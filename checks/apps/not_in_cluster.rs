@@ -3,7 +3,7 @@ use facts::app::App;
 use model::KnownRemedy as _;
 use model::apps::app_member::{Member, members};
 use model::phrase::because;
-use model::{Effect, Findings, Judged, Remedy, Severity, Step, Target, View, shell_quote};
+use model::{Findings, Judged, Remedy, Severity, Target, View};
 
 check! {
     /// A NiFi node is not connected to its cluster, or lists nodes that are not.
@@ -113,14 +113,18 @@ fn answered(member: &Member<'_>, app: &App, all: &[Member<'_>]) -> Option<(Strin
 }
 
 fn remedy(member: &Member<'_>, cause: Option<&Found>) -> Remedy {
-    let title = format!("Reconnect {} to its cluster", member.name());
     if let Some(cause) = cause.filter(|cause| !cause.row.commands.is_empty()) {
-        return Remedy::restarting_tasks(title, vec![cause.step(Target::AnyManager)]);
+        return remedy!("apps/reconnect-member", Target::AnyManager, member = member.name())
+            .then([cause.step(Target::AnyManager)]);
     }
     let otherwise =
         "check that ZooKeeper answers at nifi.zookeeper.connect.string, and why the node was disconnected";
     let text = cause.map_or_else(|| otherwise.into(), Found::remedy);
-    let read = format!("docker logs --tail 100 {}", shell_quote(member.name()));
-    let step = Step::manual(Target::Described("the node of the task"), Effect::Varies, text, [read]);
-    Remedy::new(title, "Reading logs changes nothing.", vec![step])
+    let step = step!(
+        "apps/read-member-log",
+        Target::Described("the node of the task"),
+        advice = text,
+        member = member.name()
+    );
+    remedy!("apps/find-disconnection", Target::AnyManager, member = member.name()).then([step])
 }

@@ -2,7 +2,7 @@ use facts::app::{Origin, Requirement, Setting};
 use model::apps::app_member::{Member, members};
 use model::phrase::joined;
 use model::remedies::app_naming::{self, replace_host};
-use model::{Confidence, Effect, Findings, Judged, Remedy, ServiceChange, Step, View};
+use model::{Confidence, Findings, Judged, ServiceChange, Step, Target, View};
 
 check! {
     /// A clustered application lists its members by a name that resolves to a VIP.
@@ -38,13 +38,11 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Some((setting, summary, change)) = wrong else { continue };
         reported.push(member.service);
         let step = match change {
-            Some(ServiceChange::Hostname(name)) if member.has_twins() => Step::on_manager(
-                Effect::RestartsTasks,
-                format!(
-                    "give each task a unique hostname ({}), and list these hostnames instead of {name}",
-                    app_naming::name(member)
-                ),
-                None,
+            Some(ServiceChange::Hostname(name)) if member.has_twins() => step!(
+                "apps/list-unique-hostnames",
+                Target::AnyManager,
+                hostname = app_naming::name(member),
+                name
             ),
             Some(change) => {
                 let text = match change {
@@ -55,21 +53,16 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 };
                 Step::update(member.service, text, vec![change])
             }
-            None => Step::on_manager(
-                Effect::RestartsTasks,
-                format!("list tasks.{} instead, which resolves to every task", member.service),
-                None,
-            ),
+            None => step!("apps/list-tasks-name", Target::AnyManager, service = member.service),
         };
         let finding = out.report(member.subject(), summary, member.evidence(setting));
         if let Some(spec) = member.spec {
             let vips = joined(spec.vips.iter().map(|(_, vip)| vip));
             finding.with(member.shown(format!("{}: VIP {vips}", member.service)));
         }
-        finding.confidence(Confidence::Medium).remedy(Remedy::restarting_tasks(
-            format!("Let the members of {} find each other", member.service),
-            vec![step],
-        ));
+        finding
+            .confidence(Confidence::Medium)
+            .remedy(remedy!("apps/find-peers", Target::AnyManager, service = member.service).then([step]));
     }
     Ok(())
 }

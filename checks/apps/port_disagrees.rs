@@ -4,7 +4,7 @@ use facts::service::PublishedPort;
 use facts::{Gap, Seen};
 use model::apps::app_member::{Member, members};
 use model::remedies::host_mode::publish_in_host_mode;
-use model::{Effect, Evidence, Findings, Judged, Remedy, ServiceChange, Step, View};
+use model::{Evidence, Findings, Judged, ServiceChange, Step, Target, View};
 use std::net::{IpAddr, Ipv4Addr};
 
 check! {
@@ -63,11 +63,10 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let first = member.shown(format!("{}: its {} has the port {own}", member.name(), endpoint.what));
         let finding = out.report(member.subject(), summary, first);
         finding.with_all(netns.iter().flat_map(|netns| sockets(netns)));
-        finding.remedy(Remedy::new(
-            format!("Publish port {own} of {}", member.service),
-            "Connections through the published port are interrupted.",
-            vec![publish(member, port, own)],
-        ));
+        finding.remedy(
+            remedy!("apps/publish-own-port", Target::AnyManager, own, service = member.service)
+                .then([publish(member, port, own)]),
+        );
     }
     Ok(())
 }
@@ -78,13 +77,13 @@ fn publish(member: &Member<'_>, port: &PublishedPort, to: u16) -> Step {
     if !member.needs_session_affinity() {
         return Step::update(member.service, text, vec![ServiceChange::retarget(port, to, all)]);
     }
-    Step::on_manager(
-        Effect::RestartsTasks,
-        format!(
-            "{text} in host mode, because a login is valid on one task only; each task then needs a separate node"
-        ),
-        publish_in_host_mode(member.service, port, published, to, all),
-    )
+    step!("apps/publish-in-host-mode", Target::AnyManager, text).running(publish_in_host_mode(
+        member.service,
+        port,
+        published,
+        to,
+        all,
+    ))
 }
 
 /// The network namespace of its container, where that runs on a node that was examined.

@@ -1,7 +1,7 @@
 use catalogue::{Found, Kind, first_sign};
 use facts::app::{HttpProbe, Reply};
 use model::apps::app_member::{Member, first_per_service, members};
-use model::{Effect, Findings, Judged, Remedy, ServiceChange, Step, View};
+use model::{Findings, Judged, ServiceChange, Step, Target, View};
 
 check! {
     /// NiFi refuses requests for the name or port with which it is called.
@@ -50,17 +50,13 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let list = listed.map_or_else(|| host.clone(), |listed| format!("{listed},{host}"));
         let step = if found.is(Kind::NameNotCertified) && has_own_certificate(member) {
             let name = host.rsplit_once(':').map_or(host.as_str(), |(name, _)| name);
-            let text = format!("give the node a certificate whose subject alternative names list {name}");
-            Step::on_manager(Effect::RestartsTasks, text, [])
+            step!("apps/certify-name", Target::AnyManager, name)
         } else {
             let note = if found.is(Kind::NameNotCertified) { GENERATED } else { "" };
             let change = ServiceChange::Environment { name: "NIFI_WEB_PROXY_HOST".into(), value: list };
             Step::update(member.service, format!("let NiFi accept requests for {host}{note}"), vec![change])
         };
-        finding.remedy(Remedy::restarting_tasks(
-            format!("Add {host} to the hosts that NiFi accepts"),
-            vec![step],
-        ));
+        finding.remedy(remedy!("apps/accept-host", Target::AnyManager, host).then([step]));
     }
     Ok(())
 }

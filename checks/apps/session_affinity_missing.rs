@@ -3,7 +3,7 @@ use facts::app::WEB_SERVER;
 use model::apps::app_member::members;
 use model::apps::workload::base_name;
 use model::remedies::host_mode::publish_in_host_mode;
-use model::{Effect, Evidence, Findings, Judged, Remedy, Step, View};
+use model::{Evidence, Findings, Judged, Target, View};
 
 check! {
     /// The nodes of a NiFi cluster that needs a login are published as one service through the routing mesh.
@@ -56,10 +56,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             spec.name, port.published, port.target
         );
         let publish = publish_in_host_mode(member.service, port, port.published, port.target, &spec.ports);
-        let text = "publish the port in host mode, or use a reverse proxy with session affinity; make the same change in the stack file";
-        let title = format!("Let each browser stay on one node of {}", member.service);
-        let impact = "The tasks of the service restart. The port then answers only on nodes that run a task.";
-        let remedy = Remedy::new(title, impact, vec![Step::on_manager(Effect::RestartsTasks, text, publish)]);
+        let remedy = remedy!("apps/keep-browser-on-node", Target::AnyManager, service = member.service)
+            .running(publish);
         out.report(member.subject(), summary, Evidence::value(services, shown)).remedy(remedy);
     }
     Ok(())

@@ -1,7 +1,7 @@
 use facts::app::Origin;
 use model::apps::app_member::{Member, members};
 use model::remedies::app_address::{edit_mounted, restart};
-use model::{Effect, Findings, Judged, Remedy, ServiceChange, Step, View};
+use model::{Findings, Judged, ServiceChange, Step, Target, View};
 
 check! {
     /// A setting of a clustered application has an invalid value.
@@ -62,16 +62,17 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                     let change = ServiceChange::Environment { name: name.clone(), value: meant.clone() };
                     Step::update(member.service, &wrong.advice, [change])
                 }
-                _ => Step::on_manager(
-                    Effect::RestartsTasks,
-                    format!("{} in the configuration of {}", wrong.advice, member.service),
-                    None,
+                _ => step!(
+                    "apps/correct-in-configuration",
+                    Target::AnyManager,
+                    advice = wrong.advice,
+                    service = member.service
                 ),
             };
-            out.report(member.subject(), summary, member.evidence(setting)).remedy(Remedy::restarting_tasks(
-                format!("Correct {name}"),
-                edit.into_iter().chain([step]).collect(),
-            ));
+            out.report(member.subject(), summary, member.evidence(setting)).remedy(
+                remedy!("apps/correct-setting", Target::AnyManager, name)
+                    .then(edit.into_iter().chain([step])),
+            );
         }
     }
     Ok(())

@@ -2,8 +2,7 @@ use facts::app::{Origin, Setting};
 use model::apps::app_member::{Member, members};
 use model::apps::host_scope::{HostScope, scope_of_literal};
 use model::remedies::app_naming;
-use model::remedy::shell_quote;
-use model::{Effect, Findings, Judged, Remedy, ServiceChange, Step, View};
+use model::{Findings, Judged, Remedy, ServiceChange, Step, Target, View};
 
 check! {
     /// Two members of an application's cluster have the same identity.
@@ -124,30 +123,20 @@ fn remedy(member: &Member<'_>, setting: &Setting) -> Remedy {
     }) || member.written("ZOO_SERVERS").is_some_and(|list| list.contains("=0.0.0.0:"));
     let step = match (variable, number, several) {
         // The slot of a global task is the ID of its node, and no number.
-        (_, true, true) if member.spec.is_some_and(|spec| spec.replicas.is_none()) => Step::on_manager(
-            Effect::RestartsTasks,
-            "replace the global service by one service for each member, each with a unique number",
-            None,
-        ),
-        (_, true, true) if has_own_entry => Step::on_manager(
-            Effect::RestartsTasks,
-            "run one task of it, because its list of members is that of one member, and a service for each other member",
-            [format!("docker service scale {}=1", shell_quote(member.service))],
-        ),
+        (_, true, true) if member.spec.is_some_and(|spec| spec.replicas.is_none()) => {
+            step!("apps/split-global-service", Target::AnyManager)
+        }
+        (_, true, true) if has_own_entry => {
+            step!("apps/one-task-per-member", Target::AnyManager, service = member.service)
+        }
         (false, ..) if setting.name == "hostname" => {
             let change = ServiceChange::Hostname(app_naming::name(member));
             Step::update(member.service, "give each task a unique hostname", vec![change])
         }
         // Only an operator knows the numbers of the other members.
-        (true, true, false) => Step::on_manager(
-            Effect::RestartsTasks,
-            "give each member a number that no other member has",
-            [format!(
-                "docker service update --env-add {}=NUMBER {}",
-                shell_quote(&setting.name),
-                shell_quote(member.service)
-            )],
-        ),
+        (true, true, false) => {
+            step!("apps/number-members", Target::AnyManager, setting = setting.name, service = member.service)
+        }
         (true, true, true) => Step::update(member.service, own(), vec![set("{{.Task.Slot}}".to_owned())]),
         (true, false, _) => {
             let name = app_naming::name(member);
@@ -157,14 +146,12 @@ fn remedy(member: &Member<'_>, setting: &Setting) -> Remedy {
             let changes = vec![ServiceChange::Hostname(name), set(value)];
             Step::update(member.service, own(), changes)
         }
-        (false, ..) => Step::on_manager(
-            Effect::RestartsTasks,
-            format!(
-                "in the file of {} set {} to a value that no other member has",
-                member.service, setting.name
-            ),
-            None,
+        (false, ..) => step!(
+            "apps/unique-value-in-file",
+            Target::AnyManager,
+            service = member.service,
+            setting = setting.name
         ),
     };
-    Remedy::restarting_tasks(format!("Give {} a unique identity", member.service), vec![step])
+    remedy!("apps/unique-identity", Target::AnyManager, service = member.service).then([step])
 }

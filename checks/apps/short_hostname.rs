@@ -1,7 +1,7 @@
 use facts::app::Requirement;
 use model::apps::app_member::{Member, members};
 use model::remedies::app_naming;
-use model::{Effect, Findings, Judged, Remedy, ServiceChange, Step, Target, View};
+use model::{Findings, Judged, ServiceChange, Step, Target, View};
 
 check! {
     /// RabbitMQ's node name does not fit the name by which its peers look for it.
@@ -48,14 +48,15 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let summary = format!("RabbitMQ in {} uses long node names ({setting}), but {own}", member.name());
         let short = ServiceChange::Environment { name: setting.name.clone(), value: "false".into() };
         let hostname = ServiceChange::Hostname(app_naming::name(member));
-        out.report(member.subject(), summary, member.evidence(setting)).remedy(Remedy::restarting_tasks(
-            format!("Use short node names in {}", member.service),
-            vec![Step::update(
-                member.service,
-                "use short node names with a unique hostname for each task",
-                vec![hostname, short],
-            )],
-        ));
+        out.report(member.subject(), summary, member.evidence(setting)).remedy(
+            remedy!("apps/short-node-names", Target::AnyManager, service = member.service).then([
+                Step::update(
+                    member.service,
+                    "use short node names with a unique hostname for each task",
+                    vec![hostname, short],
+                ),
+            ]),
+        );
     }
     Ok(())
 }
@@ -87,11 +88,18 @@ fn by_task_name<'a>(
     );
     let name = app_naming::name(member);
     let first = name.replace("{{.Task.Slot}}", "1");
-    out.report(member.subject(), summary, member.evidence(setting)).remedy(Remedy::restarting_tasks(format!("List the nodes of {} by their hostnames", member.service), vec![
-            Step::manual(view.manager().map_or(Target::AnyManager, Target::Node),Effect::RestartsTasks,  format!(
-                    "in rabbitmq.conf set cluster_formation.peer_discovery_backend = classic_config, and a line for each node: \
-                     cluster_formation.classic_config.nodes.1 = rabbit@{first}"
-                ), None),
-            Step::update(member.service, "give each task the hostname that is listed", vec![ServiceChange::Hostname(name)]),
-        ]));
+    out.report(member.subject(), summary, member.evidence(setting)).remedy(
+        remedy!("apps/list-nodes-by-hostname", Target::AnyManager, service = member.service).then([
+            step!(
+                "apps/classic-peer-discovery",
+                view.manager().map_or(Target::AnyManager, Target::Node),
+                first
+            ),
+            Step::update(
+                member.service,
+                "give each task the hostname that is listed",
+                vec![ServiceChange::Hostname(name)],
+            ),
+        ]),
+    );
 }

@@ -6,7 +6,7 @@ use model::apps::configured_hosts::{configured_hosts, has_host_entry};
 use model::conditions::Role;
 use model::networks::network_names::network_name;
 use model::paths::{Caller, Trace, readdress};
-use model::{Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, Target, View};
+use model::{Evidence, Findings, Judged, ServiceChange, Severity, Step, Subject, Target, View};
 use std::collections::BTreeSet;
 
 check! {
@@ -155,10 +155,8 @@ fn report(
             let text = format!("use {intended} instead of {name} in {variable}");
             let step =
                 Step::update(&client.name, text, Vec::from_iter(own.filter(|_| whole_value).map(change)));
-            Remedy::restarting_tasks(
-                format!("Set {variable} of {} to the full name {intended}", client.name),
-                vec![step],
-            )
+            remedy!("dns/use-full-name", Target::AnyManager, variable, client = client.name, intended)
+                .then([step])
         }
         None => {
             remedy!("dns/use-full-names", Target::AnyManager, first = first.name, other = other.name, name)

@@ -62,13 +62,12 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 continue;
             }
         };
-        let title = format!("Attach {} to the network {add}", to.name);
         let step = Step::update(
             &to.name,
             "attach one service to a network of the other",
-            [ServiceChange::Network(add)],
+            [ServiceChange::Network(add.clone())],
         );
-        finding.remedy(Remedy::restarting_tasks(title, vec![step]));
+        finding.remedy(remedy!("dns/attach-to-network", Target::AnyManager, to = to.name, add).then([step]));
     }
     Ok(())
 }

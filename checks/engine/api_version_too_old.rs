@@ -1,10 +1,9 @@
 use catalogue::engine_version::EngineVersion;
 use catalogue::programs::{ApiClient, PROGRAMS};
-use facts::engine::EngineAction;
 use facts::service::Service;
 use facts::{Host, Seen, Why};
 use model::remedy::shell_quote;
-use model::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, View};
+use model::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, Target, View};
 
 check! {
     /// A service uses the Docker API in a version that the engine no longer accepts.
@@ -65,16 +64,7 @@ fn pinned(service: &Service) -> Option<Api> {
 }
 
 fn raise_version(host: &Host, service: &Service, (major, minor): Api) -> Remedy {
-    let name = shell_quote(&service.name);
-    Remedy::restarting_tasks(
-        format!("Raise DOCKER_API_VERSION of {}", service.name),
-        vec![Step::manual(
-            host.name.clone(),
-            Effect::RestartsTasks,
-            "set a version that the engine accepts, also in the stack file",
-            [format!("docker service update --env-add DOCKER_API_VERSION={major}.{minor} {name}")],
-        )],
-    )
+    remedy!("engine/raise-api-version", host, service = service.name, major, minor)
 }
 
 fn report(
@@ -128,20 +118,10 @@ fn report(
             shell_quote(&service.name)
         )],
     };
-    finding.remedy(Remedy::restarting_tasks(
-        format!("Update the image of {}", service.name),
-        vec![
-            Step::manual(&host.name, Effect::RestartsTasks, update, commands),
-            Step::manual(
-                &host.name,
-                Effect::RestartsEngine,
-                format!("{lower} on each node that runs it, and restart the engine"),
-                None,
-            )
-            .running([EngineAction::Restart])
-            .instead(),
-        ],
-    ));
+    finding.remedy(remedy!("engine/update-client-image", Target::AnyManager, service = service.name).then([
+        Step::manual(&host.name, Effect::RestartsTasks, update, commands),
+        step!("engine/lower-minimum-api", host, lower).instead(),
+    ]));
 }
 
 /// Whether a service reaches the engine through its socket.

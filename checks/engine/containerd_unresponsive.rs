@@ -5,7 +5,7 @@ use facts::Host;
 use facts::log::Line;
 use model::KnownRemedy as _;
 use model::freshness;
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Step, Subject, View};
+use model::{Confidence, Evidence, Findings, Judged, Step, Subject, View};
 
 /// The age in minutes up to which a log line counts: an engine that starts its containerd cannot reach it for a moment.
 const RECENT: i64 = freshness::PERIODIC.as_mins();
@@ -78,11 +78,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         out.report(subject, summary, Evidence::absent(engine, "no process containerd"))
             .with(Evidence::log(log, exit))
             .known_error(&cause)
-            .remedy(Remedy::new(
-                cause.filled(&cause.row.title),
-                "All tasks on this node restart.",
-                vec![cause.step_on(&host.name), Step::restart_engine(&host.name)],
-            ));
+            .remedy(
+                remedy!("shared/with-engine-restart", host, title = cause.filled(&cause.row.title))
+                    .then([cause.step_on(&host.name), Step::restart_engine(&host.name)]),
+            );
         return Ok(());
     }
     let Some(line) = line else { return Ok(()) };

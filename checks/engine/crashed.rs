@@ -10,7 +10,7 @@ use model::engine::copied_log::is_copy;
 use model::engine::regressions::fixed_panic;
 use model::freshness;
 use model::members::state_files::is_exhaustion;
-use model::{Confidence, Evidence, Findings, Judged, Remedy, View};
+use model::{Confidence, Evidence, Findings, Judged, View};
 
 check! {
     /// dockerd crashed or was killed, and was started again.
@@ -83,11 +83,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         remedy!("engine/free-memory", host)
     } else if let Some(cause) = &exhausted {
         let step = cause.step_on(&host.name);
-        Remedy::new(
-            "Find out what exhausts the resources of dockerd",
-            "An upgrade restarts all tasks on the node.",
-            vec![step],
-        )
+        remedy!("engine/find-exhaustion", host).then([step])
     } else if let Some((row, fixed_in)) = fixed_panic(&frames(&log.lines, reason), version.as_ref()) {
         remedy!("engine/upgrade-to-fix", host, fixed_in, source = row.source)
     } else {

@@ -1,6 +1,6 @@
 use facts::engine::DaemonJson;
 use facts::{Host, Why};
-use model::{Effect, Evidence, Findings, Judged, Remedy, Step, View};
+use model::{Evidence, Findings, Judged, Step, View};
 
 check! {
     /// `daemon.json` is not valid JSON.
@@ -52,11 +52,8 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if host.engine.get().is_ok_and(|engine| engine.running().is_none()) {
         steps.push(Step::start_engine(&host.name));
     }
-    out.report(host, summary, Evidence::line(seen, fault.line, line)).remedy(Remedy::new(
-        "Correct the JSON syntax of daemon.json",
-        "None until the engine is started; a running engine keeps its configuration.",
-        steps,
-    ));
+    out.report(host, summary, Evidence::line(seen, fault.line, line))
+        .remedy(remedy!("engine/correct-json-syntax", host).then(steps));
     Ok(())
 }
 
@@ -66,11 +63,6 @@ fn repair(host: &Host, file: &DaemonJson, place: &str) -> Step {
         Some((_, repairs)) => {
             Step::RepairJson { node: host.name.clone().into(), file: file.path.clone(), repairs }
         }
-        None => Step::manual(
-            host.name.clone(),
-            Effect::Configures,
-            format!("correct {} at {place}, then validate it with dockerd (23.0 and later)", file.path),
-            ["dockerd --validate".into()],
-        ),
+        None => step!("engine/correct-json-by-hand", host, path = file.path, place),
     }
 }

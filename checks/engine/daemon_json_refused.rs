@@ -5,7 +5,7 @@ use catalogue::{Kind, shows, sign};
 use facts::engine::{DaemonJson, Process};
 use facts::log::Line;
 use facts::{Host, Seen};
-use model::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, View};
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Step, View};
 
 check! {
     /// `daemon.json` is valid JSON and contains options that dockerd rejects.
@@ -291,33 +291,13 @@ fn quote(seen: &Seen<Option<DaemonJson>>, file: &DaemonJson, key: &str, line: Op
 
 /// The edits, or the advice for a person where not every key can be edited.
 fn remedy(host: &Host, file: &DaemonJson, advice: &str, mut edits: Vec<Step>, alive: bool) -> Remedy {
-    let start = if alive {
-        Step::manual(
-            &host.name,
-            Effect::Reads,
-            "validate it with dockerd (23.0 and later)",
-            ["dockerd --validate".to_owned()],
-        )
-    } else {
-        Step::start_engine(&host.name)
-    };
-    let by_hand = vec![
-        Step::manual(
-            &host.name,
-            Effect::Configures,
-            format!("in {}: {advice}", file.path),
-            ["systemctl cat docker".into()],
-        ),
-        start,
-    ];
+    let start =
+        if alive { step!("engine/validate-daemon-json", host) } else { Step::start_engine(&host.name) };
+    let by_hand = vec![step!("engine/correct-option-by-hand", host, path = file.path, advice), start];
     if !edits.is_empty() && !alive {
         edits.push(Step::start_engine(&host.name));
     }
-    Remedy::new(
-        "Correct the options in daemon.json",
-        "None until the engine is started; a running engine keeps its configuration.",
-        if edits.is_empty() { by_hand } else { edits },
-    )
+    remedy!("engine/correct-options", host).then(if edits.is_empty() { by_hand } else { edits })
 }
 
 #[cfg(test)]

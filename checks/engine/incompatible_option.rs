@@ -31,9 +31,10 @@ pub(super) fn change(host: &Host, by_flag: bool, key: &str, json: &str) -> Step 
     Step::EditJson { node, file, pointer: format!("/{key}"), to: Some(json.into()), rejected: false }
 }
 
-/// The change with the step that loads it. `impact` is that of a start or a restart.
-pub(super) fn loaded(title: &'static str, impact: &'static str, change: Step, load: Option<Step>) -> Remedy {
-    let is_safe = matches!(load, None | Some(Step::ReloadEngine { .. }));
-    let impact = if is_safe { "Running tasks are not affected." } else { impact };
-    Remedy::new(title, impact, [change].into_iter().chain(load).collect())
+/// Adds the change and the step that loads it. The impact of the table is that of a start or a restart.
+pub(super) fn loaded(mut remedy: Remedy, change: Step, load: Option<Step>) -> Remedy {
+    if matches!(load, None | Some(Step::ReloadEngine { .. })) {
+        remedy.impact = "Running tasks are not affected.".into();
+    }
+    remedy.then([change]).then(load)
 }

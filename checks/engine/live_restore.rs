@@ -126,6 +126,9 @@ fn remedy(host: &Host, by_flag: bool, running: bool) -> Remedy {
         (true, false) if reload_erases_addresses(host) => is_on_in_engine.then(|| Step::restart_engine(node)),
         (true, false) => Some(Step::reload_engine(node)),
     };
-    let impact = "The engine and all tasks on this node restart.";
-    loaded("Turn off live restore", impact, change(host, by_flag, "live-restore", "false"), load)
+    loaded(
+        remedy!("engine/turn-off-live-restore", host),
+        change(host, by_flag, "live-restore", "false"),
+        load,
+    )
 }

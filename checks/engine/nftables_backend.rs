@@ -122,6 +122,5 @@ fn remedy(host: &Host, by_flag: bool, running: bool, latent: bool) -> Remedy {
     let node = &host.name;
     let load = if running { Step::restart_engine(node) } else { Step::start_engine(node) };
     let change = change(host, by_flag, "firewall-backend", "\"iptables\"");
-    let impact = "The engine and the tasks on this node start.";
-    loaded("Set the firewall backend to iptables", impact, change, (by_flag || !latent).then_some(load))
+    loaded(remedy!("engine/iptables-backend", host), change, (by_flag || !latent).then_some(load))
 }

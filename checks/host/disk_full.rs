@@ -124,9 +124,7 @@ fn limit_logs(host: &Host, disk: &Disk, logs: &[&ContainerLog]) -> Remedy {
     if !services.is_empty() {
         steps.push(step!("host/limit-log-size", Target::AnyManager).running(services.iter().map(limit)));
     }
-    let impact =
-        "The lines of the log are deleted permanently. A service that gets a limit restarts its tasks.";
-    Remedy::new(format!("Empty the container log that fills {}", disk.path), impact, steps)
+    remedy!("host/empty-largest-log", host, path = disk.path).then(steps)
 }
 
 fn remedy(host: &Host, folder: &str, read_only: bool) -> Remedy {

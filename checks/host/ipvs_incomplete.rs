@@ -5,7 +5,7 @@ use facts::Host;
 use facts::join_progress::since_start;
 use facts::log::{Level, Line};
 use model::engine::ipvs_family::unknown_family;
-use model::{Effect, Evidence, Findings, Judged, Step, View};
+use model::{Evidence, Findings, Judged, Step, View};
 
 check! {
     /// The kernel has IPVS but not all parts of it that the engine needs.
@@ -49,27 +49,21 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     });
     let conntrack = lines.iter().rev().find(|line| contains(line, CONNTRACK));
     host.os.get()?;
-    let node = || host.name.clone();
-    let manual = |text: &str, commands: Vec<String>| Step::manual(node(), Effect::Varies, text, commands);
+
     let (cause, what, mut steps) = if let Some((line, module)) = part {
         (line, format!("kernel module {module} is not available"), missing_module_steps(host, module))
     } else if let Some(line) = conntrack {
-        let text = "run a kernel that is built with CONFIG_IP_VS_NFCT, such as the one of the distribution";
         (
             line,
             "this kernel's IPVS has no connection tracking".to_owned(),
-            vec![manual(text, vec!["uname -r".into()])],
+            vec![step!("host/kernel-with-ipvs-conntrack", host)],
         )
     } else if contains(last, "operation not permitted") {
-        let text = "run the engine in a virtual machine, or in a privileged container: this one may not change IPVS. \
-             Services with --endpoint-mode dnsrr and ports in mode=host work without it";
-        (last, "the engine may not change IPVS".to_owned(), vec![manual(text, Vec::new())])
+        (last, "the engine may not change IPVS".to_owned(), vec![step!("host/privileged-engine", host)])
     } else {
-        let text = "load the modules that IPVS needs; if one does not exist, run a kernel that has it";
-        let load = "modprobe -a ip_vs ip_vs_rr xt_ipvs xt_mark".to_owned();
-        (last, "the engine cannot program IPVS".to_owned(), vec![manual(text, vec![load])])
+        (last, "the engine cannot program IPVS".to_owned(), vec![step!("host/load-ipvs-modules", host)])
     };
-    steps.push(Step::restart_engine(node()));
+    steps.push(Step::restart_engine(host));
     let summary = format!("VIPs and published ports do not work on {} because {what}", host.name);
     let finding = out.report(host, summary, Evidence::log(log, cause));
     if !std::ptr::eq(cause, last) {

@@ -2,7 +2,6 @@
 
 use facts::Host;
 use facts::host::OsRelease;
-use model::Effect;
 use model::Step;
 use model::remedy::shell_quote;
 
@@ -90,13 +89,12 @@ pub(super) fn missing_module_steps(host: &Host, module: &str) -> Vec<Step> {
         return vec![step!("host/load-module-on-host", host, shell_module = module)];
     }
     let package = os.map_or(KernelModules { command: None, reboot: true }, |os| kernel_modules(os));
-    let text = if package.reboot {
-        format!("install a kernel that has {module}, and reboot")
+    let install = if package.reboot {
+        step!("host/install-kernel-with-module", host, module)
     } else {
-        "install the remaining modules of the running kernel".to_owned()
+        step!("host/install-remaining-modules", host)
     };
-    let effect = if package.reboot { Effect::EmptiesNode } else { Effect::Configures };
-    let mut steps = vec![Step::manual(node(), effect, text, package.command.into_iter())];
+    let mut steps = vec![install.running(package.command)];
     if !package.reboot {
         steps.push(Step::LoadModule { node: node().into(), module: module.into() });
     }

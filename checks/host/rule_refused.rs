@@ -6,7 +6,7 @@ use facts::SmallMap;
 use facts::join_progress::since_start;
 use facts::log::{Line, Program};
 use model::freshness;
-use model::{Confidence, Evidence, Findings, Judged, Remedy, View};
+use model::{Confidence, Evidence, Findings, Judged, Remedy, Step, View};
 
 check! {
     /// iptables refuses a rule that dockerd adds for a service.
@@ -128,10 +128,9 @@ fn remedy(host: &Host, refused: &Refused) -> Remedy {
     match (refused.reason, refused.module) {
         // The namespace of a container has no chains of its own that could be missing.
         (Kind::NoExtension | Kind::NoChain, Some(module)) if in_a_container => {
-            let title = format!("Load the kernel module {module} on {}", host.name);
-            let mut remedy = Remedy::restarting_engine(title, &host.name);
-            remedy.steps.splice(..0, missing_module_steps(host, module));
-            remedy
+            remedy!("host/load-module-and-restart", host, module)
+                .then(missing_module_steps(host, module))
+                .then([Step::restart_engine(host)])
         }
         (Kind::NoExtension, _) => remedy!("host/install-iptables-extension", host),
         (Kind::NoChain, _) => remedy!("host/create-chains", host),

@@ -234,5 +234,5 @@ fn edited(failing: &Failing<'_>, old: &str, new: &str) -> Remedy {
     let command = command_line(failing.test);
     let change = command.contains(old).then(|| ServiceChange::HealthCommand(command.replace(old, new)));
     let step = Step::update(failing.name, format!("let it connect to {new}"), Vec::from_iter(change));
-    Remedy::restarting_tasks(format!("Correct the health check of {}", failing.name), vec![step])
+    remedy!("service/correct-health-check", Target::AnyManager, service = failing.name).then([step])
 }

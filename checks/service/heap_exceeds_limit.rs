@@ -1,5 +1,5 @@
 use model::apps::workload::java_heap;
-use model::{Evidence, Findings, Judged, Remedy, ServiceChange, Step, Subject, View};
+use model::{Evidence, Findings, Judged, ServiceChange, Step, Subject, Target, View};
 
 check! {
     /// The Java heap of a service is as large as its memory limit.
@@ -42,14 +42,11 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             service.env.get(variable).map(String::as_str).unwrap_or_default()
         );
         out.report(Subject::Service(service.name.clone()), summary, Evidence::value(services, shown)).remedy(
-            Remedy::restarting_tasks(
-                format!("Raise the memory limit of {}, or lower its heap", service.name),
-                vec![Step::update(
-                    &service.name,
-                    "raise the memory limit to one and a half times the heap",
-                    [ServiceChange::MemoryLimit(mib(heap) * 3 / 2)],
-                )],
-            ),
+            remedy!("service/fit-heap", Target::AnyManager, service = service.name).then([Step::update(
+                &service.name,
+                "raise the memory limit to one and a half times the heap",
+                [ServiceChange::MemoryLimit(mib(heap) * 3 / 2)],
+            )]),
         );
     }
     Ok(())

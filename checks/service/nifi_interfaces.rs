@@ -5,7 +5,7 @@ use facts::container::{Container, Netns};
 use model::apps::app_member::members;
 use model::remedies::app_address::restart;
 use model::service_edit::edit_config;
-use model::{Effect, Findings, Meta, Remedy, Step, View, shell_quote};
+use model::{Effect, Findings, Meta, Remedy, Step, Target, View, shell_quote};
 
 /// Makes the web server listen on each interface by name; `None` for another program or port.
 pub(super) fn listen_by_interface(
@@ -37,7 +37,12 @@ pub(super) fn listen_by_interface(
             vec![Step::manual(host.name.clone(), Effect::GrantsAccess, text, [edit(&file)]), restart(name)]
         }
         (None, Some(config)) => {
-            vec![Step::on_manager(Effect::GrantsAccess, text, edit_config(name, config, &script))]
+            vec![Step::manual(
+                Target::AnyManager,
+                Effect::GrantsAccess,
+                text,
+                edit_config(name, config, &script),
+            )]
         }
         // The official image has no variable for these lines.
         (None, None) => {
@@ -53,6 +58,5 @@ pub(super) fn listen_by_interface(
             ]
         }
     };
-    let impact = "The tasks restart. Everyone who reaches the published port can then reach NiFi.";
-    Some(Remedy::new(format!("Let {name} listen on each of its interfaces"), impact, steps))
+    Some(remedy!("service/listen-on-each-interface", Target::AnyManager, name).then(steps))
 }

@@ -1,6 +1,6 @@
 use model::networks::network_names::names_are_known;
 use model::workloads::{RULES, Workload};
-use model::{Evidence, Finding, Findings, Judged, Remedy, Step, Subject, View};
+use model::{Evidence, Finding, Findings, Judged, Step, Subject, Target, View};
 
 check! {
     /// A running service has a setting that cannot work.
@@ -44,7 +44,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 .fold(out.report(Subject::Service(name.to_owned()), flaw.summary, first), Finding::with)
                 .severity(severity)
                 .confidence(flaw.confidence)
-                .remedy(Remedy::restarting_tasks(flaw.title, vec![step]));
+                .remedy(
+                    remedy!("shared/with-task-restart", Target::AnyManager, title = flaw.title).then([step]),
+                );
         }
     }
     names_are_known(view)

@@ -7,9 +7,7 @@ use facts::{Host, Seen};
 use model::paths::listening::{Deaf, deaf, listen_everywhere, owner, shown, sockets};
 use model::port_option::{in_mesh, ports_of};
 use model::tasks::task_slots::seconds_since;
-use model::{
-    Confidence, Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, Target, View,
-};
+use model::{Confidence, Evidence, Findings, Judged, ServiceChange, Severity, Step, Subject, Target, View};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
@@ -149,11 +147,10 @@ fn judge(
                 text,
                 Vec::from_iter(Some(change).filter(|_| port.protocol == Some(Protocol::Tcp))),
             );
-            let title = format!("Align the published port of {service} with its listening port");
             (
                 format!("listens on {} instead", list(&ports)),
                 Confidence::Medium,
-                Remedy::restarting_tasks(title, vec![step]),
+                remedy!("service/align-published-port", Target::AnyManager, service).then([step]),
             )
         }
         Some(Deaf::Elsewhere(addrs)) => {

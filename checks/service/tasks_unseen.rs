@@ -9,7 +9,7 @@ use model::networks::network_names::{names_are_known, network_name};
 use model::paths::{Caller, Server};
 use model::placement::constrain;
 use model::tasks::task_slots::listed;
-use model::{Effect, Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, View};
+use model::{Evidence, Findings, Judged, ServiceChange, Severity, Step, Subject, Target, View};
 
 check! {
     /// A proxy or a collector of metrics does not see the tasks of a service.
@@ -102,7 +102,7 @@ fn out_of_reach<'a>(
         format!("{by} has no route to {name}: it {}", reasons.join("; it ")),
         shown,
     )
-    .remedy(Remedy::restarting_tasks(format!("Run {name} beside {by}"), vec![step]));
+    .remedy(remedy!("service/run-beside", Target::AnyManager, name, by).then([step]));
 }
 
 /// Reports the static targets of a Prometheus behind which several tasks run.
@@ -121,19 +121,20 @@ fn static_targets<'a>(prometheus: &'a Service, view: &View<'a>, out: &mut Findin
             server.instances.len(),
             server.name
         );
-        let text = format!(
-            "in line {} of {}, replace static_configs by dns_sd_configs: [{{names: [tasks.{host}], type: A, port: {port}}}], and deploy it again",
-            at.line, at.path
-        );
         out.report(
             Subject::Service(server.name.to_owned()),
             summary,
             caller.evidence(format!("{}:{}: {target}", at.path, at.line)),
         )
         .severity(Severity::Warning)
-        .remedy(Remedy::restarting_tasks(
-            format!("Let {name} find each task"),
-            vec![Step::on_manager(Effect::Varies, text, None)],
+        .remedy(remedy!(
+            "service/discover-each-task",
+            Target::AnyManager,
+            name,
+            line = at.line,
+            path = at.path,
+            host,
+            port
         ));
     }
 }

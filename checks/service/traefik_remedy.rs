@@ -23,7 +23,8 @@ pub(super) fn remedy<'a>(
     let of_proxies = |text: String, options: fn(&Service) -> Option<String>| {
         let commands =
             proxies.iter().filter_map(|it| Some(update_command(options(it.service)?, &it.service.name)));
-        remedy!("service/correct-proxy", Target::AnyManager, name).then([Step::on_manager(
+        remedy!("service/correct-proxy", Target::AnyManager, name).then([Step::manual(
+            Target::AnyManager,
             Effect::RestartsTasks,
             text,
             commands,
@@ -69,7 +70,7 @@ pub(super) fn remedy<'a>(
             let changes =
                 [ServiceChange::Network(network.clone()), ServiceChange::Label(label, network.clone())];
             let step = Step::update(name, "attach the service to a network of Traefik", changes);
-            Remedy::restarting_tasks(format!("Correct the route of {name}"), vec![step])
+            remedy!("service/attach-to-traefik", Target::AnyManager, name).then([step])
         }
         (Flaw::NoPort(_), Some((label, _))) => {
             add("set the label under deploy.labels", vec![(label, port())])

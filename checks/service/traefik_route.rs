@@ -9,7 +9,7 @@ use facts::service::Service;
 use model::apps::traefik::{Flaw, Proxy, WrongOption, flaw, flaw_without_swarm, network_flaw, proxy_flaw};
 use model::networks::network_names::{names_are_known, network_name};
 use model::service_value::ServiceValue;
-use model::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, Subject, View};
+use model::{Confidence, Effect, Evidence, Findings, Judged, Step, Subject, Target, View};
 
 check! {
     /// A service asks Traefik for a route, and Traefik cannot serve it.
@@ -212,7 +212,7 @@ fn report_option(
         summary,
         Evidence::value(services, format!("{name}: {}", wrong.name)),
     )
-    .remedy(Remedy::restarting_tasks(format!("Correct the option {option} of {name}"), vec![step]));
+    .remedy(remedy!("service/correct-traefik-option", Target::AnyManager, option, name).then([step]));
 }
 
 /// Its labels for Traefik.

@@ -6,7 +6,7 @@ use model::paths::{Caller, callers};
 use model::remedies::spec_value;
 use model::remedy::shell_quote;
 use model::workloads::variables::Mistake;
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, View};
+use model::{Confidence, Evidence, Findings, Judged, Severity, Step, Subject, Target, View};
 
 check! {
     /// A value of a running service is not the one that was meant.
@@ -81,8 +81,10 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         let options: Vec<&str> = alike().filter_map(|it| it.fix.1.as_deref()).collect();
         let step = Step::update_by_hand(name, text, (!options.is_empty()).then(|| options.join(" ")));
-        let title = format!("Correct {} of {name}", first.variable);
-        finding.severity(severity).remedy(Remedy::restarting_tasks(title, vec![step]));
+        finding.severity(severity).remedy(
+            remedy!("service/correct-variable", Target::AnyManager, variable = first.variable, name)
+                .then([step]),
+        );
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-use super::{compose, edit_of, subject};
+use super::{compose, subject};
 use catalogue::programs::{CachingProxy, PROGRAMS, has};
 use facts::stack::{Compose, StackService};
 use model::apps::stack_app::mounted;
@@ -49,10 +49,12 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             tasks.name.value
         );
         let shown = Evidence::line(file, number, file.text.line(number).unwrap_or_default().trim());
-        out.report(subject(service), summary, shown).confidence(Confidence::Medium).remedy(edit_of(
+        out.report(subject(service), summary, shown).confidence(Confidence::Medium).remedy(edit!(
+            "stack/resolve-again",
             &file.path,
-            format!("Let {name} resolve {host} again"),
-            proxy.fix.replace("NAME", host),
+            name,
+            host,
+            edit = proxy.fix.replace("NAME", host)
         ));
     }
     Ok(())

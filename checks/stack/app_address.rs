@@ -1,5 +1,5 @@
 use super::requirement::{proposed_hostname, unmet};
-use super::{compose, edit_of, file_and_line, line, members, subject};
+use super::{compose, file_and_line, line, members, subject};
 use facts::app::{Addressing, HostSetting, Malformed, Setting, version};
 use facts::stack::Compose;
 use model::apps::stack_app::Member;
@@ -66,10 +66,11 @@ fn malformed(member: &Member<'_>, wrong: &Malformed, out: &mut Findings<'_>) {
         }
         None => format!("{} {why} ({setting})", member.name()),
     };
-    out.report(subject(member.service), summary, member.evidence(setting)).remedy(edit_of(
+    out.report(subject(member.service), summary, member.evidence(setting)).remedy(edit!(
+        "stack/correct-setting",
         &member.file_of(setting),
-        format!("Correct {name}"),
-        advice.as_str(),
+        name,
+        edit = advice
     ));
 }
 
@@ -268,10 +269,11 @@ fn repeated(member: &Member<'_>, setting: &Setting, out: &mut Findings<'_>) {
         None => text,
     };
     let summary = format!("all tasks of {name} are configured with {}={}", setting.name, setting.value);
-    out.report(subject(service), summary, member.evidence(setting)).remedy(edit_of(
+    out.report(subject(service), summary, member.evidence(setting)).remedy(edit!(
+        "stack/identity-for-each-task",
         &member.file_of(setting),
-        format!("Give each task of {name} a unique identity"),
-        text,
+        name,
+        edit = text
     ));
 }
 

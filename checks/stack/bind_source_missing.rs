@@ -1,8 +1,7 @@
-use super::{compose, file_and_line, line, manual, subject, surroundings};
+use super::{compose, file_and_line, line, subject, surroundings};
 use facts::Host;
 use model::placement::{is_open, satisfies};
-use model::remedy::shell_quote;
-use model::{Effect, Evidence, Findings, Judged, Step, View};
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// A path that a service mounts does not exist on this node.
@@ -59,15 +58,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                     ));
                     continue;
                 }
-                finding.remedy(manual(
-                    format!("Create {path} on every node that may run {name}"),
-                    Step::manual(
-                        host.name.clone(),
-                        Effect::Configures,
-                        "create it here and on each other node that the constraints allow",
-                        [format!("mkdir -p {}", shell_quote(&path))],
-                    ),
-                ));
+                finding.remedy(remedy!("stack/create-bind-source", host, path, name));
             }
         }
         let elsewhere: Vec<&str> = nodes

@@ -1,8 +1,8 @@
-use super::{compose, edit_of, files, line, surroundings};
+use super::{compose, files, line, surroundings};
 use facts::stack::{Compose, Kind, StackResource};
 use facts::{Gap, Host, Source, Why};
 use model::remedy::shell_quote;
-use model::{Effect, Evidence, Findings, Judged, Remedy, Step, Subject, View};
+use model::{Evidence, Findings, Judged, Subject, Target, View};
 
 check! {
     /// The swarm does not have a network, secret or config that the stack expects.
@@ -42,10 +42,12 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 format!("define {name} under {}s at the top of the file, or correct the name", kind.as_str())
             }
         };
-        out.report(Subject::Cluster, summary, line(stack, number)).remedy(edit_of(
+        out.report(Subject::Cluster, summary, line(stack, number)).remedy(edit!(
+            "stack/define-object",
             &files(stack),
-            format!("Define {} {name}", kind.as_str()),
-            text,
+            kind = kind.as_str(),
+            name,
+            edit = text
         ));
     }
     for resource in compose.resources.iter().filter(|resource| resource.external) {
@@ -118,15 +120,9 @@ fn report(
 ) {
     let kind = resource.kind.as_str();
     let summary = format!("the external {kind} {name} {problem}");
-    out.report(Subject::Cluster, summary, at).with(evidence).remedy(Remedy::new(
-        format!("Create the {kind} {name}"),
-        super::NOTHING_RUNS,
-        vec![Step::on_manager(
-            Effect::Configures,
-            "create it before the deployment, or correct its name in the file",
-            commands,
-        )],
-    ));
+    out.report(Subject::Cluster, summary, at)
+        .with(evidence)
+        .remedy(remedy!("stack/create-external", Target::AnyManager, kind, name).running(commands));
 }
 
 /// What services name and the file does not define.

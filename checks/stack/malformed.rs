@@ -1,4 +1,4 @@
-use super::{edit_of, file_and_line, is_offline, line, place, surroundings, unset_variables};
+use super::{file_and_line, is_offline, line, place, surroundings, unset_variables};
 use catalogue::engine_version::EngineVersion;
 use catalogue::programs::PROGRAMS;
 use facts::IntoOrdered as _;
@@ -268,7 +268,7 @@ fn report<'f>(
     } else {
         advice.unwrap_or("correct this line")
     };
-    let remedy = edit_of(&file_and_line(stack, *number), "Correct the stack file", advice);
+    let remedy = edit!("stack/correct-file", &file_and_line(stack, *number), edit = advice);
     out.report(Subject::Cluster, summary, line(stack, *number)).remedy(remedy)
 }
 

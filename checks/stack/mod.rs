@@ -50,7 +50,6 @@ use facts::stack::{Compose, Kind, Stack, StackService, Surroundings, Variable};
 use facts::{Gap, Seen, Why};
 use model::apps::stack_app::{self, Member, files, line};
 use model::apps::workload::base_name;
-pub(crate) use model::file_edit::{NOTHING_RUNS, edit_of, manual};
 use model::workloads::{Rule, Workload};
 use model::{BuiltIn, Findings, Judged, Severity, Subject, View};
 use std::collections::BTreeSet;
@@ -118,10 +117,11 @@ fn report_flaws(rule: Rule, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let subject = Subject::Service(service.name.value.to_owned());
         let lines = flaw.settings.iter().map(|setting| line(stack, setting.line));
         let Some(finding) = out.report_all(subject, flaw.summary, lines) else { continue };
-        finding.confidence(flaw.confidence).remedy(edit_of(
+        finding.confidence(flaw.confidence).remedy(edit!(
+            "stack/correct-flaw",
             &file_and_line(stack, first.line),
-            flaw.title,
-            flaw.edit,
+            title = flaw.title,
+            edit = flaw.edit
         ));
     }
     Ok(())

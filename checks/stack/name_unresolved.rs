@@ -1,4 +1,4 @@
-use super::{compose, edit_of, file_and_line, if_deployable, line, members, subject};
+use super::{compose, file_and_line, if_deployable, line, members, subject};
 use facts::Seen;
 use facts::app::Setting;
 use facts::stack::{Compose, Kind, Stack, StackService};
@@ -45,30 +45,29 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             continue;
         };
         let name = &service.name.value;
-        let (what, fix, title) = match problem {
+        let file = file_and_line(stack, number);
+        let (what, remedy) = match problem {
             Problem::Apart(other) => {
                 let theirs = self::networks(other).join(", ");
+                let other = &other.name.value;
                 (
-                    format!("but they share no network: {} is on {theirs}", other.name.value),
-                    format!("list one network under networks of both {name} and {}", other.name.value),
-                    format!("Attach {name} and {} to one network", other.name.value),
+                    format!("but they share no network: {other} is on {theirs}"),
+                    edit!("stack/share-network", &file, name, other),
                 )
             }
             Problem::NoService(meant) => {
-                let fix = meant.map_or_else(
-                    || "write the name of a service after tasks.".to_owned(),
-                    |meant| format!("write tasks.{} instead of {host}", meant.name.value),
-                );
-                (
-                    "but no service on its networks has that name".to_owned(),
-                    fix,
-                    format!("Correct {host} in {name}"),
-                )
+                let remedy = match meant {
+                    Some(meant) => {
+                        edit!("stack/tasks-of-meant-service", &file, name, host, meant = meant.name.value)
+                    }
+                    None => edit!("stack/tasks-of-a-service", &file, name, host),
+                };
+                ("but no service on its networks has that name".to_owned(), remedy)
             }
         };
         let summary = format!("{name} connects to {host} ({place}), {what}");
         let finding = out.report(subject(service), summary, line(stack, number));
-        finding.remedy(edit_of(&file_and_line(stack, number), title, fix));
+        finding.remedy(remedy);
         // On an external network, a service of another stack may have the name.
         if !is_closed(service, compose) {
             finding.confidence(Confidence::Medium).severity(if_deployable(stack));
@@ -97,13 +96,9 @@ fn log_server(stack: &Seen<Stack>, service: &StackService, compose: &Compose, ou
         "the log driver of {name} sends to {host}, but the engine cannot resolve service names: the tasks of {name} do not start, \
          or their messages are lost"
     );
-    out.report(subject(service), summary, line(stack, server.line)).confidence(Confidence::Medium).remedy(
-        edit_of(
-            &file_and_line(stack, server.line),
-            format!("Let the log driver of {name} send to a published port"),
-            text,
-        ),
-    );
+    out.report(subject(service), summary, line(stack, server.line))
+        .confidence(Confidence::Medium)
+        .remedy(edit!("stack/log-to-published-port", &file_and_line(stack, server.line), name, edit = text));
 }
 
 /// A member of its cluster, or of the cluster that it needs, whose name no service of the stack has.

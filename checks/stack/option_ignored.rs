@@ -1,4 +1,4 @@
-use super::{compose, edit_of, files, is_offline, line, subject};
+use super::{compose, files, is_offline, line, subject};
 use catalogue::engine_version::EngineVersion;
 use catalogue::programs::PROGRAMS;
 use facts::stack::{At, Ignored, Stack};
@@ -126,5 +126,5 @@ fn removal(stack: &Seen<Stack>, title: String, options: &[&At<Ignored>]) -> Reme
         true => "remove them; swarm has no replacement".to_owned(),
         false => format!("remove them; instead {}", instead.join("; ")),
     };
-    edit_of(&files(stack), title, text)
+    edit!("stack/correct-flaw", &files(stack), title, edit = text)
 }

@@ -1,4 +1,4 @@
-use super::{compose, edit_of, file_and_line, line, place, subject};
+use super::{compose, file_and_line, line, place, subject};
 use facts::Host;
 use facts::SmallMap;
 use facts::host::{Listener, Owner, Protocol};
@@ -176,7 +176,7 @@ fn report(
             finding
         }
     };
-    finding.remedy(edit_of(&file_and_line(stack, number), title, format!("publish another port for {name}")));
+    finding.remedy(edit!("stack/other-port", &file_and_line(stack, number), title, name));
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-use super::{compose, edit_of, file_and_line, line, subject};
+use super::{compose, file_and_line, line, subject};
 use catalogue::programs::{PROGRAMS, has};
 use model::{Findings, Judged, View};
 
@@ -41,8 +41,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 PROGRAMS.template_fields.join(", ")
             ),
         };
-        let remedy =
-            edit_of(&file_and_line(stack, number), format!("Correct the template in {key} of {name}"), text);
+        let remedy = edit!("stack/correct-template", &file_and_line(stack, number), key, name, edit = text);
         out.report(subject(service), summary, line(stack, number)).remedy(remedy);
     }
     Ok(())

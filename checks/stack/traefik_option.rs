@@ -1,4 +1,4 @@
-use super::{compose, edit_of, files, line, subject};
+use super::{compose, files, line, subject};
 use model::apps::traefik::wrong_option;
 use model::{Confidence, Findings, Judged, View};
 
@@ -38,7 +38,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if !wrong.certain {
             finding.confidence(Confidence::Medium);
         }
-        finding.remedy(edit_of(&files(stack), format!("Correct the option {option} of {name}"), wrong.fix));
+        finding.remedy(edit!("stack/correct-traefik-option", &files(stack), option, name, edit = wrong.fix));
     }
     Ok(())
 }

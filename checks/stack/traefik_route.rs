@@ -1,4 +1,4 @@
-use super::{compose, edit_of, files, line, subject};
+use super::{compose, files, line, subject};
 use facts::stack::{At, Compose, Kind, Stack, StackService};
 use model::apps::traefik::{Flaw, Proxy, flaw, flaw_without_swarm, network_flaw, provider, proxy_flaw};
 use model::networks::network_names::{names_are_known, network_name};
@@ -93,7 +93,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             (_, _, Some((label, value))) => format!("add under deploy.labels of {name}: - {label}={value}"),
             (_, _, None) => format!("move the labels of {name} from labels to deploy.labels"),
         };
-        finding.remedy(edit_of(&files(stack), format!("Correct the route of {name}"), text));
+        finding.remedy(edit!("stack/correct-route", &files(stack), name, edit = text));
     }
     services.map(drop).and(named)
 }

@@ -1,4 +1,4 @@
-use super::{compose, edit_of, file_and_line, files, if_deployable, line, place, subject};
+use super::{compose, file_and_line, files, if_deployable, line, place, subject};
 use facts::Seen;
 use facts::stack::{Compose, SINGLE_DOLLAR_HASH, Stack, StackService};
 use model::phrase::joined;
@@ -76,11 +76,7 @@ fn quotes(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let finding = out.report(subject(service), summary, line(stack, first.line));
     // Some programs remove them.
     finding.severity(Severity::Warning).confidence(Confidence::Medium);
-    finding.remedy(edit_of(
-        &file_and_line(stack, first.line),
-        format!("Remove the quotes from the environment of {name}"),
-        text,
-    ));
+    finding.remedy(edit!("stack/remove-quotes", &file_and_line(stack, first.line), name, edit = text));
 }
 
 /// Values of an `env_file` with blanks at their end, which docker does not remove.
@@ -122,10 +118,11 @@ fn health_check(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<
         first.value
     );
     out.report(subject(service), summary, line(stack, first.line)).severity(if_deployable(stack)).remedy(
-        edit_of(
+        edit!(
+            "stack/health-check-form",
             &file_and_line(stack, first.line),
-            format!("Correct the health check of {name}"),
-            format!("write test: [\"CMD\", {:?}, ...]", first.value),
+            name,
+            quoted = format!("{:?}", first.value)
         ),
     );
 }
@@ -207,10 +204,11 @@ fn without_equals_sign(stack: &Seen<Stack>, service: &StackService, out: &mut Fi
         finding.with(line(stack, other.line));
     }
     let fixed = first.replacen(':', "=", 1);
-    finding.remedy(edit_of(
+    finding.remedy(edit!(
+        "stack/environment-form",
         &file_and_line(stack, at.line),
-        format!("Correct the environment of {name}"),
-        format!("write {:?}, and correct the other entries too", fixed.replacen("= ", "=", 1)),
+        name,
+        quoted = format!("{:?}", fixed.replacen("= ", "=", 1))
     ));
 }
 
@@ -239,11 +237,8 @@ fn in_command(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_
          hostname and mounts"
     );
     let number = number.map_or(service.name.line, |(number, _)| number);
-    let edit = format!(
-        "add under environment of {name} VALUE: \"{{{{{template}}}}}\", and start the program in a shell that uses it: \
-             command: [sh, -c, \"exec PROGRAM --option $$VALUE\"]"
-    );
-    let remedy = edit_of(&files(stack), format!("Pass the value to {name} in a variable"), edit);
+    let template = format!("{{{{{template}}}}}");
+    let remedy = edit!("stack/pass-in-variable", &files(stack), name, template);
     out.report(subject(service), summary, line(stack, number)).remedy(remedy);
 }
 

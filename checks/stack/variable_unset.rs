@@ -1,4 +1,4 @@
-use super::{compose, line, manual, place, surroundings, unset_variables};
+use super::{compose, line, place, surroundings, unset_variables};
 use facts::IntoOrdered as _;
 use facts::Seen;
 use facts::dotenv::DotenvFlaw;
@@ -126,6 +126,8 @@ fn report(
     );
     let step = Step::manual(Target::Described("this host"), Effect::Configures, text, commands);
     let finding = lines.chain([absent]).fold(out.report(Subject::Cluster, summary, first), Finding::with);
-    finding.severity(severity).remedy(manual(format!("Set {listed} in the shell that deploys"), step));
+    finding
+        .severity(severity)
+        .remedy(remedy!("stack/set-variables", Target::AnyManager, listed).then([step]));
     Ok(())
 }

@@ -2,7 +2,7 @@ use facts::swarm::Node;
 use model::members::managers::Managers;
 use model::members::moved_manager::unlisted_caller;
 use model::members::node_entries::replacement;
-use model::{Effect, Evidence, Findings, Judged, Step, Target, View};
+use model::{Evidence, Findings, Judged, Target, View};
 
 check! {
     /// The leader does not reach a manager.
@@ -74,13 +74,7 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 format!("{} is connected to 2377/tcp of {} and is no listed node", caller.value, host.name);
             finding.with(Evidence::value(&caller, shown));
             finding.suspect(format!("it may have moved to {}", caller.value));
-            advice = Step::manual(
-                &node.name,
-                Effect::Varies,
-                "compare its addresses with the one that raft dials: if that one is gone, give it back to the host; if the host is \
-                 down, start it",
-                ["ip -brief addr", "sudo swarm-doctor run"].map(str::to_owned),
-            );
+            advice = step!("swarm/compare-raft-address", &node.name);
         }
     }
     let mut steps = vec![advice];

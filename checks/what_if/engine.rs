@@ -7,7 +7,7 @@ use facts::swarm::Node;
 use facts::{Fact, Gap, Host, Need, Snapshot, Why};
 use model::Condition::{Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions};
 use model::tasks::task_slots::listed;
-use model::{Check, Effect, Evidence, Finding, Findings, Judged, Remedy, Severity, Step, Subject, View};
+use model::{Check, Effect, Evidence, Finding, Findings, Judged, Severity, Step, Subject, Target, View};
 
 pub(super) static QUORUM: Kind = Kind {
     meta: meta(
@@ -85,7 +85,7 @@ fn quorum(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'_>) 
     let step = Step::manual(&node.name, Effect::Reads, text, [model::remedies::BACKUP.to_owned()]);
     out.report(Subject::Node(node.name.clone()), summary, shown)
         .severity(if all == 1 { Severity::Warning } else { Severity::Error })
-        .remedy(Remedy::new("Protect the swarm state first", "Nothing is broken now.", vec![step]));
+        .remedy(remedy!("what-if/protect-state", Target::AnyManager).then([step]));
     Ok(())
 }
 
@@ -119,14 +119,9 @@ fn stays_down(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'
         }
         if cluster.autolock && node.manager.is_some() {
             let summary = format!("{} would start locked, and wait for the unlock key", node.name);
-            let step = Step::on_manager(
-                Effect::Reads,
-                "print the key, and save it",
-                ["docker swarm unlock-key".into()],
-            );
             out.report(subject, summary, Evidence::value(cluster, "AutoLockManagers: true"))
                 .severity(Severity::Warning)
-                .remedy(Remedy::new("Have the unlock key ready", "Nothing is broken now.", vec![step]));
+                .remedy(remedy!("what-if/have-unlock-key", Target::AnyManager));
         }
     }
     Ok(())

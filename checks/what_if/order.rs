@@ -18,20 +18,21 @@ pub(super) fn steps(change: &Change, view: &View<'_>) -> Result<Vec<Step>, Gap> 
         Change::Drain(_) => vec![drain(node, view)?],
         Change::Reboot(_) => {
             let is_locked = node.manager.is_some() && view.snapshot.cluster.get()?.autolock;
-            let reboot = Step::manual(&node.name, Effect::EmptiesNode, "reboot", ["reboot".into()]);
+            let reboot = step!("what-if/reboot", &node.name);
             let unlock = is_locked.then(|| Step::Unlock { node: (&node.name).into() });
             [drain(node, view)?, reboot].into_iter().chain(unlock).chain(restore_availability(node)).collect()
         }
         Change::Upgrade(version) => {
             let names: Vec<_> = nodes.iter().map(|node| &node.name).collect();
-            let order = format!(
-                "install {version} on one node at a time: {}. Ask this before each, and go on when the node is Ready",
-                listed(&names)
-            );
-            let ask = format!("swarm-doctor preflight --reboot {}", shell_quote(node.name.as_str()));
             vec![
-                Step::manual(&node.name, Effect::Configures, "save the swarm state", [BACKUP.into()]),
-                Step::on_manager(Effect::RestartsEngine, order, [ask]),
+                step!("what-if/save-state", &node.name).running([BACKUP.to_owned()]),
+                step!(
+                    "what-if/upgrade-in-order",
+                    Target::AnyManager,
+                    version,
+                    names = listed(&names),
+                    node_name = node.name
+                ),
             ]
         }
     })
@@ -42,11 +43,7 @@ fn restore_availability(node: &Node) -> Option<Step> {
     let (name, id) = (node.name.clone(), node.id.to_string());
     match node.availability {
         Availability::Active => Some(Step::ActivateNode { node: Target::AnyManager, name, id }),
-        Availability::Pause => Some(Step::on_manager(
-            Effect::Configures,
-            format!("pause {name} again"),
-            [format!("docker node update --availability pause {}", shell_quote(&id))],
-        )),
+        Availability::Pause => Some(step!("what-if/pause-again", Target::AnyManager, name, id)),
         _ => None,
     }
 }
@@ -61,7 +58,8 @@ fn drain(node: &Node, view: &View<'_>) -> Result<Step, Gap> {
         text += &format!(". A drain does not stop jobs, so this waits for the end of {}", listed(&jobs));
     }
     let id = shell_quote(node.id.as_str());
-    Ok(Step::on_manager(
+    Ok(Step::manual(
+        Target::AnyManager,
         Effect::EmptiesNode,
         text,
         [

@@ -5,7 +5,7 @@ use super::schedule::{Fate, Obstacle, without};
 use super::{Kind, Prediction, meta};
 use facts::swarm::Node;
 use model::tasks::task_slots::listed;
-use model::{Effect, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, View, shell_quote};
+use model::{Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View, shell_quote};
 
 pub(super) static NO_NODE: Kind = Kind {
     meta: meta(
@@ -65,8 +65,6 @@ pub(super) static GAP: Kind = Kind {
     ),
     run: |prediction, view, out| each(prediction, view, out, gap),
 };
-
-const NOT_YET: &str = "Do this first; nothing is broken now.";
 
 /// What happens to one service, and what prevents it.
 struct Loss {
@@ -142,8 +140,13 @@ fn no_node(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
             ("it is global and runs on no other node".into(), "let it run on a second node", None)
         }
     };
-    let title = format!("Make room for {}, or plan its downtime", service.name);
-    Some(fewer_tasks(fate, node, &reason, Remedy::new(title, NOT_YET, vec![update(fate, text, options)])))
+    Some(fewer_tasks(
+        fate,
+        node,
+        &reason,
+        remedy!("what-if/make-room", Target::AnyManager, service = service.name)
+            .then([update(fate, text, options)]),
+    ))
 }
 
 fn fewer_tasks(fate: &Fate<'_>, node: &Node, reason: &str, remedy: Remedy) -> Loss {
@@ -162,12 +165,13 @@ fn allow_restart(fate: &Fate<'_>, node: &Node, option: &str) -> Remedy {
         }
         (Some(_), None) => ("move its data to shared storage, and then change the restart policy", None),
     };
-    let impact = format!(
-        "The tasks of the service restart. Without this change, a stopped task does not return when {} is active again.",
-        node.name
-    );
-    let title = format!("Let swarm replace the tasks of {}", fate.service.name);
-    Remedy::new(title, impact, vec![update(fate, text, options)])
+    remedy!(
+        "what-if/allow-replacement",
+        Target::AnyManager,
+        service = fate.service.name,
+        node_name = node.name
+    )
+    .then([update(fate, text, options)])
 }
 
 /// The option that ties a service to the node. A constraint holds for all replicas, so all have to be there already.
@@ -189,40 +193,38 @@ fn data(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
         }
     };
     let pin = pin(fate, node);
-    let (text, impact) = match pin {
+    let (remedy, text) = match pin {
         Some(_) => (
+            remedy!("what-if/pin-to-data", Target::AnyManager, name, from),
             format!("move the data to shared storage, or pin the service to {from}"),
-            format!("Once it is pinned, {name} is down for as long as {from} is drained."),
         ),
         None => (
+            remedy!("what-if/replicate-data", Target::AnyManager, name, from),
             "make sure that a new replica gets its data from the others, or move the data to shared storage"
                 .into(),
-            format!(
-                "Do not pin {name} to {from}: its other replicas would leave their own data and move there."
-            ),
         ),
     };
     Some(Loss {
         summary,
         // A path may be shared storage, and replicas copy their data from each other.
         is_certain: matches!(data, LocalData::Volume(_)) && fate.elsewhere == 0,
-        remedy: Remedy::new(format!("Keep {name} with its data"), impact, vec![update(fate, &text, pin)]),
+        remedy: remedy.then([update(fate, &text, pin)]),
     })
 }
 
 fn image(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
     let (service, to) = (fate.service, &fate.may_lack_image?.name);
     let image = service.image.split('@').next().unwrap_or_default();
-    let text = format!(
-        "check that the image is there. If it is not, push it to a registry, or copy it from {} with docker save and docker load",
-        node.name
-    );
-    let inspect = format!("docker image inspect --format '{{{{.Id}}}}' {}", shell_quote(&service.image));
-    let title = format!("Make {image} available on the other nodes");
     Some(Loss {
         summary: format!("{} would move to {to}, which may be unable to get its image {image}", service.name),
         is_certain: false,
-        remedy: Remedy::new(title, NOT_YET, vec![Step::manual(to, Effect::Configures, text, [inspect])]),
+        remedy: remedy!(
+            "what-if/distribute-image",
+            to,
+            image,
+            node_name = node.name,
+            reference = service.image
+        ),
     })
 }
 
@@ -243,6 +245,6 @@ fn gap(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
             "{name} would be down until its task has started on {to}, because it runs only on {from}"
         ),
         is_certain: true,
-        remedy: Remedy::new(format!("Move {name} without a gap"), NOT_YET, vec![step]),
+        remedy: remedy!("what-if/move-without-gap", Target::AnyManager, name).then([step]),
     })
 }

@@ -245,6 +245,8 @@ pub struct Finding {
     pub rests_on: Vec<Condition>,
     /// The service that its subject needs: an error of that service is its cause.
     pub needs: Option<Subject>,
+    /// The service whose last update the remedy describes.
+    pub named_update: Option<String>,
     /// A guess at the cause, which holds only while no other finding is the cause.
     pub(crate) suspicion: Option<String>,
 }
@@ -449,6 +451,7 @@ impl<'a> Findings<'a> {
             role: self.meta.role,
             rests_on: Vec::new(),
             needs: None,
+            named_update: None,
             suspicion: None,
             hops: Vec::new(),
         });

@@ -22,7 +22,6 @@ pub mod apps;
 pub mod conditions;
 pub mod data_root;
 pub mod engine;
-pub mod file_edit;
 pub mod freshness;
 pub mod links;
 pub mod members;

@@ -1,6 +1,6 @@
 //! What to do about a finding. Checks describe it; nothing in this crate carries it out.
 
-use crate::{Command, Effect, Step, Str, Target};
+use crate::{Command, Effect, Step, Str};
 use catalogue::Risk;
 pub use catalogue::quote::{shell_line, shell_quote};
 use facts::NodeName;
@@ -20,30 +20,6 @@ pub struct Remedy {
 }
 
 impl Remedy {
-    pub fn new(title: impl Into<Str>, impact: impl Into<Str>, steps: Vec<Step>) -> Self {
-        Self { title: title.into(), impact: impact.into(), steps, relocation: None }
-    }
-
-    /// A change of a service, after which swarm replaces its tasks.
-    pub fn restarting_tasks(title: impl Into<Str>, steps: Vec<Step>) -> Self {
-        Self::new(title, "The tasks of the service restart.", steps)
-    }
-
-    /// A restart of the engine of one node.
-    pub fn restarting_engine(title: impl Into<Str>, node: impl Into<Target>) -> Self {
-        Self::new(title, "All tasks on this node restart.", vec![Step::restart_engine(node)])
-    }
-
-    /// The same, with a title that says nothing more.
-    pub fn plain_restart(node: &facts::NodeName) -> Self {
-        Self::restarting_engine(format!("Restart the engine of {node}"), node)
-    }
-
-    /// A remedy whose impact is all in the effects of its steps.
-    pub fn from_steps(title: impl Into<Str>, steps: Vec<Step>) -> Self {
-        Self::new(title, "", steps)
-    }
-
     /// The gravest effect of its steps. An alternative is another way, with a risk of its own.
     pub fn effect(&self) -> Effect {
         self.steps.iter().filter(|step| !step.is_alternative()).map(Step::effect).max().unwrap_or_default()

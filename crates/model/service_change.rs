@@ -164,7 +164,7 @@ impl Step {
         if changes.is_empty()
             || changes.iter().filter_map(ServiceChange::text).any(|text| text.contains("***"))
         {
-            return Self::on_manager(Effect::RestartsTasks, text, None);
+            return Self::manual(Target::AnyManager, Effect::RestartsTasks, text, None);
         }
         Self::UpdateService { node: Target::AnyManager, service: service.to_owned(), text, changes }
     }
@@ -175,7 +175,8 @@ impl Step {
         text: impl Into<String>,
         options: impl Into<Option<String>>,
     ) -> Self {
-        Self::on_manager(
+        Self::manual(
+            Target::AnyManager,
             Effect::RestartsTasks,
             text,
             options.into().map(|options| update_command(options, service)),

@@ -164,6 +164,7 @@ fn each_remedy_is_used_with_the_values_that_it_names() {
     let files = |pattern: &str| glob::glob(&format!("{root}/{pattern}")).unwrap().map(Result::unwrap);
     let code = files("checks/**/*.rs")
         .chain(files("crates/**/*.rs"))
+        .chain(files("src/**/*.rs"))
         .filter(|path| !path.ends_with("remedies/tables.rs"));
     let code: String = code.map(|path| std::fs::read_to_string(path).unwrap()).collect();
     let call =

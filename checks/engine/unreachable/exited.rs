@@ -11,7 +11,7 @@ use model::KnownRemedy as _;
 use model::engine::copied_log::is_copy;
 use model::engine::regressions::fixed_panic;
 use model::phrase::because;
-use model::{Condition, Confidence, Effect, Evidence, Finding, Findings, Remedy, Step, Subject, View};
+use model::{Condition, Confidence, Evidence, Finding, Findings, Step, Subject, View};
 
 /// Reports how dockerd ended, with the line that shows it.
 pub(super) fn report_exit<'f>(
@@ -84,9 +84,9 @@ pub(super) fn failed(
     finding.remedy(match &known {
         Some(cause) => {
             let steps = [cause.step(&host.name)].into_iter().chain(reset(host, log));
-            let steps = steps.chain([Step::start_engine(&host.name)]).collect();
-            let impact = "The tasks of this node start.";
-            Remedy::new(cause.filled(&cause.row.title), impact, steps)
+            let steps = steps.chain([Step::start_engine(&host.name)]);
+            remedy!("engine/start-after-known-error", host, title = cause.filled(&cause.row.title))
+                .then(steps)
         }
         // The cause still exists, so a plain start would fail again.
         None => remedy!("engine/correct-and-start", host),
@@ -158,10 +158,5 @@ pub(super) fn gave_up(log: &Log) -> Option<&Line> {
 /// systemd refuses another start until its counter of failures is reset.
 fn reset(host: &Host, log: &Log) -> Option<Step> {
     gave_up(log)?;
-    Some(Step::manual(
-        &host.name,
-        Effect::Configures,
-        "reset systemd's counter of failed starts",
-        ["systemctl reset-failed docker.service".to_owned()],
-    ))
+    Some(step!("engine/reset-failed-starts", host))
 }

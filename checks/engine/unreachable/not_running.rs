@@ -6,7 +6,7 @@ use catalogue::{Kind, shows};
 use facts::engine::{EngineProcess, EngineService};
 use facts::log::{Line, Log, Program};
 use facts::{Gap, Host, Seen};
-use model::{Effect, Evidence, Findings, Judged, Remedy, Step, Subject, View};
+use model::{Evidence, Findings, Judged, Remedy, Subject, View};
 
 pub(super) fn not_installed(host: &Host, gap: &Gap, engine: &Seen<EngineProcess>, out: &mut Findings<'_>) {
     out.report(host, "this host has no engine", Evidence::gap(gap))
@@ -135,10 +135,7 @@ fn start(host: &Host, seen: bool, masked: Option<&EngineService>) -> Remedy {
     };
     let commands = service.masked.iter().map(|unit| format!("systemctl unmask {unit}"));
     let mut remedy = remedy!("engine/unmask-and-start", host);
-    remedy.steps.insert(
-        0,
-        Step::manual(&host.name, Effect::Configures, "unmask the units that the engine needs", commands),
-    );
+    remedy.steps.insert(0, step!("engine/unmask-units", host).running(commands));
     remedy
 }
 

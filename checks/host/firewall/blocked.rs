@@ -17,8 +17,8 @@ use model::phrase::{counted, joined};
 use model::remedies::forget_flows::forget_flows;
 use model::remedy::shell_quote;
 use model::{
-    Confidence, Evidence, Finding, Findings, FirewallChange, Flow, Judged, Remedy, Severity, Step, Subject,
-    Target, View,
+    Confidence, Evidence, Finding, Findings, FirewallChange, Flow, Judged, Severity, Step, Subject, Target,
+    View,
 };
 use std::collections::BTreeSet;
 
@@ -212,17 +212,16 @@ fn report<'out>(
     let node = host.name.clone();
     let ports: BTreeSet<String> = blocked.flows.keys().map(|(_, port)| port.to_string()).into_set();
     let ports = joined(ports);
-    let title = match owner {
-        RuleOwner::Ban(_) => format!("Lift the ban in {} on {}", owner.name(), host.name),
-        _ => format!("Open {ports} in the firewall of {}", host.name),
+    let remedy = match owner {
+        RuleOwner::Ban(_) => remedy!("host/lift-ban", host, program = owner.name()),
+        _ => remedy!("host/open-ports", host, ports),
     };
-    let steps = if *effect == Effect::Redirect {
-        std::iter::once(remove_redirect(first, node.clone())).chain(end_redirect(blocked, node)).collect()
+    finding.remedy(if *effect == Effect::Redirect {
+        remedy.then([remove_redirect(first, node.clone())]).then(end_redirect(blocked, node))
     } else {
         let own = firewall_remedy(owner, &blocked.rules, &firewall.value).step(node);
-        std::iter::once(own).chain(on_other_nodes(host, owner, blocked)).collect()
-    };
-    finding.remedy(Remedy::new(title, "Running tasks are not affected.", steps));
+        remedy.then([own]).then(on_other_nodes(host, owner, blocked))
+    });
     Some(finding)
 }
 

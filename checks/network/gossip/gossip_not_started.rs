@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::join_progress::JoinProgress;
 use facts::swarm::{GOSSIP_PORT, LocalState};
-use model::{Evidence, Findings, Judged, Remedy, View};
+use model::{Evidence, Findings, Judged, View};
 
 check! {
     /// The node is an active member of its swarm, and its engine has not started gossip.
@@ -54,6 +54,6 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if let Some(line) = last {
         finding.with(Evidence::log(log, line));
     }
-    finding.remedy(Remedy::plain_restart(&host.name));
+    finding.remedy(remedy!("shared/restart-engine", host));
     Ok(())
 }

@@ -4,7 +4,7 @@ use facts::balancer::Sandbox;
 use facts::host::Interface;
 use facts::network::Network;
 use model::networks::gateway_bridge::{ensure_set_up, working};
-use model::{Evidence, Findings, Judged, Remedy, View, shell_quote};
+use model::{Evidence, Findings, Judged, View, shell_quote};
 
 check! {
     /// An interface in the network namespace of a load balancer is down or has no address, or its default route is missing.
@@ -78,7 +78,7 @@ fn lost_address(host: &Host, sandbox: &Sandbox, view: &View<'_>, out: &mut Findi
     );
     let state = format!("{}: {} is up and has no address with an IPv4 subnet", sandbox.name, interface.name);
     let evidence = Evidence::value(host.sandboxes.get()?, state);
-    out.report(host, summary, evidence).also_affects(network).remedy(Remedy::plain_restart(&host.name));
+    out.report(host, summary, evidence).also_affects(network).remedy(remedy!("shared/restart-engine", host));
     Ok(())
 }
 

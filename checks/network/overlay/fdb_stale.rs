@@ -13,7 +13,7 @@ use model::links::overlay_echo::{
 };
 use model::links::reachability::by_peer;
 use model::phrase::joined;
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Subject, Target, View};
+use model::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -100,7 +100,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             out.report(subject, summary, Evidence::value(overlays, echo.describe()))
                 .confidence(Confidence::Medium)
                 .with(Evidence::value(networks, format!("Peers without a forwarding entry: {listed}")))
-                .remedy(Remedy::plain_restart(&host.name));
+                .remedy(remedy!("shared/restart-engine", host));
         }
     }
     Ok(())
@@ -132,7 +132,7 @@ fn lost_entries(
             format!("{name}: neighbours without a forwarding entry: {}", joined(&plane.unforwarded));
         out.report(Subject::link(host, to), summary, Evidence::value(overlays, entries))
             .with(Evidence::value(networks, format!("{name}: {lost} on {}", peer.node)))
-            .remedy(Remedy::plain_restart(&host.name));
+            .remedy(remedy!("shared/restart-engine", host));
     }
     Ok(())
 }
@@ -207,7 +207,7 @@ fn unknown_endpoints(host: &Host, view: &View<'_>, networks: &Seen<Vec<Network>>
         out.report(host, summary, Evidence::log(log, last))
             .also_affects(network)
             .confidence(Confidence::Medium)
-            .remedy(Remedy::plain_restart(&host.name));
+            .remedy(remedy!("shared/restart-engine", host));
     }
 }
 
@@ -259,6 +259,6 @@ fn missing(
     out.report(subject, summary, Evidence::value(overlays, entries))
         .confidence(Confidence::Medium)
         .with(Evidence::value(networks, format!("Peers without a forwarding entry: {lacking}")))
-        .remedy(Remedy::plain_restart(&host.name));
+        .remedy(remedy!("shared/restart-engine", host));
     Ok(())
 }

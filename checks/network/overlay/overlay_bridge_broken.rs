@@ -4,7 +4,7 @@ use facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
 use facts::host::Protocol;
 use facts::network::Network;
 use facts::overlay::{EngineNamespaces, IdleInterface};
-use model::{Evidence, Findings, Judged, Remedy, Subject, View};
+use model::{Evidence, Findings, Judged, Subject, View};
 
 check! {
     /// In the namespace of an overlay network an interface is down, off the bridge or has a small MTU, or a rule drops packets.
@@ -55,14 +55,13 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let name = &network.name;
         let summary =
             format!("{effect} because {part} of the overlay network {name} {state} on {}", host.name);
-        let (node, title) = (&host.name, format!("Repair {part} of {name} on {}", host.name));
         let remedy = match commands.is_empty() {
-            false => remedy!("network/repair-overlay-bridge", node.clone(), title).running(
+            false => remedy!("network/repair-overlay-bridge", host, part, name).running(
                 commands
                     .iter()
                     .map(|command| format!("nsenter --net=/run/docker/netns/{namespace} {command}")),
             ),
-            true => Remedy::restarting_engine(title, node),
+            true => remedy!("network/rebuild-overlay-bridge", host, part, name),
         };
         out.report(host, summary, Evidence::value(namespaces, shown))
             .also_affects(Subject::Network(name.clone()))

@@ -5,7 +5,7 @@ use facts::overlay::{EngineNamespaces, VxlanDevice};
 use facts::{Host, Seen};
 use model::freshness;
 use model::remedy::shell_quote;
-use model::{Confidence, Effect, Evidence, Finding, Findings, Judged, Remedy, Severity, Step, View};
+use model::{Confidence, Evidence, Finding, Findings, Judged, Severity, Step, View};
 
 check! {
     /// A VXLAN device that does not belong to the overlay has its VNI, so that the engine cannot create the overlay.
@@ -149,18 +149,13 @@ fn report_device<'f>(
     if let Some(network) = network {
         finding.also_affects(network);
     }
-    let text = "check that no other product uses the device, and delete it; otherwise re-create the Docker network, which gives \
-                it another VNI";
-    let mut steps = vec![Step::manual(&host.name, Effect::ChangesTraffic, text, commands)];
-    let mut impact =
-        "If the device belongs to another product (flannel, Calico, Proxmox SDN), its network stops."
-            .to_owned();
+    let mut remedy = remedy!("network/delete-vxlan-device", host, name).running(commands);
     // The engine sets up the ingress network once, at its start.
     if network.is_none_or(|network| network.ingress) {
-        steps.push(Step::restart_engine(&host.name));
-        impact.push_str(" All tasks on this node restart.");
+        remedy.steps.push(Step::restart_engine(host));
+        remedy.warn("All tasks on this node restart.");
     }
-    finding.remedy(Remedy::new(format!("Delete the VXLAN device {name} on {}", host.name), impact, steps))
+    finding.remedy(remedy)
 }
 
 /// The directory of the engine's namespaces.

@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::network::Network;
 use model::tasks::task_slots::seconds_since;
-use model::{Evidence, Findings, Judged, Remedy, Subject, View};
+use model::{Evidence, Findings, Judged, Subject, View};
 
 check! {
     /// An overlay network has tasks on this node, and its namespace has no VXLAN device that is up.
@@ -65,10 +65,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 format!("{name}: endpoints here: {}", network.endpoints.join(", ")),
             ))
             .also_affects(Subject::Network(name.clone()))
-            .remedy(Remedy::restarting_engine(
-                format!("Restart the engine of {} to create the device again", host.name),
-                &host.name,
-            ));
+            .remedy(remedy!("network/create-vxlan-device", host));
     }
     Ok(())
 }

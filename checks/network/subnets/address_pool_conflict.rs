@@ -9,7 +9,7 @@ use model::networks::free_subnet::free_subnet;
 use model::remedies::larger_subnet::with_subnet;
 use model::remedies::remove_network::{create_again_in_use, save_and_remove};
 use model::tasks::present::{got_to_its_image, starts_tasks_again};
-use model::{Confidence, Effect, Evidence, Finding, Findings, Judged, Remedy, Step, Target, View};
+use model::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Step, Target, View};
 use std::net::Ipv4Addr;
 
 check! {
@@ -165,25 +165,17 @@ fn overlap<'f>(
     }
     // The engine refuses to remove its network `bridge`.
     if !predefined.is_empty() {
-        let text = format!(
-            "give docker0 a subnet outside 10.0.0.0/8 with \"bip\" in {}, and take the range of the swarm out of \
-             \"default-address-pools\" there",
-            host.daemon_json_path()
-        );
-        steps.push(Step::manual(node(), Effect::Configures, text, None));
+        steps.push(step!("network/move-docker0", node(), daemon_json_path = host.daemon_json_path()));
         steps.push(Step::restart_engine(node()));
     }
     let finding = out.report(host, summary, proof);
     finding.with(Evidence::value(networks, format!("bridge networks in 10.0.0.0/8: {}", listed.join(", "))));
-    finding.remedy(Remedy::new(
-        format!("Re-create the bridge network of {} with another subnet", host.name),
-        if predefined.is_empty() {
-            "Containers on the bridge network stop until it is created again."
-        } else {
-            "All tasks on this node restart."
-        },
-        steps,
-    ))
+    let remedy = if predefined.is_empty() {
+        remedy!("network/move-own-bridge", host)
+    } else {
+        remedy!("network/move-predefined-bridge", host)
+    };
+    finding.remedy(remedy.then(steps))
 }
 
 fn named(network: &Network) -> String {

@@ -199,16 +199,14 @@ fn re_create_ingress(
         )
     };
     here.then(|| {
-        Remedy::new(
-            format!("Re-create {} with a free subnet", network.name),
-            impact,
-            vec![Step::RecreateIngress {
+        remedy!("network/move-ingress-subnet", host, network = network.name, impact).then([
+            Step::RecreateIngress {
                 node: host.name.clone().into(),
                 network: network.name.clone(),
                 subnet: free(host, networks),
                 published,
-            }],
-        )
+            },
+        ])
     })
 }
 

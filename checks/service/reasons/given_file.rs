@@ -3,7 +3,7 @@
 use facts::service::Service;
 use model::remedy::shell_quote;
 use model::tasks::last_words::is_error;
-use model::{Claim, Effect, Remedy, Step, Target};
+use model::{Claim, Remedy, Target};
 
 /// Sends the operator to the place that the last errors name, where the file comes from the node or from the swarm.
 pub(in crate::service) fn correct_file(lines: &[String], service: &Service, node: &Target) -> Option<Remedy> {
@@ -33,23 +33,20 @@ fn correct(path: Claim<'_>, line: Option<u32>, service: &Service, node: &Target)
                 shell_quote(&config.name)
             );
             let command = excerpt.map_or_else(|| read.clone(), |excerpt| format!("{read} | {excerpt}"));
-            let text = format!(
-                "correct {} in its source, and deploy it under a new name: a config cannot change",
-                place(&file)
-            );
-            (file, Step::on_manager(Effect::RestartsTasks, text, [command]))
+            let step = step!("service/correct-config-source", Target::AnyManager, place = place(&file));
+            (file, step.running([command]))
         }
         None => {
             // Without a line it may be any data that the program works on.
             let excerpt = excerpt?;
             let path = path.in_mount(service).filter(|path| path.mount.kind == "bind")?;
             let file = path.under(&path.mount.source);
-            let text = format!("correct {}; the next task reads it", place(&file));
             let command = format!("{excerpt} {}", shell_quote(&file));
-            (file, Step::manual(node.clone(), Effect::Configures, text, [command]).using([path.path]))
+            let step = step!("service/correct-mounted-file", node.clone(), place = place(&file));
+            (file, step.running([command]).using([path.path]))
         }
     };
-    Some(Remedy::from_steps(format!("Correct {file}, which {name} refuses"), vec![step]))
+    Some(remedy!("service/correct-refused-file", Target::AnyManager, file, name).then([step]))
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use catalogue::quote::field;
 use facts::service::Service;
 use model::remedy::shell_quote;
 use model::service_edit::rights;
-use model::{Effect, Remedy, Step};
+use model::{Step, Target};
 use std::path::Path;
 
 /// A single file that the swarm puts into the containers.
@@ -18,10 +18,10 @@ struct Given {
 
 pub(super) fn reason(missing: Claim<'_>, writer: Writer, service: &Service) -> Option<Reason> {
     let name = &service.name;
-    let title = format!("Give {name} the file {}", missing.unconfirmed());
+    let provide = remedy!("service/provide-file", Target::AnyManager, name, missing = missing.unconfirmed());
     let given = given(service);
     if let Some(file) = meant(missing.unconfirmed(), &given) {
-        let remedy = Remedy::restarting_tasks(title, vec![bring_together(missing, file, &given, service)]);
+        let remedy = provide.then([bring_together(missing, file, &given, service)]);
         return Some(Reason { clause: format!("it is at {}", file.path), remedy: remedy.on_claim() });
     }
     let is_absolute = missing.unconfirmed().starts_with('/');
@@ -34,7 +34,7 @@ pub(super) fn reason(missing: Claim<'_>, writer: Writer, service: &Service) -> O
     let option = (writer == Writer::Exited).then(|| format!("--mount-rm {}", shell_quote(&mount.target)));
     Some(Reason {
         clause: format!("{} is mounted over {} and does not have it there", mount.source, mount.target),
-        remedy: Remedy::restarting_tasks(title, vec![Step::update_by_hand(name, text, option)]),
+        remedy: provide.then([Step::update_by_hand(name, text, option)]),
     })
 }
 
@@ -56,11 +56,7 @@ fn bring_together(missing: Claim<'_>, file: &Given, given: &[Given], service: &S
     }
     // Any other path could be one that the program serves to its clients.
     let Some(wanted) = missing.in_settings(service).or_else(|| missing.beside(&file.path)) else {
-        let text = format!(
-            "let the program read {}, or mount that file where the program is meant to look",
-            file.path
-        );
-        return Step::on_manager(Effect::GrantsAccess, text, None);
+        return step!("service/read-given-file", Target::AnyManager, path = file.path);
     };
     let mut options = Vec::new();
     for Given { path, moved: (option, fields) } in together {

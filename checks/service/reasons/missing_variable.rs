@@ -4,7 +4,7 @@ use super::Reason;
 use facts::service::Service;
 use model::remedies::spec_value;
 use model::tasks::last_words::Explained;
-use model::{Effect, Remedy, Step, View};
+use model::{Step, Target, View};
 
 /// `None` where the service sets it, or where its value is empty, which `service/value-lost` reports.
 pub(super) fn reason(cause: &Explained<'_>, service: &Service, view: &View<'_>) -> Option<Reason> {
@@ -17,7 +17,7 @@ pub(super) fn reason(cause: &Explained<'_>, service: &Service, view: &View<'_>) 
         return None;
     }
     let name = &service.name;
-    let title = format!("Set {variable} for {name}");
+    let set = remedy!("service/set-variable", Target::AnyManager, variable, name);
     let copied = |old: &str| spec_value(service, false, &format!("s/^{old}=//p"));
     let is_plain = |own: &&String| own.chars().all(|char| char.is_ascii_alphanumeric() || char == '_');
     let is_near =
@@ -41,10 +41,9 @@ pub(super) fn reason(cause: &Explained<'_>, service: &Service, view: &View<'_>) 
         of_stack.find(|it| it.env.get(variable).is_some_and(|value| !value.is_empty()))
     {
         let clause = format!("{required}, but only {} has it", other.name);
-        let text = format!("if {name} is meant to have it, give it the value that {} has", other.name);
         // The value may be a secret of the neighbour.
-        let step = Step::on_manager(Effect::GrantsAccess, text, None);
-        return Some(Reason { clause, remedy: Remedy::restarting_tasks(title, vec![step]).on_claim() });
+        let step = step!("service/share-variable", Target::AnyManager, name, other = other.name);
+        return Some(Reason { clause, remedy: set.then([step]).on_claim() });
     } else {
         let text =
             "write the value that the documentation of its image asks for in place of VALUE".to_owned();
@@ -55,5 +54,5 @@ pub(super) fn reason(cause: &Explained<'_>, service: &Service, view: &View<'_>) 
         confirmed.as_ref().map(|(variable, value)| format!("--env-add \"{}={value}\"", variable.as_str()));
     let step = Step::update_by_hand(name, format!("{text}, in the stack file too"), option);
     let step = step.using(confirmed.map(|(variable, _)| variable));
-    Some(Reason { clause, remedy: Remedy::restarting_tasks(title, vec![step]) })
+    Some(Reason { clause, remedy: set.then([step]) })
 }

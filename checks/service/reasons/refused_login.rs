@@ -9,7 +9,7 @@ use model::paths::{Caller, Server};
 use model::remedies::spec_value;
 use model::remedy::shell_quote;
 use model::tasks::last_words::Explained;
-use model::{Effect, Remedy, Step, Target, View};
+use model::{Target, View};
 
 /// The database that refuses the login. `None` also where its name leads to several services.
 pub(super) fn server<'a>(cause: &Explained<'_>, caller: &Caller<'a>, view: &View<'a>) -> Option<Server<'a>> {
@@ -70,18 +70,10 @@ fn line_break(client: &Caller<'_>, secret: &str, file: &str) -> Reason {
             shell_quote(&format!("source={new},target={file}"))
         ),
     ];
-    let step = Step::manual(
-        client.node(),
-        Effect::RestartsTasks,
-        "create it again without the line break; use printf, not echo",
-        commands,
-    );
     Reason {
         clause: format!("its secret {secret} ends with a line break, as echo writes it"),
-        remedy: Remedy::restarting_tasks(
-            format!("Give {} the secret without a line break", client.name),
-            vec![step],
-        ),
+        remedy: remedy!("service/secret-without-line-break", client.node(), client = client.name)
+            .running(commands),
     }
 }
 
@@ -103,15 +95,10 @@ fn older_in_data(server: &Server<'_>, database: &Service) -> Option<Reason> {
         ["postgres", "postgis", "timescaledb"].contains(&base_name(&database.image)).then_some(command);
     let node =
         server.instances.iter().find_map(|it| it.node.as_ref()).map_or(Target::AnyManager, Target::from);
-    let text = "set the present password in the database itself (ALTER USER), or go back to the one that it was created with";
     let changed = if database.hidden.login_changed { "was changed, and its" } else { "is the same, but its" };
     Some(Reason {
         clause: format!("the password of {name} {changed} data keeps the one that it was created with"),
-        remedy: Remedy::new(
-            format!("Change the password inside {name}"),
-            "Clients that still have the old password are refused.",
-            vec![Step::manual(node, Effect::ChangesTraffic, text, command)],
-        ),
+        remedy: remedy!("service/change-database-password", node, name).running(command),
     })
 }
 
@@ -122,15 +109,14 @@ fn different(client: &Service, database: &Service) -> Option<Reason> {
     let is_plain = |name: &str| shell_quote(name) == name;
     let command = format!("docker service update --env-add \"{own}={value}\" {}", shell_quote(&client.name));
     let command = (is_password(own) && is_plain(own) && is_plain(its)).then_some(command);
-    let step = Step::on_manager(
-        Effect::GrantsAccess,
-        format!("set the same password in {own}, in the stack file too"),
-        command,
-    );
-    let remedy = Remedy::restarting_tasks(
-        format!("Give {} the password of {}", client.name, database.name),
-        vec![step],
-    );
+    let remedy = remedy!(
+        "service/share-database-password",
+        Target::AnyManager,
+        client = client.name,
+        database = database.name,
+        own
+    )
+    .running(command);
     Some(Reason {
         clause: format!("the password in {own} differs from {its} of {}", database.name),
         remedy: if is_same_account(client, database, its) { remedy } else { remedy.on_claim() },

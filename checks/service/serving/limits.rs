@@ -5,7 +5,7 @@ use catalogue::quote::field;
 use facts::NodeName;
 use facts::usage::{Gauge, Resource, Usage};
 use model::phrase::bytes;
-use model::{Remedy, Step, View, shell_quote};
+use model::{Remedy, Step, Target, View, shell_quote};
 
 /// What the examined tasks of a service use, each with its node.
 pub fn usage_of<'a>(service: &str, view: &View<'a>) -> impl Iterator<Item = (&'a NodeName, &'a Usage)> {
@@ -115,8 +115,6 @@ pub(in crate::service) fn raise(name: &str, gauge: &Gauge) -> Remedy {
         }
     };
     let text = "relax the limit here and in the stack file; if the service reaches it again, look for a leak or a flood of requests";
-    Remedy::restarting_tasks(
-        format!("Give {name} more {what}"),
-        vec![Step::update_by_hand(name, text, option)],
-    )
+    remedy!("service/relax-limit", Target::AnyManager, name, what)
+        .then([Step::update_by_hand(name, text, option)])
 }

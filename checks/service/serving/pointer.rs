@@ -21,6 +21,10 @@ pub fn point<'a>(finding: &mut Finding, caller: &Caller<'a>, is_refused: bool, v
     let Some(service) = caller.service.filter(|service| service.was_just_updated(view.snapshot.taken)) else {
         return;
     };
+    // `why` asks again about a finding that its check has completed.
+    if finding.named_update.as_ref() == Some(&service.name) {
+        return;
+    }
     let Some(edits) = main_edits(service, view) else { return };
     let Some(remedy) = finding.remedy.take() else { return };
     // The error quotes a value that the update brought in.
@@ -35,11 +39,9 @@ pub fn point<'a>(finding: &mut Finding, caller: &Caller<'a>, is_refused: bool, v
         or_roll_back(remedy, service, view)
     };
     let remedy = finding.remedy.insert(remedy);
-    let change = format!(". The update {edits}");
-    if let Some(rollback) = rollback_in(remedy, service)
-        && !rollback.text.ends_with(&change)
-    {
-        rollback.text += &change;
+    if let Some(rollback) = rollback_in(remedy, service) {
+        rollback.text += &format!(". The update {edits}");
+        finding.named_update = Some(service.name.clone());
     }
 }
 

@@ -6,7 +6,7 @@ use facts::connection::request::{Routed, Routing, Url};
 use facts::connection::router::Router;
 use facts::service::Service;
 use model::paths::Caller;
-use model::{Effect, Remedy, Step, Target, View, shell_quote};
+use model::{Effect, Step, Target, View, shell_quote};
 use strsim::levenshtein;
 
 /// How many letters of a host in a rule may be wrong.
@@ -101,11 +101,7 @@ fn of_labels(service: &Service, url: &Url, options: &[(String, String)]) -> Opti
         let text = "if it is meant to be public, add the label, in the stack file too";
         let step = Step::update_by_hand(name, text, format!("--label-add {}", shell_quote(&label)))
             .with_effect(Effect::GrantsAccess);
-        let remedy = Remedy::new(
-            format!("Give {name} a route"),
-            "Everyone who reaches Traefik can then reach the service.",
-            vec![step],
-        );
+        let remedy = remedy!("service/add-route", Target::AnyManager, name).then([step]);
         Some(Lead::reason(format!(" because {name} lacks the label {label}"), remedy))
     };
     let is_exposed =

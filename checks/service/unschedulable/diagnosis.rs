@@ -10,7 +10,7 @@ use model::remedies::host_mode::publish_in_host_mode;
 use model::remedies::remove_service::save_and_remove;
 use model::remedy::shell_quote;
 use model::tasks::task_slots::listed;
-use model::{Effect, Remedy, Risk, ServiceChange, Step, Target};
+use model::{Remedy, Risk, ServiceChange, Step, Target};
 
 /// Why the scheduler finds no node, and what to do about it.
 pub(super) struct Diagnosis {
@@ -26,7 +26,8 @@ impl Diagnosis {
     }
 
     pub(super) fn remedy(self, service: &Service) -> Remedy {
-        let mut remedy = Remedy::from_steps(format!("Make {} schedulable", service.name), self.steps);
+        let mut remedy = remedy!("scheduling/make-schedulable", Target::AnyManager, service = service.name)
+            .then(self.steps);
         let effect = match remedy.risk() {
             Risk::Safe | Risk::Manual => "Running tasks are not affected.",
             Risk::Disruptive => "Running tasks may restart.",
@@ -173,7 +174,7 @@ impl Scheduling<'_> {
         };
         let mut steps: Vec<Step> = closed.map(open).collect();
         if steps.is_empty() {
-            steps.push(Step::on_manager(Effect::Varies, "bring a node back, or remove the constraint", None));
+            steps.push(step!("scheduling/bring-node-back", Target::AnyManager));
         }
         Diagnosis::new(reason, standing, steps)
     }
@@ -356,11 +357,8 @@ impl Scheduling<'_> {
         };
         let text = "let updates stop the old task before they start the new one";
         let step = match holder {
-            Some(_) => Step::on_manager(
-                Effect::RestartsTasks,
-                "publish another host port",
-                self.service.ports.iter().filter(|it| !it.ingress).flat_map(moved),
-            ),
+            Some(_) => step!("scheduling/other-host-port", Target::AnyManager)
+                .running(self.service.ports.iter().filter(|it| !it.ingress).flat_map(moved)),
             None if fewer.is_empty() => Step::update(name, text, [ServiceChange::StopFirst]),
             None => Step::update_by_hand(
                 name,

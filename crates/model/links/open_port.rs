@@ -1,6 +1,6 @@
 //! How a port between nodes is opened where no rule that blocks it was seen.
 
-use crate::{Effect, Flow, Remedy, Step, Target};
+use crate::{Flow, Remedy, Step, Target};
 use facts::swarm::GOSSIP_PORT;
 use facts::{Host, NodeName};
 
@@ -18,11 +18,11 @@ pub enum Direction {
 /// Opens a port, such as `7946/udp`, in the firewall of a node. `seen` is the host that was examined.
 pub fn open_port(node: NodeName, port: Flow, direction: Direction, seen: &Host) -> Remedy {
     let open = || {
-        let text = "open the port in its firewall, and in the cloud's security group";
         // Without gossip no overlay is probed, and a firewall that lacks this port usually lacks the other two.
         let is_gossip = port == Flow::tcp(GOSSIP_PORT);
         let ports = if is_gossip { node_ports(seen.data_path_port()).to_vec() } else { vec![port] };
-        Step::manual(&node, Effect::Configures, text, ports.into_iter().map(|port| allow(port, seen)))
+        step!("shared/open-in-firewall-and-cloud", &node)
+            .running(ports.into_iter().map(|port| allow(port, seen)))
     };
     let steps = match direction {
         Direction::Out => vec![step!("shared/allow-outgoing-packets", node.clone())],
@@ -73,8 +73,5 @@ pub fn open_on_the_way(here: &NodeName, port: impl ToString) -> Remedy {
 
 /// The first step where another node is the suspect: a run on that node sees its firewall rules.
 pub fn run_on_peer(node: NodeName) -> Step {
-    let text = format!(
-        "run swarm-doctor on {node}: it names the cause, unless that is in the network between the nodes"
-    );
-    Step::manual(node, Effect::Configures, text, ["sudo swarm-doctor run".into()])
+    step!("shared/examine-peer", node)
 }

@@ -4,7 +4,7 @@ use super::Caller;
 use crate::remedy::shell_quote;
 use crate::service_change::update_command;
 use crate::service_edit::{create_config, edit_config, mounted};
-use crate::{Effect, ServiceChange, Step, View};
+use crate::{Effect, ServiceChange, Step, Target, View};
 use facts::connection::FileLine;
 use facts::service::ConfigFile;
 
@@ -12,35 +12,27 @@ use facts::service::ConfigFile;
 pub(super) fn edit(owner: &Caller<'_>, at: &FileLine, new: &str, view: &View<'_>) -> Vec<Step> {
     let FileLine { path, source, line, written } = at;
     let script = format!("{line}s|\\b{}\\b|{new}|", written.replace('.', "\\."));
-    let write = |file: &str| format!("write {new} in line {line} of {file}");
     if let Some(source) = source {
-        let command = format!("sed -i {} {}", shell_quote(&script), shell_quote(source));
-        let again = restart(owner, "restart it with the changed file".into());
-        return vec![Step::manual(owner.node(), Effect::Configures, write(source), [command]), again];
+        let write = step!("paths/edit-mounted-file", owner.node(), new, line, source, script);
+        return vec![write, restart(owner, "restart it with the changed file".into())];
     }
     if let Some(config) = owner.service.and_then(|it| it.configs.iter().find(|it| it.path == *path)) {
-        let text = format!(
-            "{} (the config {}), in its source too; a config cannot change, so this makes a new one",
-            write(path),
-            config.name
-        );
-        return vec![Step::on_manager(Effect::RestartsTasks, text, edit_config(owner.name, config, &script))];
+        let write = step!("paths/edit-config", Target::AnyManager, new, line, path, config = config.name);
+        return vec![write.running(edit_config(owner.name, config, &script))];
     }
     let on_manager =
         owner.container.filter(|(_, node)| owner.service.is_some() && view.manager().as_ref() == Some(node));
     let Some((container, node)) = on_manager else {
-        return vec![Step::on_manager(
-            Effect::RestartsTasks,
-            format!("{}, and deploy it again", write(path)),
-            None,
-        )];
+        return vec![step!("paths/edit-and-deploy", Target::AnyManager, new, line, path)];
     };
     let name = format!("{}-{}", owner.name, path.rsplit('/').next().unwrap_or_default());
     let read = format!("docker cp {} - | tar xO", shell_quote(&format!("{}:{path}", container.name)));
     let file = ConfigFile { path: path.clone(), mode: 0o555, ..ConfigFile::default() };
-    let text = format!("{}, and build the image again; until then a config covers the file", write(path));
     let update = update_command(format!("--config-add {}", mounted(&name, &file)), owner.name);
-    vec![Step::manual(node, Effect::RestartsTasks, text, [create_config(&read, &script, &name), update])]
+    vec![
+        step!("paths/cover-file-of-image", node, new, line, path)
+            .running([create_config(&read, &script, &name), update]),
+    ]
 }
 
 /// The step that replaces the container.

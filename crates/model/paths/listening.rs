@@ -6,7 +6,7 @@ use crate::apps::loopback_servers::loopback_server;
 use crate::remedy::shell_line;
 use crate::service_value::ServiceValue;
 use crate::tasks::task_slots::listed;
-use crate::{Effect, Remedy, Step, View};
+use crate::{Effect, Remedy, Step, Target, View};
 use catalogue::programs::PROGRAMS;
 use facts::IntoOrdered as _;
 pub use facts::connection::sockets;
@@ -98,17 +98,14 @@ pub fn listen_everywhere(
     port: u16,
     view: &View<'_>,
 ) -> Remedy {
-    let title = format!("Make {name} listen on 0.0.0.0:{port}");
-    let impact = format!(
-        "The tasks of the service restart. Everything on its networks can then connect to port {port}."
-    );
     let option = service.and_then(|service| unbound(service, port));
     if let Some(owner) = Caller::called(name, view).filter(|_| option.is_none())
         && let Some(line) = owner.read.and_then(|(client, _)| client.loopback.as_ref())
     {
         let mut steps = edit(&owner, line, "0.0.0.0", view).into_iter();
         let opening = steps.next().map(|step| step.with_effect(Effect::GrantsAccess));
-        return Remedy::new(title, impact, opening.into_iter().chain(steps).collect());
+        return remedy!("paths/listen-on-all-addresses", Target::AnyManager, name, port)
+            .then(opening.into_iter().chain(steps));
     }
     let setting =
         PROGRAMS.bind_settings.iter().find(|(of, _)| program.starts_with(*of)).map(|(_, it)| it.as_str());
@@ -126,11 +123,8 @@ pub fn listen_everywhere(
         "let the program listen on all addresses{}, in the stack file too",
         setting.unwrap_or_default()
     );
-    Remedy::new(
-        title,
-        impact,
-        vec![Step::update_by_hand(name, text, option).with_effect(Effect::GrantsAccess)],
-    )
+    remedy!("paths/listen-on-all-addresses", Target::AnyManager, name, port)
+        .then([Step::update_by_hand(name, text, option).with_effect(Effect::GrantsAccess)])
 }
 
 /// Whether the settings of a service have the loopback address with this port where a program takes the address that it binds.

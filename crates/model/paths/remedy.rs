@@ -9,7 +9,7 @@ use crate::networks::network_names::network_name;
 use crate::remedies::larger_subnet::with_subnet;
 use crate::remedy::{shell_line, shell_quote};
 use crate::service_value::ServiceValue;
-use crate::{Effect, Remedy, ServiceChange, Step, Target, View};
+use crate::{Remedy, ServiceChange, Step, Target, View};
 use facts::connection::{FileLine, Origin, Proxy};
 use facts::host::Address;
 use facts::service::Service;
@@ -83,7 +83,7 @@ fn cure(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
                 text,
                 [ServiceChange::HostEntry(to.host.clone(), "host-gateway".into())],
             );
-            Remedy::restarting_tasks(format!("Define {} for {client}", to.host), vec![step])
+            remedy!("paths/define-host-gateway", Target::AnyManager, host = to.host, client).then([step])
         }
         Fault::NoSharedNetwork => attach(trace, view),
         Fault::NoTask if is_scaled_down(trace) => {
@@ -107,11 +107,12 @@ fn cure(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
                 false => "; for the future let it resolve the name for each connection",
             };
             let text = format!("restart it, so that it resolves {} again{again}", meant.name);
-            Remedy::restarting_tasks(format!("Restart {client}"), vec![restart(trace.caller, text)])
+            remedy!("paths/restart-client", Target::AnyManager, client).then([restart(trace.caller, text)])
         }
         Fault::GaveUp(_) => {
             let text = "restart it, unless its log shows that it is still starting; swarm has no order of starts, so let it try again or exit";
-            Remedy::restarting_tasks(format!("Restart {client}"), vec![restart(trace.caller, text.into())])
+            remedy!("paths/restart-client", Target::AnyManager, client)
+                .then([restart(trace.caller, text.into())])
         }
         Fault::OnlyInHosts(addr) => readdress(trace, &addr.to_string(), to.port, view),
         Fault::OfNode(port) => port.remedy(client),
@@ -176,14 +177,11 @@ fn attach(trace: &Trace<'_, '_>, view: &View<'_>) -> Remedy {
         Some((_, node)) => step!("paths/attach-container", node, client, network),
         None => Step::update(client, "attach the service", [ServiceChange::Network(network.clone())]),
     };
-    let (title, steps) =
-        (format!("Attach {client} to the network {network}"), create.into_iter().chain([attach]).collect());
-    match (plain, usable) {
-        (Some(_), Some(_)) => {
-            Remedy::new(title, format!("{client} can then reach everything on {network}."), steps)
-        }
-        _ => Remedy::restarting_tasks(title, steps),
-    }
+    let remedy = match (plain, usable) {
+        (Some(_), Some(_)) => remedy!("paths/attach-running-client", Target::AnyManager, client, network),
+        _ => remedy!("paths/attach-client", Target::AnyManager, client, network),
+    };
+    remedy.then(create).then([attach])
 }
 
 /// The proxy of this swarm that serves a public name. From inside, that name often does not resolve, or does not come back through NAT.
@@ -256,14 +254,10 @@ pub fn readdress(trace: &Trace<'_, '_>, host: &str, port: Option<u16>, view: &Vi
             vec![Step::update(name.unwrap_or_default(), "set the port in the label", Vec::from_iter(change))]
         }
         Origin::Output | Origin::Socket | Origin::Asked => {
-            vec![Step::on_manager(
-                Effect::RestartsTasks,
-                format!("write {new} where the configuration of {client} has {old}"),
-                None,
-            )]
+            vec![step!("paths/write-in-configuration", Target::AnyManager, new, client, old)]
         }
     };
-    Remedy::restarting_tasks(format!("Point {client} at {new}"), steps)
+    remedy!("paths/point-client", Target::AnyManager, client, new).then(steps)
 }
 
 /// A setting with the new address. `None` where it has a secret, or where the place of the address is not certain.

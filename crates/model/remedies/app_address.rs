@@ -16,7 +16,7 @@ pub fn configure(service: &str, verb: &str, fix: &str, variables: &[(&str, &str)
         [] => step!("shared/configure-app-address", Target::AnyManager, service, fix),
         _ => Step::update(service, format!("set {fix}"), Vec::from_iter(variables.iter().map(set))),
     };
-    Remedy::restarting_tasks(format!("Configure the address that {service} {verb}"), vec![step])
+    remedy!("shared/set-app-address", Target::AnyManager, service, verb).then([step])
 }
 
 /// The step that gives a line a host as its value, where the file of properties is mounted from the node.

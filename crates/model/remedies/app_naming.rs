@@ -84,11 +84,13 @@ pub fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], view: &View
         (true, _) => Step::manual(node, Effect::RestartsTasks, text, None),
         (false, true) => Step::update(member.service, text, changes),
         // Half of it would leave the application between two names. A manager may know the other half.
-        (false, false) if member.spec.is_none() => Step::on_manager(Effect::RestartsTasks, text, None),
+        (false, false) if member.spec.is_none() => {
+            Step::manual(Target::AnyManager, Effect::RestartsTasks, text, None)
+        }
         (false, false) => Step::update(member.service, text, changes).by_hand(),
     };
     steps.push(step);
-    Remedy::restarting_tasks(format!("Give each task of {} a unique hostname", member.service), steps)
+    remedy!("shared/unique-hostnames", Target::AnyManager, service = member.service).then(steps)
 }
 
 /// The step that writes the name into a line of a config of the swarm.
@@ -104,10 +106,10 @@ fn in_config(member: &Member<'_>, host_setting: &HostSetting, name: &str) -> Opt
         script += "; 1i sentinel resolve-hostnames yes";
     }
     let template = if name.contains("{{.") { ", with template_driver: golang" } else { "" };
-    let text =
-        format!("write {name} in line {line} of the config {}; in its source too{template}", config.name);
-    is_plain
-        .then(|| Step::on_manager(Effect::RestartsTasks, text, edit_config(member.service, config, &script)))
+    is_plain.then(|| {
+        step!("shared/name-in-config", Target::AnyManager, name, line, config = config.name, template)
+            .running(edit_config(member.service, config, &script))
+    })
 }
 
 /// The option of `docker service update` that gives these arguments new values. `None` where the place of a value is not certain.
@@ -172,7 +174,7 @@ fn own_address(member: &Member<'_>, host_settings: &[&HostSetting], view: &View<
         }
         Addressing::Names | Addressing::AdvertisedNames => return None,
     };
-    Some(Remedy::restarting_tasks(title, vec![step]))
+    Some(remedy!("shared/with-task-restart", Target::AnyManager, title).then([step]))
 }
 
 /// Puts the address of eth0 into one setting. That is the overlay of a task with one network and no port in the routing mesh.
@@ -220,7 +222,6 @@ fn own_entry(member: &Member<'_>, host_settings: &[&HostSetting], view: &View<'_
     let (name, entry) = (&own.setting.name, &own.setting.value);
     let wild = replace_host(entry, &own.host, "0.0.0.0");
     let list = member.written(name).filter(|list| list.contains(entry.as_str()));
-    let title = format!("Let {} listen for its peers", member.service);
     let step = match (&own.setting.origin, list) {
         (Origin::Environment, Some(list)) => {
             let entries: Vec<String> = list
@@ -239,7 +240,7 @@ fn own_entry(member: &Member<'_>, host_settings: &[&HostSetting], view: &View<'_
         }
         _ => step!("shared/replace-own-entry", Target::manager(view.manager()), name, entry, wild),
     };
-    Some(Remedy::restarting_tasks(title, vec![step]))
+    Some(remedy!("shared/listen-for-peers", Target::AnyManager, service = member.service).then([step]))
 }
 
 /// A hostname that is not the name of a service, so that it resolves to the task everywhere. Java takes no `_` in one.
@@ -275,14 +276,13 @@ pub fn own_number(member: &Member<'_>, number: &str) -> Remedy {
         "myid" => "ZOO_MY_ID",
         name => name,
     });
-    Remedy::restarting_tasks(
-        format!("Set the server number of {} to {number}", member.service),
-        vec![Step::update(
+    remedy!("shared/set-server-number", Target::AnyManager, service = member.service, number).then([
+        Step::update(
             member.service,
             "set the number of the server's own entry; a file myid in its data overrides it",
             vec![ServiceChange::Environment { name: name.to_owned(), value: number.to_owned() }],
-        )],
-    )
+        ),
+    ])
 }
 
 /// The number of the entry in ZooKeeper's list that names the server's own hostname.

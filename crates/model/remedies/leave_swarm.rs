@@ -1,7 +1,7 @@
 //! How a member of a swarm leaves it to join another.
 
 use crate::remedies::BACKUP;
-use crate::{Effect, Remedy, Step, Target};
+use crate::{Remedy, Target};
 use facts::Host;
 use facts::swarm::LocalState;
 
@@ -23,11 +23,6 @@ pub fn leave_first(host: &Host) -> Remedy {
         false if is_manager => super::retried("docker swarm leave"),
         false => "docker swarm leave".to_owned(),
     };
-    steps.push(Step::manual(
-        name,
-        Effect::ResetsMembership,
-        "leave, then repeat the command that was refused",
-        [leave],
-    ));
+    steps.push(step!("shared/leave-and-repeat", name).running([leave]));
     remedy!("shared/leave-present-swarm", host, name).then(steps)
 }

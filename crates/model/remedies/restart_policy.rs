@@ -1,6 +1,6 @@
 //! The remedy for a service that its restart policy has given up.
 
-use crate::{Remedy, ServiceChange, Step};
+use crate::{Remedy, ServiceChange, Step, Target};
 use facts::service::Service;
 
 /// Starts the service again, and lets swarm replace each of its tasks from now on.
@@ -10,5 +10,5 @@ pub fn without_limit(service: &Service) -> Remedy {
         [Some(ServiceChange::RestartAny), attempts, Some(ServiceChange::Force)].into_iter().flatten();
     let text = "let swarm replace each task that ends (restart_policy); a program that is meant to exit belongs into a job";
     let step = Step::update(&service.name, text, Vec::from_iter(changes));
-    Remedy::restarting_tasks(format!("Restart the tasks of {} without a limit", service.name), vec![step])
+    remedy!("shared/restart-without-limit", Target::AnyManager, service = service.name).then([step])
 }

@@ -39,15 +39,10 @@ pub fn retry_join(
     let through = manager.filter(|_| is_blocked).and_then(|addr| addr.parse().ok());
     let mut steps = vec![first];
     if is_blocked && failure.error.row.on == Node::Manager && Frontend::of(host).is_some() {
-        steps.push(Step::manual(
-            host,
-            Effect::Configures,
-            "open the ports of a node in the firewall here",
-            others(),
-        ));
+        steps.push(step!("join/open-node-ports", host).running(others()));
     }
     steps.extend(join_again(host, leaves, through, failure.as_manager));
-    let mut remedy = Remedy::from_steps("Fix the cause, then join again", steps);
+    let mut remedy = remedy!("join/fix-and-retry", Target::AnyManager).then(steps);
     if leaves {
         remedy.warn("Leaving stops the tasks of this node and deletes its swarm state.");
     }
@@ -57,9 +52,6 @@ pub fn retry_join(
 /// Joins once more. A host that `leaves` first still has the state of its failed join.
 pub fn join_again(host: &Host, leaves: bool, through: Option<SocketAddr>, as_manager: bool) -> Vec<Step> {
     let role = if as_manager { "manager" } else { "worker" };
-    let text = format!(
-        "join with the token and the address that `docker swarm join-token {role}` prints on a manager"
-    );
-    let join = Step::manual(host, Effect::StartsTasks, text, [join_command(None, through)]);
+    let join = step!("join/with-printed-token", host, role).running([join_command(None, through)]);
     leaves.then(|| step!("shared/end-failed-join", host)).into_iter().chain([join]).collect()
 }

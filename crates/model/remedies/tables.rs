@@ -1,4 +1,4 @@
-//! The remedies that a person carries out, as tables in `tables/CATEGORY.toml`. A check names one with [`remedy!`].
+//! The remedies, as tables in `tables/CATEGORY.toml`. A check names one with [`remedy!`].
 //!
 //! A table has a `title` and steps, and an `impact` where there is more to say than the effects of the steps do.
 //! A step is a `text` with its [`effect`](Effect) and `commands`, or `engine = "start"` or `"restart"`.
@@ -17,7 +17,7 @@ use crate::{Command, Effect, Instruction, Remedy, ServiceChange, Step, Target, s
 use catalogue::{embedded, fill};
 use serde::Deserialize;
 use std::collections::HashMap;
-use std::sync::{LazyLock, OnceLock};
+use std::sync::OnceLock;
 
 /// `remedy!("host/add-route", host, subnet, addr = own.addr)`: the remedy with this id, at a host or a [`Target`], with values.
 #[macro_export]
@@ -102,27 +102,49 @@ enum Engine {
 }
 
 macro_rules! files {
-    ($($category:literal)*) => { [$(($category, rows::include_packed!("remedies/tables/", $category, ".toml"))),*] };
+    ($($category:literal)*) => { [$(File::new($category, rows::include_packed!("remedies/tables/", $category, ".toml"))),*] };
 }
 
-/// The text of a table, and its content once it was needed: a run needs few of them, and reading all takes longer than the checks.
+static FILES: [File; 14] = files!(
+    "apps" "dns" "engine" "host" "join" "network" "paths" "posture" "scheduling" "service" "shared" "stack" "swarm" "what-if"
+);
+
+/// The tables of one category. A run needs few of them, and reading all takes longer than the checks.
+struct File {
+    category: &'static str,
+    packed: &'static [u8],
+    tables: OnceLock<HashMap<String, Unread>>,
+}
+
+/// The text of a table, and its content once it was needed.
 type Unread = (String, OnceLock<HashMap<String, Entry>>);
 
-/// The tables by their ids. Each begins with a line `[name]`.
-static TABLES: LazyLock<HashMap<String, Unread>> = LazyLock::new(|| {
-    let mut tables = HashMap::new();
-    for (category, packed) in files!("dns" "engine" "host" "join" "network" "paths" "posture" "scheduling" "service" "shared" "stack" "swarm")
-    {
-        let file = rows::unpack(packed);
-        let starts =
-            file.match_indices("\n[").map(|(at, _)| at + 1).filter(|at| !file[*at..].starts_with("[["));
-        for [start, end] in Vec::from_iter(starts.chain([file.len()])).windows(2).map(|it| [it[0], it[1]]) {
-            let name = file[start + 1..].split(']').next().unwrap_or_default();
-            tables.insert(format!("{category}/{name}"), (file[start..end].to_owned(), OnceLock::new()));
-        }
+impl File {
+    const fn new(category: &'static str, packed: &'static [u8]) -> Self {
+        Self { category, packed, tables: OnceLock::new() }
     }
-    tables
-});
+
+    fn entry(&self, name: &str) -> &Entry {
+        let (text, table) = &self.tables.get_or_init(|| self.split())[name];
+        &table.get_or_init(|| embedded(text))[name]
+    }
+
+    /// The tables by their names. Each begins with a line `[name]`.
+    fn split(&self) -> HashMap<String, Unread> {
+        let mut tables = HashMap::new();
+        let file = rows::unpack(self.packed);
+        let mut end = file.len();
+        for (start, _) in file.rmatch_indices("\n[") {
+            let name = file[start + 2..].split(']').next().unwrap_or_default();
+            let is_step = name.starts_with('[');
+            if !is_step {
+                tables.insert(name.to_owned(), (file[start..end].to_owned(), OnceLock::new()));
+                end = start;
+            }
+        }
+        tables
+    }
+}
 
 /// The site and the values of one call.
 struct Call<'a>(Target, &'a [(&'a str, Value)]);
@@ -151,6 +173,10 @@ impl Call<'_> {
         })
     }
 
+    fn remedy(&self, title: &str, impact: &str, steps: Vec<Step>) -> Remedy {
+        Remedy { title: self.text(title).into(), impact: self.text(impact).into(), steps, relocation: None }
+    }
+
     fn step(&self, step: &Written) -> Step {
         let node = match (step.on, self.given("other_site")) {
             (Some(On::Manager), _) => Target::AnyManager,
@@ -177,9 +203,11 @@ impl Call<'_> {
 }
 
 fn entry(id: &str) -> &'static Entry {
-    let (_, name) = id.split_once('/').unwrap_or_default();
-    let (text, table) = &TABLES[id];
-    &table.get_or_init(|| embedded(text))[name]
+    let (category, name) = id.split_once('/').unwrap_or_default();
+    let Some(file) = FILES.iter().find(|file| file.category == category) else {
+        unreachable!("{id} has no file")
+    };
+    file.entry(name)
 }
 
 /// What [`remedy!`] calls. A test compares each call with its table.
@@ -187,7 +215,7 @@ pub fn filled(id: &str, site: Target, values: &[(&str, Value)]) -> Remedy {
     let Entry::Remedy(table) = entry(id) else { unreachable!("{id} is no remedy") };
     let call = Call(site, values);
     let steps = table.step.iter().map(|step| call.step(step)).collect();
-    Remedy::new(call.text(&table.title), call.text(&table.impact), steps)
+    call.remedy(&table.title, &table.impact, steps)
 }
 
 /// What [`step!`] calls.
@@ -200,5 +228,7 @@ pub fn filled_step(id: &str, site: Target, values: &[(&str, Value)]) -> Step {
 pub fn filled_edit(id: &str, file: &str, values: &[(&str, Value)]) -> Remedy {
     let Entry::Edit { title, edit } = entry(id) else { unreachable!("{id} is no edit") };
     let call = Call(Target::AnyManager, values);
-    crate::file_edit::edit_of(file, call.text(title), call.text(edit))
+    let text = format!("in {file}: {}", call.text(edit));
+    let step = Step::manual(Target::Described("this host"), Effect::Configures, text, None);
+    call.remedy(title, "Nothing is deployed yet. Running tasks are not affected.", vec![step])
 }

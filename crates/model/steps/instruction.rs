@@ -21,7 +21,7 @@ pub struct Instruction {
 }
 
 impl Step {
-    /// An instruction for a person.
+    /// An instruction whose words are computed, or come from a row or a rule. Fixed words belong in a table, for `step!`.
     pub fn manual(
         node: impl Into<Target>,
         effect: Effect,
@@ -36,15 +36,6 @@ impl Step {
             commands,
             logged: Vec::new(),
         })
-    }
-
-    /// An instruction for a person on any manager.
-    pub fn on_manager(
-        effect: Effect,
-        text: impl Into<String>,
-        commands: impl IntoIterator<Item = String>,
-    ) -> Self {
-        Self::manual(Target::AnyManager, effect, text, commands)
     }
 
     /// The same step as another way, in place of the steps before it.

@@ -97,7 +97,7 @@ impl Cause {
             Step::update_by_hand(service, text, "--health-start-period 5m".to_owned())
         });
         let steps = wait.map_or_else(|| vec![step.clone()], |wait| vec![wait, step.clone().instead()]);
-        Remedy::restarting_tasks(format!("Correct the health check of {service}"), steps)
+        remedy!("service/correct-health-check", Target::AnyManager, service).then(steps)
     }
 }
 

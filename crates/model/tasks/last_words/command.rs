@@ -39,7 +39,7 @@ impl Explained<'_> {
             node if node != Target::AnyManager && !error.row.commands.is_empty() => error.step(node),
             _ => error.step(Target::AnyManager).running([logs]),
         };
-        Remedy::from_steps(title, vec![step]).on_claim()
+        remedy!("shared/follow-known-error", Target::AnyManager, title).then([step]).on_claim()
     }
 
     /// The host, file or number that the line names.
@@ -49,11 +49,11 @@ impl Explained<'_> {
 
     /// The remedy for which the specification has all that it takes.
     fn cure(&self, title: &str, service: &Service, node: &Target, view: &View<'_>) -> Option<Remedy> {
-        let title = title.to_owned();
+        let restarting = remedy!("shared/with-task-restart", Target::AnyManager, title);
         if let (Some(line), [config]) = (&self.error.row.config_line, &service.configs[..]) {
             let commands = edit_config(&service.name, config, &format!("1i {line}"));
-            let step = Step::on_manager(Effect::RestartsTasks, self.error.remedy(), commands);
-            return Some(Remedy::restarting_tasks(title, vec![step]));
+            let step = Step::manual(Target::AnyManager, Effect::RestartsTasks, self.error.remedy(), commands);
+            return Some(restarting.then([step]));
         }
         let data_roots: Vec<String> = view.snapshot.hosts.iter().map(root).collect();
         let has_exited = self.writer == Writer::Exited;
@@ -68,11 +68,11 @@ impl Explained<'_> {
             Kind::NoSpace => vec![self.update(service, self.larger_tmpfs(service)?)],
             Kind::PrivateFile => self.private(service, node, &data_roots)?,
             Kind::ReadOnly => {
-                return Some(Remedy::restarting_tasks(title, vec![self.writable(service)?]).on_claim());
+                return Some(restarting.then([self.writable(service)?]).on_claim());
             }
             _ => return None,
         };
-        Some(Remedy::restarting_tasks(title, steps))
+        Some(restarting.then(steps))
     }
 
     fn update(&self, service: &Service, options: String) -> Step {
@@ -125,8 +125,8 @@ impl Explained<'_> {
         if file.mount.kind != "bind" || is_chosen || !is_own_data(file.mount, data_roots) {
             return None;
         }
-        let text = format!("let only its owner read {}", file.under(&file.mount.source));
-        let restrict = Step::manual(node.clone(), Effect::Configures, text, [make_private(&file, service)]);
+        let restrict = step!("shared/make-file-private", node.clone(), file = file.under(&file.mount.source))
+            .running([make_private(&file, service)]);
         let restart = Step::update_by_hand(&service.name, "restart the service", "--force".to_owned());
         Some(vec![restrict.using([file.path]), restart])
     }
@@ -145,8 +145,7 @@ impl Explained<'_> {
             None if service.read_only => "mount a volume or a tmpfs there, or remove read_only".to_owned(),
             _ => return None,
         };
-        let text = format!("if {} is meant to write there, {change}", service.name);
-        Some(Step::on_manager(Effect::GrantsAccess, text, None))
+        Some(step!("shared/allow-writing", Target::AnyManager, service = service.name, change))
     }
 
     fn larger_tmpfs(&self, service: &Service) -> Option<String> {
@@ -165,7 +164,7 @@ impl Explained<'_> {
     /// Gives the user of the service a folder that the specification mounts for writing.
     fn own_mount(
         &self,
-        title: String,
+        title: &str,
         service: &Service,
         node: &Target,
         data_roots: &[String],
@@ -186,18 +185,19 @@ impl Explained<'_> {
         let path = path.filter(|_| mount.kind == "bind");
         let folder = path.as_ref().and_then(|path| path.below().parent()).unwrap_or(Path::new(""));
         let changed = Path::new(&mount.source).join(folder).display().to_string();
-        let impact = format!(
-            "The command changes the owner of all files and folders in {}, and does not save the old owners. Other programs that \
-             use them may lose access.",
-            changed.trim_end_matches('/')
-        );
         let step = Step::manual(
             node.clone(),
             Effect::GrantsAccess,
             self.error.remedy(),
             [chown(mount, folder, service)],
         );
-        Some(Remedy::new(title, impact, vec![step.using(path.map(|path| path.path))]))
+        let remedy = remedy!(
+            "shared/change-mount-owner",
+            node.clone(),
+            title,
+            changed = changed.trim_end_matches('/')
+        );
+        Some(remedy.then([step.using(path.map(|path| path.path))]))
     }
 }
 
