@@ -21,7 +21,7 @@ fi
 
 const RECEIVERS: &str =
     "for name in slack discord hook; do install -D /srv/receiver /srv/www/cgi-bin/$name; done
-busybox httpd -p 127.0.0.1:81 -h /srv/www < /dev/null > /dev/null 2>&1
+/srv/busybox httpd -p 127.0.0.1:81 -h /srv/www < /dev/null > /dev/null 2>&1
 setsid ntfy serve --listen-http 127.0.0.1:82 < /dev/null > /dev/null 2>&1 &";
 
 const SERVE: &str = "setsid swarm-doctor serve --fresh 1s --notify-after 6s --state-dir /srv/state --ignore host/ipvs-missing=lab \
@@ -57,7 +57,7 @@ fn each_change_arrives_once_despite_a_restart_and_receivers_that_are_down() {
     };
     install(node);
     node.install(&ntfy).unwrap();
-    node.install("/bin/busybox".as_ref()).unwrap();
+    shell("docker run --rm --network none -v /srv:/srv lab/busybox:1 cp /bin/busybox /srv");
     node.write_file("/srv/said", "error: <!channel> ``` @everyone\n").unwrap();
     node.write_file("/srv/receiver", RECEIVER).unwrap();
     shell(&format!("{CREATE} good lab/busybox:1 sleep 9999"));
