@@ -11,10 +11,16 @@ pub(crate) const PROGRAMS_WITH_LABS: &[&str] =
 /// With more failures than this, a busy host is not the cause and nothing runs again.
 const FEW: usize = 3;
 
-/// Runs cargo; returns whether it succeeded. A few failed live tests run a second time, one at a time: a host that stalls for
+/// How a run of cargo ended, and what it printed.
+pub(crate) struct Outcome {
+    passed: bool,
+    lines: Vec<String>,
+}
+
+/// Whether the tests pass. A few failed live tests run a second time, one at a time: a host that stalls for
 /// 30 s lets engines time out. Both results are printed, and the tests are added to `unsteady`.
-pub(crate) fn cargo(arguments: &[&str], unsteady: &mut Vec<String>) -> anyhow::Result<bool> {
-    let (passed, lines) = run(arguments)?;
+pub(crate) fn passes(first: Outcome, unsteady: &mut Vec<String>) -> anyhow::Result<bool> {
+    let Outcome { passed, lines } = first;
     let failed: Vec<&str> = ended(&lines, "FAILED").collect();
     if passed || failed.is_empty() || failed.len() > FEW {
         return Ok(passed);
@@ -23,7 +29,7 @@ pub(crate) fn cargo(arguments: &[&str], unsteady: &mut Vec<String>) -> anyhow::R
     println!("== UNSTEADY, once more alone: {}", failed.join(", "));
     let alone =
         [PROGRAMS_WITH_LABS, &["--include-ignored", "--test-threads", "1", "--exact"], &failed].concat();
-    let (passed, lines) = run(&alone)?;
+    let Outcome { passed, lines } = run(&alone)?;
     // A failed test of another program is missing in the output.
     let passed = passed && ended(&lines, "ok").count() == failed.len();
     println!("== UNSTEADY, alone: {}", if passed { "passed" } else { "failed again, or no live test" });
@@ -35,8 +41,8 @@ fn ended<'a>(lines: &'a [String], how: &'a str) -> impl Iterator<Item = &'a str>
     lines.iter().filter_map(move |line| line.strip_prefix("test ")?.strip_suffix(how)?.strip_suffix(" ... "))
 }
 
-/// Runs cargo and forwards its output; returns whether it succeeded, and the output.
-fn run(arguments: &[&str]) -> anyhow::Result<(bool, Vec<String>)> {
+/// Runs cargo and forwards its output.
+pub(crate) fn run(arguments: &[&str]) -> anyhow::Result<Outcome> {
     let mut child = crate::cargo()
         .args(arguments)
         .env(lab::SKIPS, crate::skips::file())
@@ -50,5 +56,5 @@ fn run(arguments: &[&str]) -> anyhow::Result<(bool, Vec<String>)> {
         out.write_all(&line).and_then(|()| out.write_all(b"\n")).context("failed to write")?;
         lines.push(String::from_utf8_lossy(&line).into_owned());
     }
-    Ok((child.wait()?.success(), lines))
+    Ok(Outcome { passed: child.wait()?.success(), lines })
 }

@@ -47,11 +47,12 @@ pub(crate) fn test(all: bool, quick: bool) -> anyhow::Result<()> {
         println!("== {name}: cargo {}", arguments.join(" "));
         let began = Instant::now();
         let builds = (name == LIVE_TESTS).then(|| thread::spawn(move || in_spare_time(all)));
-        let passed = steady::cargo(arguments, &mut unsteady);
+        let first = steady::run(arguments);
         if let Some(builds) = builds {
             builds.join().map_err(|_| anyhow!("the thread of the builds panicked"))??;
         }
-        ensure!(passed?, "{name} failed");
+        // A second try has the machine to itself, and the reason of a failure stands at the end of the output.
+        ensure!(steady::passes(first?, &mut unsteady)?, "{name} failed");
         println!("== {name}: {:.0} s", began.elapsed().as_secs_f64());
     }
     println!("== passed only on their second try: {}", unsteady.len());
