@@ -30,6 +30,7 @@ pub mod messages;
 pub mod network;
 mod order;
 pub mod overlay;
+pub mod parallel;
 pub mod parse;
 mod peers;
 pub mod program;

@@ -2,6 +2,7 @@
 
 use crate::View;
 use facts::app::Program;
+use facts::connection::{Dependency, of_settings};
 use facts::service::{Service, Task};
 use facts::{Fact, ServiceId, TaskId};
 use std::collections::HashMap;
@@ -14,6 +15,7 @@ pub struct Index {
     tasks_by_service: Table<ServiceId>,
     services_by_id: Table<ServiceId>,
     services_by_name: Table<String>,
+    named_servers: OnceLock<Vec<Vec<Dependency>>>,
     /// The services that run a known clustered program.
     pub programs: OnceLock<Vec<(usize, &'static Program)>>,
 }
@@ -50,6 +52,17 @@ fn look_up<'t, 'a, T, K: Eq + Hash, I: IntoIterator<Item = K>>(
     table.get(key).map_or(&[][..], Vec::as_slice).iter().filter_map(|at| list.get(*at))
 }
 
+/// The list is sorted by id.
+pub(crate) fn task_in<'a>(tasks: &'a [Task], id: &TaskId) -> Option<&'a Task> {
+    tasks.get(tasks.binary_search_by(|task| task.id.cmp(id)).ok()?)
+}
+
+/// The servers that the settings of a service name.
+pub(crate) fn named_by(service: &Service) -> Vec<Dependency> {
+    let env = service.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    of_settings(env, service.command.iter().chain(&service.args))
+}
+
 impl<'a> View<'a> {
     /// The tasks of a service, also those that ended.
     pub fn tasks_of<'v>(&'v self, service: &Service) -> impl Iterator<Item = &'a Task> + Clone + use<'v, 'a> {
@@ -57,10 +70,15 @@ impl<'a> View<'a> {
         look_up(&self.index.tasks_by_service, tasks, |task| [task.service.clone()], &service.id)
     }
 
-    /// The task with this id. The list is sorted by id.
+    /// The task with this id.
     pub fn task(&self, id: &TaskId) -> Option<&'a Task> {
-        let tasks = listed(&self.snapshot.tasks);
-        tasks.get(tasks.binary_search_by(|task| task.id.cmp(id)).ok()?)
+        task_in(listed(&self.snapshot.tasks), id)
+    }
+
+    /// Each service, with the servers that its settings name.
+    pub(crate) fn named_servers(&self) -> impl Iterator<Item = (&'a Service, &Vec<Dependency>)> {
+        let services = listed(&self.snapshot.services);
+        services.iter().zip(self.index.named_servers.get_or_init(|| services.iter().map(named_by).collect()))
     }
 
     /// The service with this id.

@@ -561,11 +561,6 @@ fn seconds(nanoseconds: i64) -> u64 {
     u64::try_from(nanoseconds / 1_000_000_000).unwrap_or(0)
 }
 
-/// The same for a service and for the tasks that were made from its template.
-pub(super) fn digest(template: &Value) -> Option<u64> {
-    super::template::Template::deserialize(template).ok()?.digest
-}
-
 fn port(port: Port) -> PublishedPort {
     PublishedPort {
         protocol: match port.protocol.as_str() {

@@ -1,6 +1,7 @@
 //! Which parts differ between two specifications of a service.
 
-use super::services::{digest, is_set};
+use super::services::is_set;
+use super::template::digest;
 use crate::service::SpecPart;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

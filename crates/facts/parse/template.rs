@@ -21,6 +21,11 @@ impl<'de> Deserialize<'de> for Template {
     }
 }
 
+/// The same for a service and for the tasks that were made from its template.
+pub(super) fn digest(template: &serde_json::Value) -> Option<u64> {
+    Template::deserialize(template).ok()?.digest
+}
+
 /// The digests of `{}`, `null` and `[]`.
 const EMPTY: u64 = 0;
 const NULL: u64 = 1;
@@ -134,7 +139,7 @@ mod tests {
         let mut service: serde_json::Value = serde_json::from_str(task).unwrap();
         service["Runtime"] = "container".into();
         assert_eq!(read(task).image, "web:1");
-        assert_eq!(read(task).digest, crate::parse::services::digest(&service));
+        assert_eq!(read(task).digest, super::digest(&service));
         for (old, new) in
             [(":0", ":1"), ("web:1", "web:2"), (r#""a","b""#, r#""b","a""#), ("Args", "Command")]
         {

@@ -1,12 +1,11 @@
 //! Who connects: a service or a plain container, with its dependencies.
 
+use crate::index::named_by;
 use crate::networks::network_names::network_name;
 use crate::tasks::task_slots::seconds_since;
 use crate::{Evidence, Target, View};
 use facts::Order as _;
-use facts::connection::{
-    Client, Dependency, FAILED_WITHIN, Line, Origin, add_failures, of_settings, sockets,
-};
+use facts::connection::{Client, Dependency, FAILED_WITHIN, Line, Origin, add_failures, sockets};
 use facts::host::Protocol;
 use facts::service::Service;
 use facts::{Gap, NodeName, Source, TaskState};
@@ -78,14 +77,13 @@ impl<'a> Caller<'a> {
     }
 
     /// A service of which no container was examined.
-    fn specified(service: &'a Service, source: &Source) -> Self {
-        let env = service.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    fn specified(service: &'a Service, dependencies: Vec<Dependency>, source: &Source) -> Self {
         Self {
             name: &service.name,
             service: Some(service),
             container: None,
             read: None,
-            dependencies: of_settings(env, service.command.iter().chain(&service.args)),
+            dependencies,
             exits: false,
             source: source.clone(),
         }
@@ -93,7 +91,8 @@ impl<'a> Caller<'a> {
 
     /// A service as well as it was seen.
     pub fn of_service(service: &'a Service, view: &View<'a>) -> Option<Self> {
-        let specified = || Some(Self::specified(service, &view.snapshot.services.get().ok()?.source));
+        let specified =
+            || Some(Self::specified(service, named_by(service), &view.snapshot.services.get().ok()?.source));
         Self::called(&service.name, view).or_else(specified)
     }
 
@@ -153,10 +152,11 @@ pub fn callers<'a>(view: &View<'a>, mut unseen: impl FnMut(&NodeName, Gap)) -> V
     let mut examined = BTreeSet::new();
     callers.retain(|caller| examined.insert(caller.name) || caller.container.is_some());
     if let Ok(services) = view.snapshot.services.get() {
-        let others = services
-            .iter()
-            .filter(|it| it.replicas != Some(0) && !it.job && !examined.contains(it.name.as_str()));
-        callers.extend(others.map(|service| Caller::specified(service, &services.source)));
+        for (service, servers) in view.named_servers() {
+            if service.replicas != Some(0) && !service.job && !examined.contains(service.name.as_str()) {
+                callers.push(Caller::specified(service, servers.clone(), &services.source));
+            }
+        }
     }
     let all_apps = view.snapshot.hosts.iter().filter_map(|host| host.apps.get().ok());
     // A program that ignores SIGTERM is killed when an update replaces its task.

@@ -31,7 +31,6 @@ pub struct Expected<'a> {
     taken: Timestamp,
     /// Where to find an entry, because each of many hosts is compared with all lists.
     services_by_id: HashMap<&'a facts::ServiceId, &'a Service>,
-    tasks_by_id: HashMap<&'a TaskId, &'a Task>,
     ready: BTreeMap<&'a NodeId, &'a Node>,
     node_addresses: BTreeSet<IpAddr>,
 }
@@ -63,7 +62,6 @@ impl<'a> Expected<'a> {
             services,
             taken: snapshot.taken,
             services_by_id: services.iter().map(|service| (&service.id, service)).collect(),
-            tasks_by_id: tasks.iter().map(|task| (&task.id, task)).collect(),
             ready: ready.map(|node| (&node.id, node)).into_map(),
             node_addresses: nodes.iter().flat_map(addresses).into_set(),
         })
@@ -75,7 +73,7 @@ impl<'a> Expected<'a> {
     }
 
     pub fn task(&self, id: &TaskId) -> Option<&'a Task> {
-        self.tasks_by_id.get(id).copied()
+        crate::index::task_in(self.tasks, id)
     }
 
     pub fn service_of(&self, task: &Task) -> Option<&'a Service> {
@@ -101,20 +99,23 @@ impl<'a> Expected<'a> {
 
     /// The running tasks that every node has to know when `host` was examined.
     pub fn settled(&self, host: &Host) -> impl Iterator<Item = &'a Task> {
-        let settled = |task: &&Task| {
-            task.state == TaskState::Running
-                && task.desired == TaskState::Running
-                && lasted(task.since, host) >= SETTLED_SECONDS
-        };
-        let tasks = self.tasks.value.iter().filter(settled);
-        tasks.filter(|task| self.ready_node(task.node.as_ref()).is_some())
+        self.tasks.value.iter().filter(|task| self.has_settled(task, host))
     }
 
     /// Those with an address on the network.
     pub fn running_on(&self, network: &Network, host: &Host) -> impl Iterator<Item = &'a Task> {
-        self.settled(host).filter(|task| {
-            task.attachments.iter().any(|it| it.network == network.id && !it.addresses.is_empty())
+        self.tasks.value.iter().filter(|task| {
+            let is_attached =
+                task.attachments.iter().any(|it| it.network == network.id && !it.addresses.is_empty());
+            is_attached && self.has_settled(task, host)
         })
+    }
+
+    fn has_settled(&self, task: &Task, host: &Host) -> bool {
+        task.state == TaskState::Running
+            && task.desired == TaskState::Running
+            && lasted(task.since, host) >= SETTLED_SECONDS
+            && self.ready_node(task.node.as_ref()).is_some()
     }
 
     /// Whether a node in the node list has the address.
