@@ -5,7 +5,6 @@
 
 pub mod cli;
 pub mod commands;
-mod mcp;
 pub mod pager;
 pub mod preflight;
 pub mod report;

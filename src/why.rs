@@ -1,8 +1,8 @@
 //! `why`: collects the facts that a question needs.
 
 use diagnosis::why::{Deployment, Question, State};
-use facts::connection::Connection;
-use options::{Scope, Why};
+use examine::asking;
+use options::Why;
 use std::time::{Duration, Instant};
 use terminal::error::ExpectedError;
 use terminal::{Console, MessageKind};
@@ -16,20 +16,6 @@ pub(crate) async fn why(why: &Why, subject: &str) -> Result<Explanation, Expecte
     scope.source.request.take_if(|_| why.no_request);
     let seen = examine::examination(&scope, why.save.as_deref()).await?;
     explain(subject, why.target.as_deref(), &seen.snapshot, &seen.diagnosis)
-}
-
-/// The scope with the probe, the request or the details that a question needs.
-pub(crate) fn asking(scope: &Scope, question: Question) -> Scope {
-    let mut scope = scope.clone();
-    match question {
-        Question::Connection { client, host, port } => {
-            scope.source.connections.push(Connection { client, host, port })
-        }
-        Question::Url(url) => scope.source.request = Some(url),
-        Question::Name(name) => scope.source.focus = Some(name.trim_start_matches("service/").to_owned()),
-        Question::Port(_) => {}
-    }
-    scope
 }
 
 /// Follows a deployment until its outcome is known or the time is over, and prints its progress.

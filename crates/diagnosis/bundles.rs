@@ -3,8 +3,9 @@
 use crate::judge::{Diagnosis, Member, Profile, judge, judge_each, judge_swarm};
 use crate::policy::Policy;
 use crate::timeline::{self, Timeline};
-use facts::Snapshot;
 use facts::bundle::{Bundle, Manifest};
+use facts::{Snapshot, parallel};
+use model::Check;
 use std::panic::resume_unwind;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError, mpsc};
@@ -67,15 +68,21 @@ fn each(paths: &[PathBuf], each: &mut dyn FnMut(Bundle)) -> Result<(), ExpectedE
 
 /// Judges nodes together; `None` where there are none.
 pub fn together(mut members: Vec<Member>, policy: &Policy) -> Option<(Snapshot, Diagnosis)> {
+    if members.len() == 1 {
+        return Some(alone(members.pop()?, None, policy));
+    }
     let timeline = Timeline::recent(&members.iter().map(|member| &member.snapshot).collect::<Vec<_>>());
-    let (snapshot, diagnosis) = if members.len() == 1 {
-        let Member { snapshot, manifest } = members.pop()?;
-        let diagnosis = judged(&snapshot, &manifest, policy);
-        (snapshot, diagnosis)
-    } else {
-        judge_swarm(policy.catalogue.checks(), members, policy)?
-    };
+    let (snapshot, diagnosis) = judge_swarm(policy.catalogue.checks(), members, policy)?;
     Some((snapshot, Diagnosis { timeline, ..diagnosis }))
+}
+
+/// Judges one node, with a further check that brings its own facts.
+pub fn alone(member: Member, further: Option<&dyn Check>, policy: &Policy) -> (Snapshot, Diagnosis) {
+    let Member { snapshot, manifest } = member;
+    let checks = || further.into_iter().chain(policy.catalogue.checks().map(|check| check as &dyn Check));
+    let (diagnosis, timeline) =
+        parallel::both(|| judge(checks(), &snapshot, &manifest, policy), || Timeline::recent(&[&snapshot]));
+    (snapshot, Diagnosis { timeline, ..diagnosis })
 }
 
 /// The nodes in these bundles. The bytes of each are dropped before the next is read, to bound the memory.

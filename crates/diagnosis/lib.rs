@@ -13,8 +13,9 @@ pub mod matrix;
 pub mod policy;
 pub mod show;
 pub mod timeline;
+pub mod what_if;
 pub mod why;
 
-pub use bundles::{diagnose, diagnose_by, judged, members, offline, together};
+pub use bundles::{alone, diagnose, diagnose_by, judged, members, offline, together};
 
 pub use examination::Examination;

@@ -8,10 +8,9 @@ pub mod version;
 
 use crate::fleet::Login;
 use catalogue::Place;
-use diagnosis::judge::{Diagnosis, Member, Profile, judge};
+use diagnosis::judge::{Diagnosis, Member, Profile};
 use diagnosis::matrix::Matrix;
 use diagnosis::policy::Policy;
-use diagnosis::timeline::Timeline;
 use facts::Order as _;
 use facts::Snapshot;
 use model::Check;
@@ -23,7 +22,7 @@ use terminal::error::ExpectedError;
 pub use crate::fleet::collect;
 pub use crate::request::Asked;
 pub use diagnosis::{diagnose, diagnose_by, members, offline, together};
-pub use question::examination;
+pub use question::{asking, examination};
 pub use urls::request_listed;
 
 /// How long the matrix captures packets, unless --listen is given.
@@ -55,10 +54,8 @@ pub async fn this_host(
     asked: Asked,
     further: Option<&dyn Check>,
 ) -> Result<(Snapshot, Diagnosis), ExpectedError> {
-    let Member { snapshot, manifest } = live(&run.source, run.save.as_deref(), policy, asked).await?;
-    let checks = further.into_iter().chain(policy.catalogue.checks().map(|check| check as &dyn Check));
-    let mut diagnosis =
-        Diagnosis { timeline: Timeline::recent(&[&snapshot]), ..judge(checks, &snapshot, &manifest, policy) };
+    let member = live(&run.source, run.save.as_deref(), policy, asked).await?;
+    let (snapshot, mut diagnosis) = diagnosis::alone(member, further, policy);
     Box::pin(request_listed(&run.source, &run.fleet, policy, &mut diagnosis)).await?;
     Ok((snapshot, diagnosis))
 }

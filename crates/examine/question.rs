@@ -3,6 +3,8 @@
 use crate::{Asked, fleet, request};
 use diagnosis::Examination;
 use diagnosis::policy::Policy;
+use diagnosis::why::Question;
+use facts::connection::Connection;
 use options::Scope;
 use std::path::Path;
 use terminal::error::ExpectedError;
@@ -27,4 +29,18 @@ pub async fn examination(scope: &Scope, save: Option<&Path>) -> Result<Examinati
     let mut examination = Examination::of(members).map_err(|_| crate::none_examined(&missing))?;
     fleet::report(&mut examination.diagnosis, &missing);
     Ok(examination)
+}
+
+/// The scope with the probe, the request or the details that a question needs.
+pub fn asking(scope: &Scope, question: Question) -> Scope {
+    let mut scope = scope.clone();
+    match question {
+        Question::Connection { client, host, port } => {
+            scope.source.connections.push(Connection { client, host, port })
+        }
+        Question::Url(url) => scope.source.request = Some(url),
+        Question::Name(name) => scope.source.focus = Some(name.trim_start_matches("service/").to_owned()),
+        Question::Port(_) => {}
+    }
+    scope
 }

@@ -38,7 +38,7 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
         Command::Run(chosen) => report::run(&chosen.run, &chosen.checks, began),
         Command::Why(question) => why::why(&question),
         Command::Show(asked) => show::show(&asked),
-        Command::Mcp(scope) => interruptible(crate::mcp::serve(&scope)),
+        Command::Mcp(scope) => interruptible(mcp::serve(&scope)),
         Command::Timeline(asked) => timeline::timeline(&asked),
         Command::Fix(fix) => report::fix(fix, began),
         Command::Undo { receipt, source, receipts, confirmation } => {

@@ -3,8 +3,8 @@
 use super::{interruptible, print};
 use crate::cli::{SheetFormat, Show};
 use crate::report;
-use crate::why::asking;
 use diagnosis::why::Question;
+use examine::asking;
 use terminal::Terminal;
 use terminal::error::{ExpectedError, notice};
 use terminal::exit::ExitCode;

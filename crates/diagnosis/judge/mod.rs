@@ -11,14 +11,12 @@ mod swarm;
 use crate::policy::{Excuse, Policy};
 use facts::Order as _;
 use facts::bundle::{ArtifactStatus, Manifest};
-use facts::{Gap, Need, Snapshot, Source, Why};
+use facts::{Gap, Need, Snapshot, Source, Why, parallel};
 use model::conditions::observe::{self, Observer};
 use model::conditions::{Model, Observation};
 use model::{Check, Finding, Findings, Severity, Step, Str, Subject, View};
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Mutex, PoisonError};
-use std::thread;
 use std::time::{Duration, Instant};
 use terminal::exit::{ExitCode, FailOn};
 
@@ -196,23 +194,16 @@ pub fn judge<'a>(
 
 /// Runs the checks on several processors, and then those that judge what the others left. The order stays.
 fn run_all<'c>(checks: &[&'c dyn Check], view: &View<'_>) -> Vec<(Findings<'c>, Duration)> {
-    /// More threads take longer to start than they save.
-    const MAX_THREADS: usize = 4;
     let timed = |check: &'c dyn Check, found: &[Finding]| {
         let began = Instant::now();
         (looked(check, view, found), began.elapsed())
     };
     let mut outs: Vec<_> = checks.iter().map(|_| None).collect();
-    let waiting = Mutex::new(checks.iter().zip(&mut outs).filter(|(check, _)| !check.meta().remaining));
-    let next = || waiting.lock().unwrap_or_else(PoisonError::into_inner).next();
-    let work = || std::iter::from_fn(next).for_each(|(check, out)| *out = Some(timed(*check, &[])));
-    thread::scope(|scope| {
-        for _ in 1..thread::available_parallelism().map_or(1, usize::from).min(MAX_THREADS) {
-            // On a host that starts no more threads, this one does all.
-            drop(thread::Builder::new().spawn_scoped(scope, work));
-        }
-        work();
-    });
+    let mut jobs: Vec<parallel::Job<'_>> = Vec::new();
+    for (check, out) in checks.iter().zip(&mut outs).filter(|(check, _)| !check.meta().remaining) {
+        jobs.push(Box::new(move || *out = Some(timed(*check, &[]))));
+    }
+    parallel::run(jobs);
     let found: Vec<Finding> = outs.iter().flatten().flat_map(|(out, _)| out.found.iter().cloned()).collect();
     checks.iter().zip(outs).map(|(check, out)| out.unwrap_or_else(|| timed(*check, &found))).collect()
 }

@@ -1,17 +1,17 @@
 //! What each tool answers: the text of the command with the same name.
 
 use super::tools::{Call, Change};
-use crate::cli::{self, Moment, Scope};
-use crate::report::{self, Format as _, Human, Page};
-use crate::why::{asking, explain};
 use catalogue::KnownErrors;
 use diagnosis::policy::Policy;
 use diagnosis::timeline::Timeline;
-use diagnosis::why::Question;
+use diagnosis::why::{Question, explain};
 use diagnosis::{Examination, show};
+use examine::asking;
 use facts::connection::of_settings;
 use jiff::tz::TimeZone;
 use model::View;
+use options::{Moment, Scope};
+use report::{Format as _, Human, Page};
 use std::sync::Arc;
 use terminal::Terminal;
 use terminal::error::ExpectedError;
@@ -93,13 +93,13 @@ impl Answers {
             },
             Call::Preflight { change, target } => {
                 let of = |kind| (change == kind).then(|| target.clone());
-                let asked = cli::Change {
+                let asked = options::Change {
                     drain: of(Change::Drain),
                     reboot: of(Change::Reboot),
                     upgrade: of(Change::Upgrade),
                 };
                 let seen = self.examine(None).await?;
-                let predicted = crate::what_if::predict_from(&asked, &seen, &Policy::default());
+                let predicted = diagnosis::what_if::predict(&asked, &seen, &Policy::default());
                 human.render(&predicted.map_err(|error| with_names(error, &seen))?, out)
             }
         };
