@@ -7,6 +7,8 @@ use lab::Lab;
 /// Prints everything that a run could change: files with size and time, namespaces, firewall rules, containers, networks,
 /// sysctls, links. Files that the engine writes continuously (raft, logs) are left out.
 pub(super) const SNAPSHOT: &str = r#"
+    # The kernel tests the IPv6 address of a new container's interface for a second or two, and then adds its route.
+    timeout 20 sh -c 'while ip -o address show tentative | grep -q veth; do sleep 0.2; done'
     find / -xdev \( -path /proc -o -path /sys -o -path /run/lab -o -path '/var/log' \) -prune -o \
         -printf '%p %y %m %U:%G %s %T@\n' 2>/dev/null | sort
     find /var/lib/docker /etc/docker /root /tmp \( -path '*/raft' -o -path '*/worker' -o -path '*/rootfs' \) -prune -o \
