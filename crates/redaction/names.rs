@@ -1,5 +1,8 @@
 //! Which names stand for secrets.
 
+use super::search::Search;
+use std::sync::LazyLock;
+
 /// Words that make a name secret wherever they stand in it.
 const SECRET: &[&str] = &[
     "pass",
@@ -75,7 +78,8 @@ const SETTINGS: &str = "mode network provider scheme server servers service type
 ///
 /// A name is looked at word by word, be it `DB_PASSWORD`, `registry-auth`, `spec.secret` or `SecretKey`.
 pub fn is_secret(name: &str) -> bool {
-    if !STEMS.iter().any(|stem| has_stem(name, stem)) {
+    static ANY_STEM: LazyLock<Search> = LazyLock::new(|| Search::new(STEMS.to_vec()));
+    if ANY_STEM.find(name.as_bytes(), 0).is_none() {
         return false;
     }
     let words: Vec<String> = words(name);

@@ -42,16 +42,19 @@ fn redact_parts(text: &str, parts: impl Iterator<Item = Range<usize>>) -> Cow<'_
         }
         while here.at < part.end {
             let at = here.at;
-            let secret = secret(&here);
-            let next =
-                secret.as_ref().map_or_else(|| next_candidate(text, at), |secret| secret.end.max(at + 1));
-            let secret = secret.filter(|secret| !is_no_secret(&text[secret.clone()]));
-            for secret in secret.into_iter().flat_map(|secret| around_server(text, secret)) {
-                clean.push_str(&text[copied..secret.start]);
-                clean.push_str(MARK);
-                copied = secret.end;
+            let Some(secret) = secret(&here) else {
+                here.advance(next_candidate(text, at));
+                continue;
+            };
+            here.advance(secret.end.max(at + 1));
+            if is_no_secret(&text[secret.clone()]) {
+                continue;
             }
-            here.advance(next);
+            for hidden in around_server(text, secret) {
+                clean.push_str(&text[copied..hidden.start]);
+                clean.push_str(MARK);
+                copied = hidden.end;
+            }
         }
     }
     if copied == 0 {
@@ -183,10 +186,9 @@ impl<'t> Cursor<'t> {
             match byte {
                 b'"' => {
                     let depth = level(depth(self.backslashes));
-                    for (level, open) in self.open.iter_mut().enumerate() {
-                        // A quote of less depth begins or ends a string around this one.
-                        *open = depth == level && !*open || depth > level && *open;
-                    }
+                    self.open[depth] = !self.open[depth];
+                    // This quote also ends the strings inside its own.
+                    self.open[depth + 1..].fill(false);
                 }
                 b'[' | b'{' => self.has_bracket = true,
                 b':' => self.colons += 1,
@@ -725,6 +727,7 @@ fn name_before(text: &str, end: usize) -> Range<usize> {
 }
 
 /// Whether a text begins with a word. Most do not even have its first byte, which is cheaper to compare than all.
+#[inline(always)]
 pub(super) fn begins(text: &str, word: &str) -> bool {
     text.as_bytes().first() == word.as_bytes().first() && text.starts_with(word)
 }

@@ -13,8 +13,7 @@ pub(super) struct Search {
 }
 
 impl Search {
-    pub(super) fn new(words: impl Iterator<Item = &'static str>) -> Self {
-        let mut words: Vec<&str> = words.collect();
+    pub(super) fn new(mut words: Vec<&'static str>) -> Self {
         // A group of similar words fits few other texts.
         words.sort_by_key(|word| (word.len().min(PREFIX), *word));
         let size = words.len().div_ceil(u128::BITS as usize).max(1);
@@ -71,7 +70,7 @@ mod tests {
     fn finds_each_word_in_any_case_up_to_the_last_byte() {
         let numbered = (0..300).map(|number| &*format!("k{number}ey").leak());
         let words: Vec<&str> = numbered.chain(["@", "-p", "eyJ", "secret"]).collect();
-        let search = Search::new(words.iter().copied());
+        let search = Search::new(words.clone());
         for word in words {
             for end in ["", " ", " and more"] {
                 let text = format!("@ secre {}{end}", word.to_uppercase());

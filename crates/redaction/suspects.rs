@@ -42,7 +42,7 @@ const REACH: usize = 512;
 
 static MARKED: LazyLock<Search> = LazyLock::new(|| {
     let words = names::STEMS.iter().copied().chain(MARKS.iter().copied());
-    Search::new(words.chain(tokens::beginnings()).chain(logins::programs()))
+    Search::new(words.chain(tokens::beginnings()).chain(logins::programs()).collect())
 });
 
 /// The parts of a text that may hold secrets, in order. Each begins at the start of a line, or where the one before ends.
@@ -65,7 +65,8 @@ impl Iterator for Suspects<'_> {
     type Item = Range<usize>;
 
     fn next(&mut self) -> Option<Range<usize>> {
-        loop {
+        // An answer of the engine is one line, so its first mark makes all of it suspect.
+        while self.end < self.text.len() {
             let next = self.mark.as_ref().map_or(self.text.len(), |mark| mark.start);
             let before = self.text.get(self.end..next).unwrap_or_default();
             if let Some(login) = login_line(before) {
@@ -83,6 +84,7 @@ impl Iterator for Suspects<'_> {
                 return Some(start..self.end);
             }
         }
+        None
     }
 }
 
