@@ -7,7 +7,6 @@ use diagnosis::timeline::Timeline;
 use diagnosis::why::{Question, explain};
 use diagnosis::{Examination, show};
 use examine::asking;
-use facts::connection::of_settings;
 use jiff::tz::TimeZone;
 use model::View;
 use options::{Moment, Scope};
@@ -116,12 +115,8 @@ impl Answers {
             Question::Connection { client, host, port } => {
                 let seen = self.examine(None).await?;
                 let view = View::of(&seen.snapshot);
-                let settings = view.service_meant(client).into_iter().flat_map(|service| {
-                    of_settings(
-                        service.env.iter().map(|(name, value)| (name.as_str(), value.as_str())),
-                        service.command.iter().chain(&service.args),
-                    )
-                });
+                let settings =
+                    view.service_meant(client).into_iter().flat_map(|service| service.named_servers());
                 let is_set = settings
                     .into_iter()
                     .any(|set| set.host == *host && (set.port == *port || set.port.is_none()));

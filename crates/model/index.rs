@@ -2,7 +2,7 @@
 
 use crate::View;
 use facts::app::Program;
-use facts::connection::{Dependency, of_settings};
+use facts::connection::Dependency;
 use facts::service::{Service, Task};
 use facts::{Fact, ServiceId, TaskId};
 use std::collections::HashMap;
@@ -57,12 +57,6 @@ pub(crate) fn task_in<'a>(tasks: &'a [Task], id: &TaskId) -> Option<&'a Task> {
     tasks.get(tasks.binary_search_by(|task| task.id.cmp(id)).ok()?)
 }
 
-/// The servers that the settings of a service name.
-pub(crate) fn named_by(service: &Service) -> Vec<Dependency> {
-    let env = service.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-    of_settings(env, service.command.iter().chain(&service.args))
-}
-
 impl<'a> View<'a> {
     /// The tasks of a service, also those that ended.
     pub fn tasks_of<'v>(&'v self, service: &Service) -> impl Iterator<Item = &'a Task> + Clone + use<'v, 'a> {
@@ -78,7 +72,9 @@ impl<'a> View<'a> {
     /// Each service, with the servers that its settings name.
     pub(crate) fn named_servers(&self) -> impl Iterator<Item = (&'a Service, &Vec<Dependency>)> {
         let services = listed(&self.snapshot.services);
-        services.iter().zip(self.index.named_servers.get_or_init(|| services.iter().map(named_by).collect()))
+        services.iter().zip(
+            self.index.named_servers.get_or_init(|| services.iter().map(Service::named_servers).collect()),
+        )
     }
 
     /// The service with this id.

@@ -98,13 +98,12 @@ async fn client(
         .await
         .ok()?;
     let output = session.mask_output_of(task, &output).await?;
-    let env = service.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let mut client = Client {
         container: task.container.clone()?,
         name: format!("task {}", task.id),
         service: service.name.clone(),
         elsewhere: Some(task.id.clone()),
-        dependencies: connection::of_settings(env, service.command.iter().chain(&service.args)),
+        dependencies: service.named_servers(),
         announced: announced(Line::all(&output)),
         ..Client::default()
     };

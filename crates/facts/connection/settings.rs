@@ -2,6 +2,7 @@
 
 use super::address::{Address, is_host};
 use super::{Dependency, Origin};
+use crate::service::Service;
 
 /// The ends of variables that hold a host without a scheme or a port.
 const OF_HOST: &[&str] = &[
@@ -24,6 +25,14 @@ const OF_OTHERS: &[&str] = &[
 ];
 /// Ports that are usually UDP, which no probe can test.
 const UDP: &[u16] = &[53, 69, 123, 161, 162, 514, 2000, 5775, 6831, 6832, 8089, 8094, 8125, 9125, 12201];
+
+impl Service {
+    /// The servers that its settings name.
+    pub fn named_servers(&self) -> Vec<Dependency> {
+        let env = self.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        of_settings(env, self.command.iter().chain(&self.args))
+    }
+}
 
 /// The dependencies in these settings, each host and port once.
 pub fn of_settings<'a>(

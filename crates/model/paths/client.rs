@@ -1,6 +1,5 @@
 //! Who connects: a service or a plain container, with its dependencies.
 
-use crate::index::named_by;
 use crate::networks::network_names::network_name;
 use crate::tasks::task_slots::seconds_since;
 use crate::{Evidence, Target, View};
@@ -91,8 +90,13 @@ impl<'a> Caller<'a> {
 
     /// A service as well as it was seen.
     pub fn of_service(service: &'a Service, view: &View<'a>) -> Option<Self> {
-        let specified =
-            || Some(Self::specified(service, named_by(service), &view.snapshot.services.get().ok()?.source));
+        let specified = || {
+            Some(Self::specified(
+                service,
+                service.named_servers(),
+                &view.snapshot.services.get().ok()?.source,
+            ))
+        };
         Self::called(&service.name, view).or_else(specified)
     }
 
