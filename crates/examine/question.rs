@@ -5,12 +5,22 @@ use diagnosis::Examination;
 use diagnosis::policy::Policy;
 use diagnosis::why::Question;
 use facts::connection::Connection;
+use futures_util::future::LocalBoxFuture;
 use options::Scope;
 use std::path::Path;
 use terminal::error::ExpectedError;
 
 /// Examines what the options name. No finding is ignored: one that a gate accepts may still be the answer.
-pub async fn examination(scope: &Scope, save: Option<&Path>) -> Result<Examination, ExpectedError> {
+///
+/// The future is boxed, because each crate that calls an `async fn` compiles it again.
+pub fn examination<'a>(
+    scope: &'a Scope,
+    save: Option<&'a Path>,
+) -> LocalBoxFuture<'a, Result<Examination, ExpectedError>> {
+    Box::pin(examine(scope, save))
+}
+
+async fn examine(scope: &Scope, save: Option<&Path>) -> Result<Examination, ExpectedError> {
     if !scope.bundle.is_empty() {
         return Examination::of(crate::members(&scope.bundle)?);
     }

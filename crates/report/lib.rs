@@ -73,6 +73,11 @@ pub use why::{json as why_json, text as why};
 /// The JSON Schema of what [`Json`] writes.
 pub const SCHEMA: &str = include_str!("schema.json");
 
+/// The text of [`SCHEMA`], for a program that would rather hold it compressed.
+pub fn schema() -> String {
+    rows::unpack(rows::include_packed!("schema.json"))
+}
+
 /// The JSON Schema of what [`matrix_json`] writes.
 pub const MATRIX_SCHEMA: &str = include_str!("matrix.schema.json");
 

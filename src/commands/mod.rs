@@ -16,7 +16,7 @@ mod why;
 pub use rules::trial::test as test_rules;
 
 use crate::cli::{Command, Document, When};
-use crate::report::{MATRIX_SCHEMA, SCHEMA};
+use crate::report::MATRIX_SCHEMA;
 use ::rules::{answer_schema, facts_schema};
 use examine::fleet;
 use os::container;
@@ -67,7 +67,7 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
         Command::Init { file, force } => info::init(&file, force),
         Command::Schema { of } => {
             let schema = match of {
-                Document::Report => SCHEMA.to_owned(),
+                Document::Report => crate::report::schema(),
                 Document::Matrix => MATRIX_SCHEMA.to_owned(),
                 Document::Show => crate::report::SHOW_SCHEMA.to_owned(),
                 Document::Facts => facts_schema(),
