@@ -112,14 +112,17 @@ fn secret(here: &Cursor<'_>) -> Option<Range<usize>> {
 
 /// The next place where [`secret`] may find something: inside a word only at the `S` of a swarm token.
 fn next_candidate(text: &str, after: usize) -> usize {
-    let is_candidate = |at: &usize| {
-        let byte = text.as_bytes()[*at];
-        byte == b'S' || !byte.is_ascii_alphanumeric() || starts_word(text, *at)
+    let is_candidate = |at: &usize| match text.as_bytes()[*at] {
+        b'S' => true,
+        b'a'..=b'z' | b'A'..=b'Z' => starts_word(text, *at),
+        b'0'..=b'9' | b' ' | b'"' | b',' | b'{' | b'}' | b'/' => false,
+        _ => true,
     };
     (after + 1..text.len()).find(is_candidate).unwrap_or(text.len())
 }
 
 /// Whether a word starts here; in a string, `\n` may stand before it.
+#[inline(always)]
 fn starts_word(text: &str, at: usize) -> bool {
     match text.as_bytes()[..at] {
         [.., b'\\', _] => true,

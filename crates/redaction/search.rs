@@ -47,6 +47,14 @@ impl Search {
         })
     }
 
+    /// Whether the text begins with one of the words.
+    pub(super) fn begins(&self, text: &[u8]) -> bool {
+        let first = text.iter().take(PREFIX).enumerate();
+        let groups =
+            first.fold(u128::MAX, |groups, (at, byte)| groups & self.fitting[usize::from(*byte)][at]);
+        groups != 0 && self.first_word(text, groups).is_some()
+    }
+
     /// A word of these groups with which the text begins.
     #[cold]
     fn first_word(&self, text: &[u8], mut groups: u128) -> Option<&'static str> {
@@ -75,6 +83,10 @@ mod tests {
             for end in ["", " ", " and more"] {
                 let text = format!("@ secre {}{end}", word.to_uppercase());
                 assert_eq!(search.find(text.as_bytes(), 1), Some(8..8 + word.len()), "{text}");
+                assert!(
+                    search.begins(&text.as_bytes()[8..]) && !search.begins(&text.as_bytes()[7..]),
+                    "{text}"
+                );
             }
         }
         assert_eq!(search.find(b"k1e secre -", 0), None);

@@ -1,7 +1,9 @@
 //! Tokens that are known by their looks, wherever they stand.
 
 use super::redact::{begins, run};
+use super::search::Search;
 use std::ops::Range;
+use std::sync::LazyLock;
 
 /// How a token begins that tells of nothing else, and how long the rest of it is at least.
 const TOKENS: &[(&str, usize)] = &[
@@ -70,10 +72,10 @@ pub(super) fn beginnings() -> impl Iterator<Item = &'static str> {
 
 /// A token of a known kind, a JSON web token, or what bears one in a header.
 pub(super) fn token(text: &str, at: usize) -> Option<Range<usize>> {
+    static ANY: LazyLock<Search> =
+        LazyLock::new(|| Search::new(beginnings().chain(["bearer ", "eyJ"]).collect()));
     let rest = &text[at..];
-    if !rest.starts_with(|first: char| "ABNPSabdefghlnoprswxy".contains(first))
-        || text[..at].ends_with(|c: char| c.is_ascii_alphanumeric() || c == '_')
-    {
+    if !ANY.begins(rest.as_bytes()) || text[..at].ends_with(|c: char| c.is_ascii_alphanumeric() || c == '_') {
         return None;
     }
     let of_token = |from: usize| {
