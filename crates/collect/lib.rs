@@ -55,6 +55,7 @@ use facts::{Fact, Need, NodeName, Snapshot, Timestamp, Why};
 use futures_util::future::LocalBoxFuture;
 use futures_util::future::join;
 use namespaces::{Foreign, Scope};
+use std::any::Any;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -142,6 +143,8 @@ pub struct Session {
     utc_offset_seconds: i32,
     began: Instant,
     kept: Vec<OnceCell<Vec<Artifact>>>,
+    /// The facts that collectors have asked for, by [`Id`].
+    parsed: Vec<OnceLock<Box<dyn Any + Send + Sync>>>,
     engine: OnceCell<Result<engine_api::Engine, Why>>,
     /// The engine's list of running containers.
     running: OnceCell<Result<Vec<u8>, Why>>,
@@ -240,6 +243,7 @@ impl Session {
             foreign: OnceLock::new(),
             request: OnceCell::new(),
             directory: OnceCell::new(),
+            parsed: Id::ALL.iter().map(|_| OnceLock::new()).collect(),
             secrets: secrets::KnownSecrets::default(),
             peers: OnceCell::new(),
         }
@@ -275,22 +279,27 @@ impl Session {
         })
     }
 
-    /// A fact that another artifact rests on.
-    pub async fn fact<A: artifact::Artifact>(&self) -> Fact<A::Value> {
-        A::read(&self.partial(&[A::NEED]).await)
+    /// A fact that another artifact rests on. It is parsed once.
+    pub async fn fact<A: artifact::Artifact>(&self) -> &Fact<A::Value> {
+        let artifacts = self.artifacts(A::NEED).await;
+        let parsed =
+            self.parsed[A::ID as usize].get_or_init(|| Box::new(A::read(&self.bundle_of(&[artifacts]))));
+        parsed.downcast_ref().unwrap_or_else(|| unreachable!("each artifact has one type of fact"))
     }
 
     /// A bundle with only these kinds in it.
     pub fn partial<'a>(&'a self, needs: &'a [Need]) -> LocalBoxFuture<'a, Bundle> {
-        Box::pin(async move {
-            let mut bundle = self.empty();
-            for artifacts in join_all(needs.iter().map(|need| self.artifacts(*need))).await {
-                for artifact in artifacts {
-                    bundle.put(artifact.entry.clone(), artifact.content.clone());
-                }
-            }
-            bundle
-        })
+        Box::pin(
+            async move { self.bundle_of(&join_all(needs.iter().map(|need| self.artifacts(*need))).await) },
+        )
+    }
+
+    fn bundle_of(&self, kinds: &[&[Artifact]]) -> Bundle {
+        let mut bundle = self.empty();
+        for artifact in kinds.iter().copied().flatten() {
+            bundle.put(artifact.entry.clone(), artifact.content.clone());
+        }
+        bundle
     }
 
     async fn sample(&self) -> &(Vec<Peer>, Vec<Peer>) {
@@ -429,7 +438,7 @@ impl Session {
         read: impl FnOnce() -> Result<A::Value, Why> + Send + 'static,
     ) -> Vec<Artifact>
     where
-        A::Value: serde::Serialize + Send + 'static,
+        A::Value: serde::Serialize,
     {
         self.read_in::<A>(Scope::Network, origin, read).await
     }
@@ -442,7 +451,7 @@ impl Session {
         read: impl FnOnce() -> Result<A::Value, Why> + Send + 'static,
     ) -> Vec<Artifact>
     where
-        A::Value: serde::Serialize + Send + 'static,
+        A::Value: serde::Serialize,
     {
         let place = Place::of::<A>(origin);
         let read = match self.elsewhere_in(scope) {

@@ -72,7 +72,7 @@ async fn networks(session: &Session) -> Vec<Network> {
         return Vec::new();
     }
     match tokio::time::timeout(session.options.deadline, session.fact::<artifact::Networks>()).await {
-        Ok(Fact::Seen(networks)) => networks.value,
+        Ok(Fact::Seen(networks)) => networks.value.clone(),
         _ => Vec::new(),
     }
 }

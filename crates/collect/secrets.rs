@@ -11,6 +11,7 @@ use facts::{ContainerId, Why};
 use redaction::{Secrets, redact, redact_tokens};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use std::borrow::Cow;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -100,8 +101,12 @@ impl Session {
     pub(super) async fn inspect(&self, id: &str) -> Result<Vec<u8>, Why> {
         let mut answer = self.engine().await?.json(&format!("/containers/{id}/json")).await?;
         let text = String::from_utf8_lossy(&answer);
-        let [whole, redacted] =
-            [&text, &redact(&text)].map(|text| serde_json::from_str::<Value>(text).unwrap_or_default());
+        let parse = |text: &str| serde_json::from_str::<Value>(text).unwrap_or_default();
+        let whole = parse(&text);
+        let redacted = match redact(&text) {
+            Cow::Borrowed(_) => Cow::Borrowed(&whole),
+            Cow::Owned(redacted) => Cow::Owned(parse(&redacted)),
+        };
         let pid = whole["State"]["Pid"].as_u64().and_then(|pid| u32::try_from(pid).ok());
         let mut mounted = Secrets::default();
         if let Some(pid) = pid.filter(|pid| *pid != 0 && self.elsewhere().is_none()) {

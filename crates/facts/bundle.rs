@@ -96,7 +96,9 @@ impl Bundle {
 /// An artifact that holds a fact. Collectors and the parser take its kind and its path from here.
 pub trait Artifact {
     /// What is read from it.
-    type Value;
+    type Value: Send + Sync + 'static;
+    /// Which of the artifacts it is.
+    const ID: crate::artifact::Id;
     /// The kind that it belongs to.
     const NEED: Need;
     /// Its path in a bundle.

@@ -26,7 +26,7 @@ use crate::service::{Service, Task};
 use crate::stack::Stack;
 use crate::swarm::{Certificate, Cluster, LocalState, Node, RaftLog, RemoteManager, SwarmState};
 use crate::usage::Usage;
-use crate::{Fact, Gap, Need, NodeId, NodeName};
+use crate::{Fact, Gap, Need, NodeId, NodeName, parallel};
 use jiff::Timestamp;
 use netfilter::Ruleset;
 use serde::Serialize;
@@ -97,6 +97,7 @@ macro_rules! declare {
     (@artifact $name:ident, $value:ty, $need:ident, $path:literal, $read:expr) => {
         impl Artifact for declared::$name {
             type Value = $value;
+            const ID: declared::Id = declared::Id::$name;
             const NEED: Need = Need::$need;
             const PATH: &'static str = $path;
 
@@ -291,8 +292,12 @@ impl Snapshot {
     /// The facts of a bundle.
     pub fn of(bundle: &Bundle) -> Self {
         let taken = bundle.manifest.taken;
-        let host = Host::read(bundle, bundle.manifest.host.clone(), taken, Default::default());
-        Self::read(bundle, taken, vec![host])
+        let (host, mut snapshot) = parallel::both(
+            || Host::read(bundle, bundle.manifest.host.clone(), taken, Default::default()),
+            || Self::read(bundle, taken, Vec::new()),
+        );
+        snapshot.hosts = vec![host];
+        snapshot
     }
 
     /// Drops the facts of all other kinds, here and in each host. Each leaves a gap.

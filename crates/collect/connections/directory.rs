@@ -28,8 +28,8 @@ impl Directory {
         let services =
             tokio::time::timeout(session.patience(SERVICES_WITHIN), session.fact::<artifact::Services>());
         let (networks, services) = tokio::join!(session.fact::<artifact::Networks>(), services);
-        let services = services.ok().and_then(|services| services.into_value());
-        Self { networks: networks.into_value().unwrap_or_default(), services: services.unwrap_or_default() }
+        let services = services.map(|services| services.items().to_vec()).unwrap_or_default();
+        Self { networks: networks.items().to_vec(), services }
     }
 
     /// The services; none on a worker.

@@ -18,8 +18,8 @@ pub(super) async fn details(session: &Session) -> Vec<Artifact> {
     let services = Directory::of(session).await.services();
     let focus = session.options.focus.as_deref();
     let containers = match focus {
-        Some(_) => session.fact::<artifact::Containers>().await.into_value().unwrap_or_default(),
-        None => Vec::new(),
+        Some(_) => session.fact::<artifact::Containers>().await.items(),
+        None => &[],
     };
     let is_asked = |name: &str| session.is_in_focus(name);
     let wanted = services.iter().filter(|service| {

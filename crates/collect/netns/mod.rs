@@ -38,10 +38,10 @@ pub(super) async fn task_namespaces(session: &Session) -> Vec<Artifact> {
     }
     let until = Instant::now() + session.options.deadline * 3 / 4;
     let containers = match session.fact::<artifact::Containers>().await {
-        Fact::Seen(containers) => containers.value,
-        Fact::Unseen(gap) => return vec![whole.missed(gap.why)],
+        Fact::Seen(containers) => &containers.value,
+        Fact::Unseen(gap) => return vec![whole.missed(gap.why.clone())],
     };
-    let running: Vec<_> = containers.into_iter().filter(|container| container.pid != 0).collect();
+    let running: Vec<_> = containers.iter().filter(|container| container.pid != 0).cloned().collect();
     let running = vip_probes_first(running);
     let upstream = Arc::new(upstream_servers(session).await);
     let reason = format!("{MAX_CONTAINERS} of {} task containers were examined", running.len());

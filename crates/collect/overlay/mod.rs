@@ -42,15 +42,14 @@ pub(super) async fn overlays(session: &Session) -> Vec<Artifact> {
     }
     let networks = match session.fact::<artifact::Networks>().await {
         Fact::Seen(networks) => here(&networks.value),
-        Fact::Unseen(gap) => return vec![place.missed(gap.why)],
+        Fact::Unseen(gap) => return vec![place.missed(gap.why.clone())],
     };
     let names = match namespaces(session).await {
         Ok(names) => names,
         Err(_) if networks.is_empty() => BTreeMap::new(),
         Err(why) => return vec![place.missed(why)],
     };
-    let containers = session.fact::<artifact::Containers>().await;
-    let containers = containers.get().map(|containers| containers.value.clone()).unwrap_or_default();
+    let containers = session.fact::<artifact::Containers>().await.items();
     // Only of a large swarm the nodes to probe are chosen, which needs the node list.
     let peers = networks.iter().filter_map(|network| network.peers.as_ref()).map(Vec::len).max();
     let skipped = match peers {
@@ -58,7 +57,7 @@ pub(super) async fn overlays(session: &Session) -> Vec<Artifact> {
         _ => session.not_probed().await,
     };
     let probes = networks.into_iter().enumerate().map(|(at, network)| {
-        let paths = Paths::of(&network, &names, &containers);
+        let paths = Paths::of(&network, &names, containers);
         let (skipped, left_out) = (&skipped, skipped.clone());
         async move {
             let data_plane = match paths {
@@ -92,7 +91,7 @@ pub(super) async fn engine_namespaces(session: &Session) -> Vec<Artifact> {
     }
     // While the engine does not list its networks, its namespaces do not show what it has lost.
     if let Fact::Unseen(gap) = session.fact::<artifact::Networks>().await {
-        return vec![place.missed(gap.why)];
+        return vec![place.missed(gap.why.clone())];
     }
     let rules = super::firewall::Reader::of(session).await;
     let read = match namespaces(session).await {
