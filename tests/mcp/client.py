@@ -10,7 +10,6 @@ import sys
 from typing import Any
 
 import anyio
-
 from mcp import Client, StdioServerParameters
 
 
