@@ -72,8 +72,8 @@ struct Head<'a> {
     stamp: usize,
     /// From there to the tag: ` node1 `. Empty before the first line of the engine.
     host: &'a [u8],
-    /// From there to the message: `dockerd[42]: `.
-    tag: &'a [u8],
+    /// From the stamp to the message: ` node1 dockerd[42]: `.
+    host_and_tag: &'a [u8],
 }
 
 /// What the beginning of a line says about its program.
@@ -96,24 +96,25 @@ impl<'a> Head<'a> {
         relevance(outer.tag, "")?;
         let stamp = outer.stamp.len();
         let sender = text.get(stamp..text.len() - outer.text.len())?;
-        let (host, tag) = sender.as_bytes().split_at(sender.rfind(outer.tag)?);
-        Some(Self { date: *line[..stamp].first_chunk()?, stamp, host, tag })
+        let host_and_tag = sender.as_bytes();
+        let host = &host_and_tag[..sender.rfind(outer.tag)?];
+        Some(Self { date: *line[..stamp].first_chunk()?, stamp, host, host_and_tag })
     }
 
     fn sender(&self, line: &[u8]) -> Sender {
         if self.host.is_empty() || line.first_chunk() != Some(&self.date) {
             return Sender::Unknown;
         }
-        let tag = line.get(self.stamp..).and_then(|rest| rest.strip_prefix(self.host));
-        if tag.is_some_and(|tag| tag.starts_with(self.tag)) {
+        let rest = line.get(self.stamp..).unwrap_or_default();
+        if rest.starts_with(self.host_and_tag) {
             return Sender::Engine;
         }
         let text = line.trim_ascii_end();
-        if text.ends_with(b" times") || text.ends_with(b" time") {
+        if matches!(text, [.., b's' | b'e']) && (text.ends_with(b" times") || text.ends_with(b" time")) {
             return Sender::Unknown;
         }
         // Without a host in the engine's lines, what stands there may be the host of another line.
-        match tag.filter(|_| self.host.len() > 1) {
+        match rest.strip_prefix(self.host).filter(|_| self.host.len() > 1) {
             Some(tag @ [b'!'..=b'~', ..]) if !may_be_relevant(tag) => Sender::Irrelevant,
             _ => Sender::Other,
         }
@@ -154,7 +155,9 @@ fn has_outer_layers(piece: &[u8]) -> bool {
 pub(super) fn lines(mut piece: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         let length = memchr(b'\n', piece).map_or(piece.len(), |end| end + 1);
-        piece.split_off(..length).filter(|line| !line.is_empty())
+        let line = &piece[..length];
+        piece = &piece[length..];
+        (length > 0).then_some(line)
     })
 }
 
