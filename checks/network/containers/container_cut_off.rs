@@ -39,6 +39,10 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let (state, shown) = if let Some(interface) = down {
             let on = network_of(interface, container, networks).unwrap_or("its network");
             (format!("interface {} on {on} is down", interface.name), format!("{} is down", interface.name))
+        } else if let Some(interface) = netns.interfaces.iter().find(|one| one.kind == "veth" && one.no_arp) {
+            let (name, on) =
+                (&interface.name, network_of(interface, container, networks).unwrap_or("its network"));
+            (format!("ARP is turned off for interface {name} on {on}"), format!("{name} has the flag NOARP"))
         } else if let Some((addr, on)) = lost_address(container, &netns.interfaces) {
             (format!("it has lost its address {addr} on {on}"), format!("no interface has {addr}"))
         } else if let Some(bare) = bare_gateway(container, netns) {
