@@ -78,6 +78,10 @@ pub fn evidence(host: &Host, loss: &Loss) -> Option<Evidence> {
 
 /// The same as text.
 pub fn way(host: &Host, loss: &Loss) -> Option<String> {
+    if loss.obstacle == Some(Obstacle::IgnoresArp) {
+        let (addr, origin, end) = (loss.target.ip(), name(&loss.origin, host), name(&loss.end, host));
+        return Some(format!("an ARP request for {addr} from {origin} arrived in {end}, and no reply left"));
+    }
     let stations = loss.sightings.chunk_by(|one, next| one.namespace == next.namespace).map(|same| {
         let interfaces: Vec<&str> = same.iter().map(|seen| seen.interface.as_str()).collect();
         format!("{} ({})", name(&same[0].namespace, host), interfaces.join(", "))
@@ -106,6 +110,13 @@ pub fn lead(host: &Host, loss: &Loss, view: &View<'_>) -> Lead {
     if let Some((obstacle, command)) = removable(loss) {
         let remedy = remedy!("paths/remove-obstacle", host, place).running([format!("{enter}{command}")]);
         return Lead { clause: format!("; packets end in {place}, at {obstacle}"), remedy, is_reason: true };
+    }
+    if let (Some(Obstacle::IgnoresArp), Namespace::Task { service, .. }) = (&loss.obstacle, &loss.end) {
+        return Lead {
+            clause: format!("; {place} receives ARP requests and does not answer them"),
+            remedy: remedy!("paths/answer-arp", Target::AnyManager, service),
+            is_reason: true,
+        };
     }
     let clause = match (&loss.obstacle, loss.sightings.last()) {
         (Some(Obstacle::NoRoute(to)), _) => format!("{place} has no route to {to}"),

@@ -1,4 +1,4 @@
-//! Instructions of classic BPF, for sockets that see a packet from its IP header.
+//! Instructions of classic BPF, for sockets that see a packet from its IP header, or a whole frame.
 
 use socket2::SockFilter;
 

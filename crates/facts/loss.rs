@@ -86,4 +86,6 @@ pub enum Obstacle {
     Detour(String),
     /// A static neighbour entry sends it to another MAC address than its destination has.
     Neighbour(Neighbour),
+    /// It is never sent, because its destination receives ARP requests and answers none.
+    IgnoresArp,
 }

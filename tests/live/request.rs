@@ -58,6 +58,16 @@ inside="nsenter -n -t $(docker inspect -f '{{.State.Pid}}' $(docker ps -q -f nam
 $inside ip neigh replace "$addr" lladdr 02:00:00:00:00:99 nud permanent dev $($inside ip -o route get "$addr" | cut -d' ' -f3)
 "#;
 
+/// Runs a script in the network namespace of a service. Then the ARP caches expire. A packet from the load balancer
+/// would make the server send a request of its own, from which the proxy learns its MAC address.
+const CHANGE_ARP: &str = r#"
+set -e
+inside() { nsenter -n -t "$(docker inspect -f '{{.State.Pid}}' $(docker ps -q -f name=$1))" sh -c "$2"; }
+inside "$1" "$2"
+for service in files front; do inside $service 'ip neigh flush all'; done
+for balancer in /run/docker/netns/lb_*; do nsenter --net=$balancer ip neigh flush all; done
+"#;
+
 /// Waits until curl on the other host gets this status, where 000 is none.
 fn curl_gets(lab: &Lab, url: &str, status: &str) {
     let to_node = format!("::{}:", lab.node("node1").address());
@@ -138,6 +148,22 @@ fn the_answer_agrees_with_curl_and_names_the_service() {
     manager.shell(WRONG_MAC, &[]).unwrap();
     curl_gets(&lab, large, "000");
     let answer = why(&lab, &[large], 1, "the task of front, at a static ARP entry");
+    let command = &answer.json["findings"][0]["remedy"]["steps"][0]["commands"][0];
+    manager.shell(command.as_str().unwrap(), &[]).unwrap();
+    curl_gets(&lab, large, "200");
+
+    // The proxy sends no ARP. The doctor's own request must neither heal that nor blame the server.
+    let mute = "nft 'add table arp mute; add chain arp mute out { type filter hook output priority 0; policy drop; }'";
+    manager.shell(CHANGE_ARP, &["front", mute]).unwrap();
+    for _ in 0..2 {
+        why(&lab, &["front", "files:8000"], 1, "no packet leaves the task of front");
+    }
+    manager.shell(CHANGE_ARP, &["front", "nft delete table arp mute"]).unwrap();
+
+    // Again no packet leaves the proxy, but now the fault is with the server.
+    manager.shell(CHANGE_ARP, &["files", "echo 8 > /proc/sys/net/ipv4/conf/all/arp_ignore"]).unwrap();
+    curl_gets(&lab, large, "502");
+    let answer = why(&lab, &[large], 1, "the task of files receives ARP requests and does not answer");
     let command = &answer.json["findings"][0]["remedy"]["steps"][0]["commands"][0];
     manager.shell(command.as_str().unwrap(), &[]).unwrap();
     curl_gets(&lab, large, "200");

@@ -1,7 +1,7 @@
 //! Sends one SYN, and finds the namespace in which it or its reply ends. The thread must end afterwards.
 
 use super::tap::Tap;
-use super::{Way, is_answer, misaddressed, routing};
+use super::{Way, is_answer, misaddressed, routing, unresolved};
 use crate::firewall;
 use crate::probe::tcp;
 use facts::Order as _;
@@ -51,6 +51,12 @@ pub(super) fn follow(way: Way, rules: firewall::Reader) -> io::Result<Option<Los
     let sightings: Vec<_> = timed.into_iter().map(|(_, sighting)| sighting).collect();
     if let Ok(Some((end, entry))) = misaddressed::find(&sightings, &watched, &enter) {
         let obstacle = Some(Obstacle::Neighbour(entry));
+        return Ok(Some(Loss { origin, target, sightings, end, obstacle, firewall: None }));
+    }
+    if sightings.is_empty()
+        && let Ok(Some(end)) = unresolved::find(&origin, target.ip(), &watched, &enter)
+    {
+        let obstacle = Some(Obstacle::IgnoresArp);
         return Ok(Some(Loss { origin, target, sightings, end, obstacle, firewall: None }));
     }
     let end = sightings.last().map_or(&origin, |last| &last.namespace).clone();

@@ -4,6 +4,7 @@ mod follow;
 mod misaddressed;
 mod routing;
 mod tap;
+mod unresolved;
 
 use crate::connections::request;
 use crate::{Artifact, Place, Session, apart, firewall, join_all, overlay};
