@@ -1,6 +1,17 @@
-//! Instructions of classic BPF, for sockets that see a packet from its IP header, or a whole frame.
+//! Packet sockets, and the instructions of classic BPF that filter them.
 
-use socket2::SockFilter;
+use socket2::{Domain, Protocol, SockFilter, Socket, Type};
+use std::io;
+
+/// A socket that sees what the program accepts, in both directions, in the network namespace of this thread.
+/// With `Type::DGRAM` a packet begins at its IP header, and with `Type::RAW` at that of Ethernet.
+pub(super) fn watch(kind: Type, program: &[SockFilter]) -> io::Result<Socket> {
+    // Only a socket for all protocols sees outgoing packets.
+    let all = Protocol::from(i32::from((libc::ETH_P_ALL as u16).to_be()));
+    let socket = Socket::new(Domain::PACKET, kind, Some(all))?;
+    socket.attach_filter(program)?;
+    Ok(socket)
+}
 
 const fn step(code: u32, value: u32) -> SockFilter {
     SockFilter::new(code as u16, 0, 0, value)

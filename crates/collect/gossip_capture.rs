@@ -8,12 +8,13 @@ mod filter;
 mod packet;
 
 use super::{Artifact, Session, why};
+use crate::bpf;
 use count::{Listened, count};
 use facts::IntoOrdered as _;
 use facts::SmallMap;
 use facts::gossip_capture::{GossipCapture, PeerCapture};
 use facts::{Why, artifact};
-use socket2::{Domain, Protocol, Socket, Type};
+use socket2::Type;
 use std::io;
 use std::net::{IpAddr, UdpSocket};
 use std::time::{Duration, Instant};
@@ -23,8 +24,6 @@ use std::time::{Duration, Instant};
 const PER_PEER: Duration = Duration::from_secs(2);
 /// Added to that.
 const SPARE: Duration = Duration::from_secs(1);
-/// All packets, which is how those that go out are heard as well (`ETH_P_ALL`, in network byte order).
-const ALL: i32 = (libc::ETH_P_ALL as u16).to_be() as i32;
 
 pub(super) async fn gossip_capture(session: &Session) -> Vec<Artifact> {
     let peers = session.peer_addresses().await;
@@ -42,8 +41,7 @@ fn listen(peers: &[IpAddr], most: Duration) -> Result<GossipCapture, Why> {
 }
 
 fn hear(peers: &[IpAddr], window: Duration) -> io::Result<GossipCapture> {
-    let socket = Socket::new(Domain::PACKET, Type::DGRAM, Some(Protocol::from(ALL)))?;
-    socket.attach_filter(&filter::PROGRAM)?;
+    let socket = bpf::watch(Type::DGRAM, &filter::PROGRAM)?;
     // The type is that of the standard library's for all sockets with datagrams.
     let socket = UdpSocket::from(socket);
     let began = Instant::now();

@@ -5,6 +5,7 @@ use super::*;
 use crate::probe::in_new_namespace;
 use facts::gossip_capture::Gossip;
 use facts::swarm::GOSSIP_PORT;
+use socket2::{Domain, Protocol, Socket};
 use std::net::Ipv4Addr;
 
 const PEER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 2));
@@ -68,8 +69,7 @@ fn a_datagram_that_is_heard_twice_counts_once() {
 fn the_kernels_filter_lets_gossip_esp_and_refusals_through_and_nothing_else() {
     let seen =
         in_new_namespace(&["ip addr add 192.0.2.1/24 dev lo", "ip addr add 192.0.2.2/24 dev lo"], || {
-            let socket = Socket::new(Domain::PACKET, Type::DGRAM, Some(Protocol::from(ALL))).unwrap();
-            socket.attach_filter(&filter::PROGRAM).unwrap();
+            let socket = bpf::watch(Type::DGRAM, &filter::PROGRAM).unwrap();
             let socket = UdpSocket::from(socket);
             socket.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
             let from = UdpSocket::bind(("192.0.2.1", GOSSIP_PORT)).unwrap();

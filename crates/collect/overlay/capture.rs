@@ -7,12 +7,10 @@ use crate::ip::{self, word};
 use facts::IntoOrdered as _;
 use facts::SmallMap;
 use facts::overlay::Capture as Counts;
-use socket2::{Domain, Protocol, SockFilter, Socket, Type};
+use socket2::{SockFilter, Type};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 
-/// All packets, outgoing ones included (`ETH_P_ALL`, in network byte order).
-const ALL: i32 = (libc::ETH_P_ALL as u16).to_be() as i32;
 /// The captured length in bytes: enough for an echo inside a VXLAN packet.
 const SNAP: u16 = 160;
 /// The maximum number of nodes in the filter; a jump of classic BPF skips at most 255 instructions.
@@ -35,8 +33,7 @@ pub(super) struct Capture(UdpSocket);
 impl Capture {
     /// Starts to capture the packets between this node and these nodes, in the network namespace of this thread.
     pub(super) fn start(nodes: &[Ipv4Addr], encapsulation: Encapsulation) -> io::Result<Self> {
-        let socket = Socket::new(Domain::PACKET, Type::DGRAM, Some(Protocol::from(ALL)))?;
-        socket.attach_filter(&program(nodes, encapsulation))?;
+        let socket = bpf::watch(Type::DGRAM, &program(nodes, encapsulation))?;
         // UdpSocket is the type of the standard library for datagram sockets.
         let socket = UdpSocket::from(socket);
         socket.set_nonblocking(true)?;

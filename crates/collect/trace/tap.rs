@@ -6,7 +6,7 @@ use facts::SmallMap;
 use facts::loss::{Namespace, Sighting};
 use nix::sys::socket::{ControlMessageOwned, LinkAddr, MsgFlags, recvmsg, setsockopt, sockopt};
 use nix::sys::time::TimeSpec;
-use socket2::{Domain, Protocol, Socket, Type};
+use socket2::{Socket, Type};
 use std::io::{self, IoSliceMut};
 use std::os::fd::AsRawFd;
 
@@ -30,23 +30,24 @@ impl Tap {
         const INNER_PORTS: u32 = TUNNEL as u32 + 20;
         const NO: u8 = 11;
         const YES: u8 = 12;
-        let all = Protocol::from(i32::from((libc::ETH_P_ALL as u16).to_be()));
-        let socket = Socket::new(Domain::PACKET, Type::DGRAM, Some(all))?;
-        socket.attach_filter(&[
-            bpf::header(),
-            bpf::byte(9),
-            bpf::when(2, TCP.into(), 3, 7),
-            bpf::word_behind(0),
-            bpf::when(4, port.into(), YES, 5),
-            bpf::word_behind(2),
-            bpf::when(6, port.into(), YES, NO),
-            bpf::word_behind(INNER_PORTS),
-            bpf::when(8, port.into(), YES, 9),
-            bpf::word_behind(INNER_PORTS + 2),
-            bpf::when(10, port.into(), YES, NO),
-            bpf::give(0),
-            bpf::give(SNAP),
-        ])?;
+        let socket = bpf::watch(
+            Type::DGRAM,
+            &[
+                bpf::header(),
+                bpf::byte(9),
+                bpf::when(2, TCP.into(), 3, 7),
+                bpf::word_behind(0),
+                bpf::when(4, port.into(), YES, 5),
+                bpf::word_behind(2),
+                bpf::when(6, port.into(), YES, NO),
+                bpf::word_behind(INNER_PORTS),
+                bpf::when(8, port.into(), YES, 9),
+                bpf::word_behind(INNER_PORTS + 2),
+                bpf::when(10, port.into(), YES, NO),
+                bpf::give(0),
+                bpf::give(SNAP),
+            ],
+        )?;
         setsockopt(&socket, sockopt::ReceiveTimestampns, &true)?;
         Ok(Self { socket, namespace, interfaces: netlink::link_names()?, port })
     }

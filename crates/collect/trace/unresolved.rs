@@ -5,7 +5,7 @@ use facts::host::Address;
 use facts::loss::Namespace;
 use nix::ifaddrs::getifaddrs;
 use nix::sys::socket::{LinkAddr, MsgFlags, recv, sendto};
-use socket2::{Domain, Protocol, Socket, Type};
+use socket2::{Domain, Socket, Type};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::fd::AsRawFd;
@@ -67,11 +67,8 @@ fn request(from: Mac, wanted: Ipv4Addr, owner: Mac) -> Vec<u8> {
 /// Sees ARP in both directions, in the namespace of this thread.
 fn tap() -> io::Result<Socket> {
     const ETHER_TYPE: u32 = 12;
-    let all = Protocol::from(i32::from((libc::ETH_P_ALL as u16).to_be()));
-    let socket = Socket::new(Domain::PACKET, Type::RAW, Some(all))?;
     let is_arp = bpf::when(1, libc::ETH_P_ARP as u32, 2, 3);
-    socket.attach_filter(&[bpf::word(ETHER_TYPE), is_arp, bpf::give(u16::MAX), bpf::give(0)])?;
-    Ok(socket)
+    bpf::watch(Type::RAW, &[bpf::word(ETHER_TYPE), is_arp, bpf::give(u16::MAX), bpf::give(0)])
 }
 
 fn is_ignored(request: &[u8], wanted: Ipv4Addr, tap: &Socket) -> bool {
