@@ -154,6 +154,14 @@ fn removable(loss: &Loss) -> Option<(String, String)> {
                 format!("ip rule del pref {priority} {kind}"),
             ))
         }
+        Some(Obstacle::Route(route)) if route.kind.leads() => {
+            let (network, interface) =
+                (format!("{}/{}", route.network, route.prefix), route.interface.as_ref()?);
+            Some((
+                format!("a route that sends {network} out of the wrong interface, {interface}"),
+                format!("ip route del {network} dev {}", shell_quote(interface)),
+            ))
+        }
         Some(Obstacle::Route(route)) => {
             let route = format!("{} {}/{}", route.kind.as_str(), route.network, route.prefix);
             Some((format!("the route {route}"), format!("ip route del {route}")))

@@ -78,7 +78,7 @@ pub struct Sighting {
 pub enum Obstacle {
     /// A policy rule rejects it.
     Rule(PolicyRule),
-    /// A route rejects it.
+    /// A route rejects it, or leads it away from the network of its destination.
     Route(Route),
     /// The kernel finds no route to this address for another reason.
     NoRoute(IpAddr),

@@ -60,7 +60,7 @@ $inside ip neigh replace "$addr" lladdr 02:00:00:00:00:99 nud permanent dev $($i
 
 /// Runs a script in the network namespace of a service. Then the ARP caches expire. A packet from the load balancer
 /// would make the server send a request of its own, from which the proxy learns its MAC address.
-const CHANGE_ARP: &str = r#"
+const CHANGE_NETWORK: &str = r#"
 set -e
 inside() { nsenter -n -t "$(docker inspect -f '{{.State.Pid}}' $(docker ps -q -f name=$1))" sh -c "$2"; }
 inside "$1" "$2"
@@ -143,30 +143,40 @@ fn the_answer_agrees_with_curl_and_names_the_service() {
     }
     assert!(!access_log().contains("/redirected"));
 
-    // The bridge floods these packets, so they are last seen at the server.
     let large = "https://shop.example:8443/large";
+    let heals = |answer: Report| {
+        let command = &answer.json["findings"][0]["remedy"]["steps"][0]["commands"][0];
+        manager.shell(command.as_str().unwrap(), &[]).unwrap();
+        curl_gets(&lab, large, "200");
+    };
+
+    // The bridge floods these packets, so they are last seen at the server.
     manager.shell(WRONG_MAC, &[]).unwrap();
     curl_gets(&lab, large, "000");
     let answer = why(&lab, &[large], 1, "the task of front, at a static ARP entry");
-    let command = &answer.json["findings"][0]["remedy"]["steps"][0]["commands"][0];
-    manager.shell(command.as_str().unwrap(), &[]).unwrap();
-    curl_gets(&lab, large, "200");
+    heals(answer);
 
     // The proxy sends no ARP. The doctor's own request must neither heal that nor blame the server.
     let mute = "nft 'add table arp mute; add chain arp mute out { type filter hook output priority 0; policy drop; }'";
-    manager.shell(CHANGE_ARP, &["front", mute]).unwrap();
+    manager.shell(CHANGE_NETWORK, &["front", mute]).unwrap();
     for _ in 0..2 {
         why(&lab, &["front", "files:8000"], 1, "no packet leaves the task of front");
     }
-    manager.shell(CHANGE_ARP, &["front", "nft delete table arp mute"]).unwrap();
+    manager.shell(CHANGE_NETWORK, &["front", "nft delete table arp mute"]).unwrap();
 
     // Again no packet leaves the proxy, but now the fault is with the server.
-    manager.shell(CHANGE_ARP, &["files", "echo 8 > /proc/sys/net/ipv4/conf/all/arp_ignore"]).unwrap();
+    manager.shell(CHANGE_NETWORK, &["files", "echo 8 > /proc/sys/net/ipv4/conf/all/arp_ignore"]).unwrap();
     curl_gets(&lab, large, "502");
     let answer = why(&lab, &[large], 1, "the task of files receives ARP requests and does not answer");
-    let command = &answer.json["findings"][0]["remedy"]["steps"][0]["commands"][0];
-    manager.shell(command.as_str().unwrap(), &[]).unwrap();
-    curl_gets(&lab, large, "200");
+    heals(answer);
+
+    // The replies leave through docker_gwbridge, so they are last seen on the node. The server goes on repeating them,
+    // which would refill the ARP caches, so this comes after those cases.
+    let astray = "ip route add 10.0.1.0/25 via $(ip route show default | cut -d' ' -f3)";
+    let no_filter = "for file in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 > $file; done";
+    manager.shell(CHANGE_NETWORK, &["files", &format!("{no_filter}; {astray}")]).unwrap();
+    curl_gets(&lab, large, "000");
+    heals(why(&lab, &[large], 1, "the task of files, at a route that sends 10.0.1.0/25 out"));
 
     let flaky = "https://shop.example:8443/flaky";
     for _ in 0..3 {

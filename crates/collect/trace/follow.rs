@@ -49,9 +49,8 @@ pub(super) fn follow(way: Way, rules: firewall::Reader) -> io::Result<Option<Los
     let mut timed: Vec<_> = taps.iter().flat_map(Tap::sightings).collect();
     timed.order_by_key(|(time, sighting)| (sighting.is_reply, *time, !sighting.leaves));
     let sightings: Vec<_> = timed.into_iter().map(|(_, sighting)| sighting).collect();
-    if let Ok(Some((end, entry))) = misaddressed::find(&sightings, &watched, &enter) {
-        let obstacle = Some(Obstacle::Neighbour(entry));
-        return Ok(Some(Loss { origin, target, sightings, end, obstacle, firewall: None }));
+    if let Ok(Some((end, obstacle))) = misaddressed::find(&sightings, &watched, &enter) {
+        return Ok(Some(Loss { origin, target, sightings, end, obstacle: Some(obstacle), firewall: None }));
     }
     if sightings.is_empty()
         && let Ok(Some(end)) = unresolved::find(&origin, target.ip(), &watched, &enter)
