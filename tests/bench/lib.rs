@@ -13,6 +13,7 @@ mod record;
 mod report;
 mod run;
 mod scene;
+mod symptom;
 mod table;
 mod variables;
 

@@ -16,6 +16,7 @@ use crate::printed;
 use crate::record::Recording;
 use crate::report::{Match, Report};
 use crate::scene::Scene;
+use crate::symptom::wait_for_symptom;
 
 /// Default time limit for a fault to be reported, in seconds.
 const WITHIN: u64 = 75;
@@ -62,6 +63,10 @@ pub struct Outcome {
     pub others: Vec<String>,
     /// The verdict.
     pub verdict: Verdict,
+    /// What was wrong with the first answer after the symptom showed; `None` if it was right, or none was asked for.
+    pub first_miss: Option<String>,
+    /// Seconds from the symptom to the start of the first run with the right answer.
+    pub right_after: Option<f64>,
     /// The result of its fix; `None` if none was applied.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fixed: Option<Fixed>,
@@ -73,8 +78,10 @@ pub struct Outcome {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", content = "why", rename_all = "kebab-case")]
 pub enum Verdict {
-    /// The expected finding was the first one, or there was none as expected.
+    /// In the first answer, the expected finding came first, or there was none as expected.
     Named,
+    /// Only a later answer was right. That is a miss in the score, but depends too much on the host to fail the bench.
+    Late,
     /// The expected finding was absent, not the first one, or without an expected text.
     Missed(String),
     /// There were other findings as well.
@@ -101,8 +108,20 @@ impl Verdict {
     /// Whether this verdict fails the bench.
     #[must_use]
     pub fn fails(&self) -> bool {
-        !matches!(self, Self::Named | Self::Healed | Self::Person(_) | Self::Owed(_) | Self::Skipped)
+        !matches!(
+            self,
+            Self::Named | Self::Late | Self::Healed | Self::Person(_) | Self::Owed(_) | Self::Skipped
+        )
     }
+}
+
+/// What the doctor answered for one expectation, over all runs.
+struct Answers {
+    last: Match,
+    verdict: Verdict,
+    recording: Option<Recording>,
+    first_miss: Option<String>,
+    right_after: Option<Duration>,
 }
 
 impl Bench {
@@ -145,6 +164,8 @@ impl Bench {
             rank: matched.rank,
             others: matched.others,
             verdict,
+            first_miss: None,
+            right_after: None,
             fixed: None,
             seconds: began.elapsed().as_secs_f64(),
         };
@@ -178,15 +199,19 @@ impl Bench {
         for (expect, number) in fault.expect.iter().zip(1..) {
             let phase = format!("expect-{number}");
             let wanted = expect.with(&variables);
-            let (matched, mut verdict, recording) = self.judge(&stage, fault, &wanted);
+            let Answers { last, mut verdict, recording, first_miss, right_after } =
+                match self.judge(&stage, fault, &wanted) {
+                    Ok(answers) => answers,
+                    Err(error) => return broken(&error),
+                };
             let mut fixed = None;
-            if let (Some(fix), true, Verdict::Named) = (&expect.fix, self.fix, &verdict) {
+            if let (Some(fix), true, Verdict::Named | Verdict::Late) = (&expect.fix, self.fix, &verdict) {
                 match fix.verify(&stage, expect, &variables) {
                     Ok(done) => fixed = Some(done),
                     Err(error) => verdict = Verdict::NotFixed(format!("{error:#}")),
                 }
             }
-            if is_typed && verdict == Verdict::Named {
+            if is_typed && matches!(verdict, Verdict::Named | Verdict::Late) {
                 let members = stage.lab.nodes().iter().take(fault.swarm.managers + fault.swarm.workers);
                 let members: Vec<&Node> =
                     members.filter(|it| Some(it.name()) != fault.gone.as_deref()).collect();
@@ -197,7 +222,8 @@ impl Bench {
             if verdict.fails() {
                 self.save(&stage, &fault.folder(), &phase);
             }
-            let mut outcome = Outcome { fixed, ..outcome(expect, matched, verdict) };
+            let right_after = right_after.map(|time| time.as_secs_f64());
+            let mut outcome = Outcome { fixed, first_miss, right_after, ..outcome(expect, last, verdict) };
             if let Some((folder, recording)) = self.record.as_ref().zip(recording)
                 && let Err(error) =
                     recording.write(&folder.join(fault.folder()).join(phase), fault, &wanted, &outcome)
@@ -250,38 +276,49 @@ impl Bench {
         Ok(used.iter().all(|engine| fault.exists_with(engine.version())))
     }
 
-    /// Runs the doctor until its report matches the expectation, or until the time limit.
-    fn judge(&self, scene: &Scene, fault: &Fault, expect: &Expect) -> (Match, Verdict, Option<Recording>) {
-        let Some(node) = scene.lab.nodes().iter().find(|node| node.name() == expect.from) else {
-            return (Match::default(), Verdict::Broken(format!("there is no node {}", expect.from)), None);
-        };
+    /// Grades the first answer after the symptom shows. After a miss it asks again, to learn how long the right answer takes.
+    fn judge(&self, scene: &Scene, fault: &Fault, expect: &Expect) -> Result<Answers> {
+        let node = scene.lab.nodes().iter().find(|node| node.name() == expect.from);
+        let node = node.with_context(|| format!("there is no node {}", expect.from))?;
+        wait_for_symptom(&scene.lab, node, expect);
         let within = if fault.owed.is_some() { OWED_WITHIN } else { expect.within.unwrap_or(WITHIN) };
-        let deadline = Instant::now() + lab::slowed(Duration::from_secs(within));
+        let (shown, limit) = (Instant::now(), lab::slowed(Duration::from_secs(within)));
         let needed = if expect.silent { SILENCE.0 } else { 1 };
-        let mut seen = 0;
+        let (mut in_a_row, mut first_miss, mut right_after) = (0, None, None);
         loop {
-            let judged = if self.record.is_some() {
-                Recording::of(node, &expect.run).map(|run| (run.report.against(expect), Some(run)))
+            let asked_after = shown.elapsed();
+            let (last, recording) = self.ask(node, expect);
+            if last.holds() {
+                in_a_row += 1;
+                right_after.get_or_insert(asked_after);
             } else {
-                Report::of(node, &expect.run).map(|report| (report.against(expect), None))
-            };
-            let (matched, recording) = judged.unwrap_or_else(|error| {
-                (Match { wrong: vec![format!("{error:#}")], ..Match::default() }, None)
-            });
-            seen = if matched.holds() { seen + 1 } else { 0 };
-            if seen == needed {
-                return (matched, Verdict::Named, recording);
+                (in_a_row, right_after) = (0, None);
+                first_miss.get_or_insert_with(|| [&last.wrong[..], &last.others].concat().join("; "));
             }
-            if Instant::now() >= deadline {
-                let verdict = match (&fault.owed, matched.wrong.as_slice()) {
-                    (Some(owed), _) if matched.others.is_empty() => Verdict::Owed(owed.clone()),
+            if in_a_row == needed {
+                let verdict = if first_miss.is_none() { Verdict::Named } else { Verdict::Late };
+                return Ok(Answers { last, verdict, recording, first_miss, right_after });
+            }
+            if shown.elapsed() >= limit {
+                let verdict = match (&fault.owed, last.wrong.as_slice()) {
+                    (Some(owed), _) if last.others.is_empty() => Verdict::Owed(owed.clone()),
                     (_, []) => Verdict::FalseAlarm,
                     (_, wrong) => Verdict::Missed(wrong.join("; ")),
                 };
-                return (matched, verdict, recording);
+                return Ok(Answers { last, verdict, recording, first_miss, right_after: None });
             }
-            thread::sleep(if seen > 0 { SILENCE.1 } else { PAUSE });
+            thread::sleep(if in_a_row > 0 { SILENCE.1 } else { PAUSE });
         }
+    }
+
+    /// Runs the doctor once.
+    fn ask(&self, node: &Node, expect: &Expect) -> (Match, Option<Recording>) {
+        let judged = if self.record.is_some() {
+            Recording::of(node, &expect.run).map(|run| (run.report.against(expect), Some(run)))
+        } else {
+            Report::of(node, &expect.run).map(|report| (report.against(expect), None))
+        };
+        judged.unwrap_or_else(|error| (Match { wrong: vec![format!("{error:#}")], ..Match::default() }, None))
     }
 }
 

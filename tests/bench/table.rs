@@ -10,7 +10,7 @@ pub fn table(outcomes: &[Outcome], width: u16) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_width(width);
     table.set_content_arrangement(ContentArrangement::Dynamic);
-    table.set_header(["fault", "from", "expected", "rank", "others", "fixed", "s", "verdict"]);
+    table.set_header(["fault", "from", "expected", "rank", "others", "fixed", "right after", "s", "verdict"]);
     for outcome in outcomes {
         table.add_row([
             outcome.fault.clone(),
@@ -19,6 +19,7 @@ pub fn table(outcomes: &[Outcome], width: u16) -> String {
             outcome.rank.map_or_else(|| "-".to_owned(), |rank| rank.to_string()),
             outcome.others.join("\n"),
             outcome.fixed.as_ref().map(ToString::to_string).unwrap_or_default(),
+            outcome.right_after.map(|seconds| format!("{seconds:.0} s")).unwrap_or_default(),
             format!("{:.0}", outcome.seconds),
             verdict(&outcome.verdict),
         ]);
@@ -29,6 +30,7 @@ pub fn table(outcomes: &[Outcome], width: u16) -> String {
 fn verdict(verdict: &Verdict) -> String {
     match verdict {
         Verdict::Named => "named".to_owned(),
+        Verdict::Late => "late".to_owned(),
         Verdict::Missed(why) => format!("MISSED: {why}"),
         Verdict::FalseAlarm => "FALSE ALARM".to_owned(),
         Verdict::Owed(why) => format!("owed: {why}"),

@@ -144,6 +144,9 @@ fn broken(bench: &Bench, faults: Vec<Fault>, json: Option<&Path>) -> Result<Exit
     let (began, count) = (Instant::now(), faults.len());
     let outcomes = bench.run(faults, |outcome| {
         eprintln!("{:5.0} s  {}  {:?}", outcome.seconds, outcome.fault, outcome.verdict);
+        if let Some(miss) = &outcome.first_miss {
+            eprintln!("         first answer: {miss}");
+        }
         for other in &outcome.others {
             eprintln!("         from {}: {other}", outcome.from);
         }
@@ -156,8 +159,14 @@ fn broken(bench: &Bench, faults: Vec<Fault>, json: Option<&Path>) -> Result<Exit
     let failed = outcomes.iter().filter(|outcome| outcome.verdict.fails()).count();
     let minutes = began.elapsed().as_secs_f64() / 60.0;
     println!("{count} faults, {} verdicts, {failed} failed, {minutes:.1} min", outcomes.len());
+    let number = |is: fn(&Outcome) -> bool| outcomes.iter().filter(|it| is(it)).count();
+    println!(
+        "right at the first answer: {}, only later: {}, never: {}",
+        number(|it| it.first_miss.is_none() && it.right_after.is_some()),
+        number(|it| it.first_miss.is_some() && it.right_after.is_some()),
+        number(|it| it.first_miss.is_some() && it.right_after.is_none())
+    );
     if bench.as_printed {
-        let number = |is: fn(&Outcome) -> bool| outcomes.iter().filter(|it| is(it)).count();
         println!(
             "healed by --fix: {}, healed as printed: {}, need a person: {}, failed: {failed}",
             number(|it| it.fixed.is_some()),

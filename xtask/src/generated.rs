@@ -102,6 +102,9 @@ fn show(trial: &Result<Trial>) {
     eprintln!("{:4} {:?}{baseline}  {}", trial.number, trial.grade.0, trial.faults.join(" AND "));
     let details = trial.symptom.iter().chain(&trial.grade.1).filter(|_| !trial.grade.0.is_right());
     details.for_each(|line| eprintln!("       {line}"));
+    if let Some(seconds) = trial.right_after.filter(|seconds| *seconds > 0.0) {
+        eprintln!("       the right answer came after {seconds:.0} s");
+    }
     trial.after_undo.iter().flatten().for_each(|line| eprintln!("       after the undo: {line}"));
 }
 

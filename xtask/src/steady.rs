@@ -13,7 +13,7 @@ const FEW: usize = 3;
 
 /// How a run of cargo ended, and what it printed.
 pub(crate) struct Outcome {
-    passed: bool,
+    pub(crate) passed: bool,
     lines: Vec<String>,
 }
 
@@ -22,7 +22,7 @@ pub(crate) struct Outcome {
 pub(crate) fn passes(first: Outcome, unsteady: &mut Vec<String>) -> anyhow::Result<bool> {
     let Outcome { passed, lines } = first;
     let failed: Vec<&str> = ended(&lines, "FAILED").collect();
-    if passed || failed.is_empty() || failed.len() > FEW {
+    if passed || !deserve_second_try(&failed) {
         return Ok(passed);
     }
     unsteady.extend(failed.iter().map(|test| (*test).to_owned()));
@@ -32,8 +32,13 @@ pub(crate) fn passes(first: Outcome, unsteady: &mut Vec<String>) -> anyhow::Resu
     let Outcome { passed, lines } = run(&alone)?;
     // A failed test of another program is missing in the output.
     let passed = passed && ended(&lines, "ok").count() == failed.len();
-    println!("== UNSTEADY, alone: {}", if passed { "passed" } else { "failed again, or no live test" });
+    println!("== UNSTEADY, alone: {}", if passed { "passed" } else { "failed again" });
     Ok(passed)
+}
+
+/// An offline test does the same work on every host, so its first result stands.
+fn deserve_second_try(failed: &[&str]) -> bool {
+    (1..=FEW).contains(&failed.len()) && failed.iter().all(|test| test.starts_with("live::"))
 }
 
 /// The names of the tests with this result.
@@ -57,4 +62,17 @@ pub(crate) fn run(arguments: &[&str]) -> anyhow::Result<Outcome> {
         lines.push(String::from_utf8_lossy(&line).into_owned());
     }
     Ok(Outcome { passed: child.wait()?.success(), lines })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::deserve_second_try;
+
+    #[test]
+    fn only_a_few_live_tests_get_a_second_try() {
+        assert!(deserve_second_try(&["live::gate::passes"]));
+        assert!(!deserve_second_try(&["live::gate::passes", "policy::ignores"]));
+        assert!(!deserve_second_try(&["live::a", "live::b", "live::c", "live::d"]));
+        assert!(!deserve_second_try(&[]));
+    }
 }

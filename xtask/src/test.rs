@@ -52,7 +52,8 @@ pub(crate) fn test(all: bool, quick: bool) -> anyhow::Result<()> {
             builds.join().map_err(|_| anyhow!("the thread of the builds panicked"))??;
         }
         // A second try has the machine to itself, and the reason of a failure stands at the end of the output.
-        ensure!(steady::passes(first?, &mut unsteady)?, "{name} failed");
+        let passed = if name == LIVE_TESTS { steady::passes(first?, &mut unsteady)? } else { first?.passed };
+        ensure!(passed, "{name} failed");
         println!("== {name}: {:.0} s", began.elapsed().as_secs_f64());
     }
     println!("== passed only on their second try: {}", unsteady.len());

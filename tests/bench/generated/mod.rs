@@ -30,7 +30,7 @@ use parts::{Break, Random};
 
 /// How long the oracle may take to notice a fault: a node is Down after three missed heartbeats.
 const NOTICED: Duration = Duration::from_secs(25);
-/// How long the doctor may take from there, and the swarm to recover.
+/// How long the doctor is asked again after a miss, and how long the swarm may take to recover.
 const NAMED: Duration = Duration::from_secs(40);
 const RECOVERED: Duration = Duration::from_secs(45);
 const PAUSE: Duration = Duration::from_secs(4);
@@ -60,9 +60,11 @@ pub struct Trial {
     pub faults: Vec<String>,
     /// What the oracle saw fail; `None` if it saw nothing.
     pub symptom: Option<String>,
-    /// The grade of the doctor, with its root causes.
+    /// The grade of the doctor's first answer after the symptom showed, with its root causes.
     pub grade: (Grade, Vec<String>),
-    /// The same of the baseline.
+    /// Seconds from the symptom to the start of the first run with the right answer; `None` if there was none.
+    pub right_after: Option<f64>,
+    /// The grade of the baseline's first answer.
     pub baseline: Option<(Grade, Vec<String>)>,
     /// The errors that stayed after the swarm had recovered; `None` if the undo did not bring it back.
     pub after_undo: Option<Vec<String>>,
@@ -106,26 +108,25 @@ impl Generate {
             oracle::wait_for_update(lab)?;
         }
         let symptom = until(NOTICED, || oracle::symptom(lab), Option::is_some);
-        let judge = |program, limit| {
-            let once = || grade::grade(lab, program, &breaks, symptom.is_some(), self.layers_of);
-            until(limit, once, |graded| graded.as_ref().is_ok_and(|(grade, _)| grade.is_right()))
-        };
-        let began = Instant::now();
-        let mut grade = judge(grade::DOCTOR, NAMED)?;
-        // The baseline has as long as the doctor had.
-        let baseline = self
-            .baseline
-            .as_ref()
-            .map(|_| judge(grade::BASELINE, NAMED.saturating_sub(began.elapsed())))
-            .transpose()?;
+        let judge = |program| grade::grade(lab, program, &breaks, symptom.is_some(), self.layers_of);
+        let shown = Instant::now();
+        let mut grade = judge(grade::DOCTOR)?;
+        let baseline = self.baseline.as_ref().map(|_| judge(grade::BASELINE)).transpose()?;
+        let mut right_after = grade.0.is_right().then_some(0.0);
         if grade.0.is_right() && !self.hold.is_zero() {
             thread::sleep(self.hold);
-            grade = judge(grade::DOCTOR, Duration::ZERO)?;
+            grade = judge(grade::DOCTOR)?;
         }
         // Swarm replaces a task that fails, and some faults go with it.
         let healed = symptom.is_some() && !grade.0.is_right() && oracle::symptom(lab).is_none();
         if !grade.0.is_right() {
             bench.save(&scene, &format!("generated-{}-{number}", self.seed), "judged");
+        }
+        // Later answers do not change the grade.
+        while right_after.is_none() && !healed && shown.elapsed() < NAMED {
+            thread::sleep(PAUSE);
+            let asked_after = shown.elapsed().as_secs_f64();
+            right_after = judge(grade::DOCTOR)?.0.is_right().then_some(asked_after);
         }
         let works = || until(RECOVERED, || oracle::symptom(lab), Option::is_none).is_none();
         let mut left: Vec<&Break> = breaks.iter().collect();
@@ -142,7 +143,7 @@ impl Generate {
         let faults = breaks.iter().map(Break::to_string).collect();
         *kept = Some(scene).filter(|_| after_undo.as_ref().is_some_and(Vec::is_empty));
         let (grade, baseline) = if healed { ((Grade::Healed, grade.1), None) } else { (grade, baseline) };
-        Ok(Trial { number, faults, symptom, grade, baseline, after_undo })
+        Ok(Trial { number, faults, symptom, grade, right_after, baseline, after_undo })
     }
 }
 
