@@ -21,6 +21,9 @@ pub struct Fault {
     /// Size of the swarm.
     #[serde(default)]
     pub swarm: Swarm,
+    /// The nodes are servers with systemd. The doctor comes from its Debian package, and a user runs it with sudo.
+    #[serde(default)]
+    pub systemd: bool,
     /// Part of the subset that CI runs.
     #[serde(default)]
     pub ci: bool,
@@ -103,7 +106,7 @@ pub struct Step {
     /// Flags of dockerd for a start.
     #[serde(default)]
     pub flags: Vec<String>,
-    /// Switch the node on or off.
+    /// Switch the node on or off, or reboot it.
     pub power: Option<Power>,
     /// Write this file.
     pub file: Option<String>,
@@ -151,6 +154,8 @@ pub enum Power {
     On,
     /// Kill all processes of the node.
     Off,
+    /// Shut a server down in order, and boot it.
+    Reboot,
 }
 
 /// An expected report.

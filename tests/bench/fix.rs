@@ -135,7 +135,7 @@ impl Fix {
             let confirm = format!("{receipt}={}", node.name());
             let undo =
                 ["swarm-doctor", "undo", receipt, "--yes", "--level", "destructive", "--confirm", &confirm];
-            let output = node.command(&undo)?.timeout(FIXING).run()?;
+            let output = node.operator(&undo)?.timeout(FIXING).run()?;
             ensure!(output.success(), "undo {receipt}: {}{}", output.stdout, output.stderr);
         }
         same(&before, &state(node)?)?;
@@ -147,7 +147,7 @@ impl Fix {
         let mut command = vec!["swarm-doctor", "run", &level, "--yes"];
         let flags: Vec<String> = self.flags.iter().map(|flag| variables.substitute(flag)).collect();
         command.extend(flags.iter().map(String::as_str));
-        let mut command = node.command(&command)?.timeout(FIXING);
+        let mut command = node.operator(&command)?.timeout(FIXING);
         if let Some(text) = &self.stdin {
             command = command.stdin(variables.substitute(text).into_bytes());
         }

@@ -23,4 +23,5 @@ pub use health::healthy;
 pub use printed::HOST as HOST_COMMANDS;
 pub use report::Report;
 pub use run::{Bench, Outcome, Verdict};
+pub use scene::install_doctor;
 pub use table::table;

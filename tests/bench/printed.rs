@@ -20,14 +20,13 @@ const FURTHER: u32 = 2;
 /// Checks that read the log report a failure for up to 150 s after its last line.
 const FADING: Duration = Duration::from_secs(180);
 
-/// What every host has and a node of the lab has not: `sudo`, and a service manager that waits for the engine.
+/// What every host has and a node without systemd lacks: `sudo`, and a service manager that waits for the engine.
 pub const HOST: &str = r#"
 sudo() { "$@"; }
 systemctl() {
     case "$1" in
     start) docker info > /dev/null 2>&1 && return ;;
     stop) command /etc/init.d/docker stop; return ;;
-    enable) mkdir -p /etc/systemd/system/multi-user.target.wants && ln -sf "/run/systemd/system/$2" "$_"; return ;;
     restart | reload) ;;
     *) return ;;
     esac
@@ -161,7 +160,8 @@ fn type_remedy(
         let script =
             with_token(&commands.join("\n"), step["text"].as_str().unwrap_or_default(), lab, &nodes)?;
         for node in nodes {
-            let run = node.command(&["bash", "-c", &format!("{HOST}{script}")])?.timeout(TYPING).run();
+            let prelude = if node.is_server() { "" } else { HOST };
+            let run = node.operator(&["bash", "-c", &format!("{prelude}{script}")])?.timeout(TYPING).run();
             let said = run.map_or_else(|error| format!("{error:#}"), |output| output.stderr);
             let said = said.lines().last().map(|line| format!(" ({line})")).unwrap_or_default();
             let log = format!("{}: {}{said}", node.name(), commands.join("; "));

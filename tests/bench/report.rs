@@ -50,7 +50,7 @@ impl Report {
         }
         command.extend(["-o", "json"]);
         let timeout = format!("{}s", lab::slowed(API_TIMEOUT).as_secs());
-        let output = node.command(&command)?.env("SWARM_DOCTOR_TIMEOUT", &timeout).run()?;
+        let output = node.operator(&command)?.env("SWARM_DOCTOR_TIMEOUT", &timeout).run()?;
         let json = serde_json::from_str(&output.stdout).with_context(|| {
             format!("{}: no report but {:?} {:?}", node.name(), output.stdout, output.stderr)
         })?;

@@ -129,7 +129,7 @@ impl Bench {
     pub fn run(&self, faults: Vec<Fault>, progress: impl Fn(&Outcome) + Sync) -> Vec<Outcome> {
         let mut waiting: Vec<_> = faults.into_iter().enumerate().collect();
         // Faults with the same swarm share a lab; faults that leave it unusable run last.
-        waiting.sort_by_key(|(number, fault)| (fault.swarm, fault.fresh, *number));
+        waiting.sort_by_key(|(number, fault)| (fault.systemd, fault.swarm, fault.fresh, *number));
         let waiting = Mutex::new(waiting);
         let done = Mutex::new(Vec::new());
         let work = || {
@@ -181,10 +181,10 @@ impl Bench {
         if let Some(reason) = fault.person.clone().filter(|_| is_typed) {
             return vec![outcome(&fault.expect[0], Match::default(), Verdict::Person(reason))];
         }
-        if fault.new_lab || scene.as_ref().is_none_or(|scene| scene.swarm != fault.swarm) {
+        if fault.new_lab || scene.as_ref().is_none_or(|scene| !scene.fits(fault)) {
             // Take the old lab down before the new one starts.
             drop(scene.take());
-            match Scene::up(fault.swarm, self) {
+            match Scene::start(fault.swarm, fault.systemd, self) {
                 Ok(up) => *scene = Some(up),
                 Err(error) => return broken(&error),
             }
@@ -336,7 +336,7 @@ fn save_node(node: &Node, folder: &Path) -> Result<()> {
 /// The next fault: the first that fits the current lab, else the first.
 fn next(waiting: &Mutex<Vec<(usize, Fault)>>, scene: Option<&Scene>) -> Option<(usize, Fault)> {
     let mut waiting = waiting.lock().unwrap_or_else(PoisonError::into_inner);
-    let fits = |(_, fault): &(usize, Fault)| scene.is_some_and(|scene| scene.swarm == fault.swarm);
+    let fits = |(_, fault): &(usize, Fault)| scene.is_some_and(|scene| scene.fits(fault));
     let at = waiting.iter().position(fits).unwrap_or(0);
     (!waiting.is_empty()).then(|| waiting.remove(at))
 }

@@ -1,9 +1,11 @@
 //! A lab in which faults are injected and undone.
 
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use lab::{Lab, Node};
+use swarm_package::{Source, debian};
 
 use crate::fault::{EngineStep, Fault, Power, Step, Swarm};
 use crate::report::Report;
@@ -22,22 +24,44 @@ const GOSSIP: Duration = Duration::from_secs(30);
 pub(crate) struct Scene {
     pub(crate) lab: Lab,
     pub(crate) swarm: Swarm,
+    pub(crate) systemd: bool,
     spawned: usize,
+}
+
+/// Installs the doctor on each node: on servers from its Debian package, elsewhere as a single file.
+///
+/// # Errors
+/// If the package cannot be built or installed.
+pub fn install_doctor(lab: &Lab, doctor: &Path) -> Result<()> {
+    if !lab.nodes().iter().all(Node::is_server) {
+        return lab.nodes().iter().try_for_each(|node| node.install(doctor));
+    }
+    let source = Source { binary: doctor.to_owned(), time: 0, folder: lab.dir().to_owned() };
+    let package = debian::package(&source, debian::Compression::None)?;
+    lab.nodes().iter().try_for_each(|node| node.install_package(&package))
 }
 
 impl Scene {
     /// Starts a swarm and copies the doctor to each node.
     pub(crate) fn up(swarm: Swarm, bench: &Bench) -> Result<Self> {
+        Self::start(swarm, false, bench)
+    }
+
+    /// The same, on servers if `systemd` is set.
+    pub(crate) fn start(swarm: Swarm, systemd: bool, bench: &Bench) -> Result<Self> {
         let engines: Vec<&str> = bench.engines.iter().map(String::as_str).collect();
         let builder = Lab::builder().managers(swarm.managers).workers(swarm.workers).nodes(swarm.nodes);
-        let lab = builder.engines(&engines).up()?;
-        for node in lab.nodes() {
-            node.install(&bench.doctor)?;
-        }
+        let lab = builder.engines(&engines).systemd(systemd).up()?;
+        install_doctor(&lab, &bench.doctor)?;
         if bench.ssh {
             lab.start_ssh()?;
         }
-        Ok(Self { lab, swarm, spawned: 0 })
+        Ok(Self { lab, swarm, systemd, spawned: 0 })
+    }
+
+    /// Whether it has the nodes that the fault needs.
+    pub(crate) fn fits(&self, fault: &Fault) -> bool {
+        (self.swarm, self.systemd) == (fault.swarm, fault.systemd)
     }
 
     /// The values that the fault varies, and `NODE1`, `NODE2`, ... with the addresses of the nodes.
@@ -139,6 +163,10 @@ impl Scene {
             match power {
                 Power::On => node.power_on()?,
                 Power::Off => node.power_off()?,
+                Power::Reboot => node.reboot()?,
+            }
+            if node.is_server() && node.pid1().is_some() {
+                node.wait_for_boot()?;
             }
         } else if let (Some(file), Some(text)) = (&step.file, &step.text) {
             node.write_file(&variables.substitute(file), variables.substitute(text))?;

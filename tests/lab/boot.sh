@@ -1,8 +1,8 @@
-# Process 1 of a node: builds the node's root file system, goes into it, and becomes tini.
-# $1 name, $2 the engine's root, $3 the node's directory.
+# Process 1 of a node: builds the node's root file system, goes into it, and becomes tini or systemd.
+# $1 name, $2 the engine's root, $3 the node's directory; for a server also $4 its cgroup and $5 the script that starts systemd.
 read -r registered || exit 1
 set -eu
-name=$1 engine=$2 dir=$3 root=$3/root
+name=$1 engine=$2 dir=$3 root=$3/root cgroup=${4-} start_systemd=${5-}
 
 hostname "$name"
 mount --make-rprivate /
@@ -16,7 +16,11 @@ done
 mount -t proc proc "$root/proc"
 # A sysfs mounted in this network namespace shows the node's own interfaces.
 mount -t sysfs sysfs "$root/sys"
-mount --rbind /sys/fs/cgroup "$root/sys/fs/cgroup"
+if [ "$cgroup" ]; then
+    echo 0 >"$cgroup/cgroup.procs"
+else
+    mount --rbind /sys/fs/cgroup "$root/sys/fs/cgroup"
+fi
 mount -t tmpfs -o mode=755 tmpfs "$root/run"
 mkdir "$root/run/lock" "$root/run/lab" "$root/run/old"
 
@@ -46,6 +50,9 @@ pivot_root . run/old
 cd /
 umount -l /run/old
 rmdir /run/old
+if [ "$cgroup" ]; then
+    exec unshare --cgroup sh -c "$start_systemd"
+fi
 # As systemd leaves it: bind mounts with shared propagation work in containers.
 mount --make-rshared /
 # It puts itself into the background once /dev/log is there.

@@ -21,6 +21,7 @@ pub struct Builder {
     loners: usize,
     engines: Vec<String>,
     without_engine: bool,
+    systemd: bool,
     kept: bool,
 }
 
@@ -55,6 +56,12 @@ impl Builder {
         self
     }
 
+    /// Whether the nodes are servers, which boot systemd.
+    pub fn systemd(mut self, systemd: bool) -> Self {
+        self.systemd = systemd;
+        self
+    }
+
     /// A name for `Lab::open`; by default, a unique one is generated.
     pub fn name(mut self, name: &str) -> Self {
         self.name = Some(name.to_owned());
@@ -84,6 +91,10 @@ impl Builder {
         if engines.is_empty() {
             engines.push(Engine::standard()?);
         }
+        if self.systemd {
+            ensure!(!self.without_engine, "a server starts its engine at boot");
+            engines = engines.iter().map(Engine::on_server).collect::<Result<_>>()?;
+        }
         let image = if self.without_engine { None } else { Some(image::tar()?) };
         switch::widen_neighbour_table(roles.len())?;
 
@@ -99,7 +110,7 @@ impl Builder {
         each(lab.nodes(), |node| {
             node.power_on()?;
             let Some(image) = &image else { return Ok(()) };
-            node.start_engine(&[])?;
+            if node.is_server() { node.wait_for_boot() } else { node.start_engine(&[]) }?;
             image::import(node, image)
         })?;
         if swarm {

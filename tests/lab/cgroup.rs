@@ -14,6 +14,18 @@ pub(crate) fn path(lab: &Path) -> PathBuf {
     Path::new("swarm-lab").join(lab.display().to_string().trim_start_matches('/').replace('/', "-"))
 }
 
+/// An empty cgroup of version 2 for a server that is about to boot.
+pub(crate) fn for_server(lab: &Path, node: &str) -> Result<PathBuf> {
+    let mut mounts = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified"].map(Path::new).into_iter();
+    let mount = mounts.find(|mount| mount.join("cgroup.controllers").exists());
+    let cgroup = mount.context("systemd needs a cgroup2 mount")?.join(path(lab)).join(node);
+    if cgroup.exists() {
+        remove_tree(&cgroup)?;
+    }
+    fs::create_dir_all(&cgroup)?;
+    Ok(cgroup)
+}
+
 /// Thaws paused containers: under cgroup v1 a frozen process does not end, even by SIGKILL.
 pub(crate) fn thaw(lab: &Path) {
     let below = |path: PathBuf| fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());

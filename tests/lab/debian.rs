@@ -38,8 +38,7 @@ pub(crate) fn unpack(suite: &str, packages: &str, root: &Path) -> Result<()> {
     }
     // With an empty status file no package counts as installed, so every dependency is downloaded.
     File::create(apt.join("state/status"))?;
-    let keys = "/usr/share/keyrings/debian-archive-keyring.gpg";
-    fs::write(apt.join("etc/sources.list"), format!("deb [signed-by={keys}] {} {suite} main\n", mirror()?))?;
+    fs::write(apt.join("etc/sources.list"), source(suite)? + "\n")?;
     let with = |program: &str, words: &[&str]| {
         let own = |option: &str, path: &str| format!("--option=Dir::{option}={}", apt.join(path).display());
         run(Command::new(program)
@@ -66,6 +65,11 @@ pub(crate) fn unpack(suite: &str, packages: &str, root: &Path) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// The line of `sources.list` for a suite.
+pub(crate) fn source(suite: &str) -> Result<String> {
+    Ok(format!("deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] {} {suite} main", mirror()?))
 }
 
 /// The Debian mirror in the apt configuration of the host.

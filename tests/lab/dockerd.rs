@@ -11,12 +11,15 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::node::Node;
 use crate::time_limit::seconds;
 
-/// The init script of dockerd, because nodes have no systemd; fixes find it as on any host.
+/// The init script of dockerd on a node without systemd; fixes find it as on any host.
 const SERVICE: &str = "/etc/init.d/docker";
 
 impl Node {
     /// Starts `dockerd` with these flags and waits until its API answers. A stale pid file is removed first.
     pub fn start_engine(&self, flags: &[&str]) -> Result<()> {
+        if self.is_server() {
+            return self.start_engine_unit(flags);
+        }
         ensure!(self.engine_pid().is_none(), "{}: its engine runs already", self.name());
         let step = || format!("{}: failed to start its engine", self.name());
         self.expect(&[&[SERVICE, "start"], flags].concat()).with_context(step)?;
@@ -41,6 +44,9 @@ impl Node {
 
     /// Sends SIGTERM and waits for the exit. Like `systemctl stop docker`, it sends SIGKILL after 90 seconds.
     pub fn stop_engine(&self) -> Result<()> {
+        if self.is_server() {
+            return self.expect(&["systemctl", "stop", "docker.socket", "docker"]).map(drop);
+        }
         self.signal_engine("TERM")?;
         let Err(hung) = self.wait_for_engine_to_end() else { return Ok(()) };
         // Cargo would hide `eprintln!` in a test that passes.
@@ -120,9 +126,12 @@ impl Node {
         Ok(())
     }
 
-    /// The pid in a separate file of the lab; tests may change docker.pid.
+    /// The pid in a pid file. The init script keeps a separate one, so that tests may change docker.pid.
     fn pid_file(&self) -> Option<u32> {
-        self.peek("run/lab/dockerd.pid")?.trim().parse().ok()
+        self.peek(if self.is_server() { "run/docker.pid" } else { "run/lab/dockerd.pid" })?
+            .trim()
+            .parse()
+            .ok()
     }
 
     /// Reads a file of the node from the host; the path must not contain symbolic links.

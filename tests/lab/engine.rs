@@ -2,7 +2,7 @@
 
 use std::env;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::program::run;
 use crate::static_archive::Programs;
-use crate::{cache, debian};
+use crate::{cache, debian, server};
 
 /// The Debian suites with an engine of their own, and its version when this was written.
 pub const SUITES: [(&str, &str); 4] =
@@ -21,6 +21,11 @@ pub const SUITES: [(&str, &str); 4] =
 pub struct Engine {
     version: String,
     root: String,
+    /// The folder whose programs replace those of Debian.
+    #[serde(skip)]
+    folder: Option<PathBuf>,
+    #[serde(default)]
+    has_systemd: bool,
 }
 
 impl Engine {
@@ -28,7 +33,7 @@ impl Engine {
     pub fn host() -> Result<Self> {
         let printed =
             run(Command::new("dockerd").arg("--version")).context("failed to find the host's engine")?;
-        Ok(Self { version: version(&printed)?, root: "/".to_owned() })
+        Ok(Self { version: version(&printed)?, root: "/".to_owned(), folder: None, has_systemd: false })
     }
 
     /// The engine of a lab that names none: the one that `SWARM_LAB_ENGINE` names, else that of the host.
@@ -40,7 +45,7 @@ impl Engine {
     /// slash is a folder with the programs of an engine.
     pub fn find(wanted: &str) -> Result<Self> {
         if wanted.contains('/') {
-            return Self::of_folder(Path::new(wanted));
+            return Self::of_folder(Path::new(wanted), || Self::fetch(BASE));
         }
         if let Ok(host) = Self::host()
             && host.version == wanted
@@ -58,18 +63,33 @@ impl Engine {
         Ok(engine)
     }
 
-    /// The programs of a folder over the root of [`BASE`], which has containerd and runc where the folder lacks them.
-    fn of_folder(folder: &Path) -> Result<Self> {
+    /// The same engine, installed on a server of its Debian suite.
+    pub(crate) fn on_server(&self) -> Result<Self> {
+        let base = || Self::in_root(&server::root(&self.suite()?)?).context("the server is incomplete");
+        let engine = match &self.folder {
+            Some(folder) => Self::of_folder(folder, base)?,
+            None => base()?,
+        };
+        Ok(Self { has_systemd: true, ..engine })
+    }
+
+    pub(crate) fn has_systemd(&self) -> bool {
+        self.has_systemd
+    }
+
+    /// The programs of a folder over a root of [`BASE`], which has containerd and runc where the folder lacks them.
+    fn of_folder(folder: &Path, base: impl FnOnce() -> Result<Self>) -> Result<Self> {
         let programs = Programs::of(folder)?;
-        let base = Self::fetch(BASE)?;
-        let name = debian::name_of(BASE, &format!("{PACKAGES}\n{}", programs.fingerprint()?));
+        let base = base()?;
+        let name = debian::name_of(BASE, &format!("{}\n{}", base.root, programs.fingerprint()?));
         let root = cache::item(&name, |root| {
             programs.lay_over(Path::new(&base.root), root)?;
             fs::remove_file(root.join(VERSION))?;
             note_version(root)
         });
         let step = || format!("failed to install the engine in {}", folder.display());
-        Self::in_root(&root.with_context(step)?).with_context(step)
+        let engine = Self::in_root(&root.with_context(step)?).with_context(step)?;
+        Ok(Self { folder: Some(folder.to_owned()), ..engine })
     }
 
     fn fetch(suite: &str) -> Result<Self> {
@@ -87,7 +107,7 @@ impl Engine {
 
     fn in_root(root: &Path) -> Option<Self> {
         let version = fs::read_to_string(root.join(VERSION)).ok()?;
-        Some(Self { version, root: root.to_str()?.to_owned() })
+        Some(Self { version, root: root.to_str()?.to_owned(), folder: None, has_systemd: false })
     }
 
     /// Its version, without Debian's suffix: `20.10.24`.
@@ -138,7 +158,7 @@ fn version(printed: &str) -> Result<String> {
 }
 
 /// Also proves that `docker` and `dockerd` run in this root.
-fn note_version(root: &Path) -> Result<()> {
+pub(crate) fn note_version(root: &Path) -> Result<()> {
     let inside = |program: &str| run(Command::new("chroot").arg(root).args([program, "--version"]));
     inside("docker")?;
     fs::write(root.join(VERSION), version(&inside("dockerd")?)?).context("failed to note its version")

@@ -12,6 +12,7 @@ use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process_group, pidfd_open, test_kill_process_group};
 
 use crate::namespaces;
+use crate::node::Node;
 use crate::process::{Process, exits_within};
 use crate::time_limit::seconds;
 
@@ -20,6 +21,7 @@ use crate::time_limit::seconds;
 #[must_use = "nothing runs before `run`"]
 pub struct Exec {
     node: String,
+    is_server: bool,
     pid1: Process,
     words: Vec<String>,
     environment: Vec<(String, String)>,
@@ -40,9 +42,10 @@ pub struct Output {
 }
 
 impl Exec {
-    pub(crate) fn new(node: &str, pid1: Process, words: &[&str]) -> Self {
+    pub(crate) fn new(node: &Node, pid1: Process, words: &[&str]) -> Self {
         Self {
-            node: node.to_owned(),
+            node: node.name().to_owned(),
+            is_server: node.is_server(),
             pid1,
             words: words.iter().map(|&word| word.to_owned()).collect(),
             environment: Vec::new(),
@@ -119,6 +122,9 @@ impl Exec {
     fn command(&self) -> Command {
         let mut command =
             namespaces::enter(self.pid1, &["--mount", "--uts", "--ipc", "--net", "--pid", "--root", "--wd"]);
+        if self.is_server {
+            command.args(["--cgroup", "--time"]);
+        }
         if let Some((uid, gid)) = self.user {
             command.args([format!("--setuid={uid}"), format!("--setgid={gid}")]);
         }

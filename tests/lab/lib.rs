@@ -3,6 +3,7 @@
 //! Every node is a set of network, mount, UTS, IPC and pid namespaces with its own `dockerd`, `rsyslogd`
 //! and root file system. A bridge in a separate network namespace connects the nodes, without a default route: no packet
 //! leaves the lab, the host's network does not change, and several labs run at the same time with the same addresses.
+//! With [`Builder::systemd`] the nodes are servers that boot systemd.
 //!
 //! ```no_run
 //! # fn main() -> anyhow::Result<()> {
@@ -28,6 +29,7 @@ mod engine;
 mod exec;
 mod guest;
 mod image;
+mod image_registry;
 mod lab;
 mod namespaces;
 mod nifi;
@@ -37,6 +39,7 @@ mod program;
 mod registry;
 mod requirements;
 mod root;
+mod server;
 mod skip;
 mod ssh;
 mod static_archive;
@@ -52,10 +55,11 @@ pub use engine::{Engine, SUITES};
 pub use exec::{Exec, Output};
 pub use guest::{GUEST_APT_PACKAGES, Guest};
 pub use image::IMAGE;
+pub use image_registry::REGISTRY;
 pub use lab::Lab;
 pub use node::{Node, Role};
 pub use registry::{names, sweep};
-pub use requirements::{APT_PACKAGES, balances, encrypts, missing};
+pub use requirements::{APT_PACKAGES, balances, encrypts, missing, missing_for_servers};
 pub use skip::{SKIPS, skip};
 pub use time_limit::slowed;
 pub use unprivileged::unprivileged;

@@ -13,7 +13,7 @@ use crate::namespaces;
 use crate::process::Process;
 use crate::registry;
 use crate::root;
-use crate::switch;
+use crate::{cgroup, server, switch};
 
 /// The initial role of a node in the swarm; a test may have changed it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,6 +32,7 @@ pub enum Role {
 pub struct Node {
     pub(crate) dir: PathBuf,
     switch: Process,
+    number: usize,
     name: String,
     address: String,
     engine: Engine,
@@ -83,6 +84,7 @@ impl Node {
         Self {
             dir,
             switch,
+            number: record.number,
             name: format!("node{}", record.number),
             address: switch::address(record.number),
             engine: record.engine,
@@ -122,20 +124,39 @@ impl Node {
         self.running().map(|process| process.pid)
     }
 
-    /// Boots the node: namespaces, files, network, `rsyslogd`. Does not start the engine.
+    /// Boots the node: namespaces, files, network and log. Only a server goes on to start its engine.
     pub fn power_on(&self) -> Result<()> {
         ensure!(self.running().is_none(), "{}: is on already", self.name);
-        let dir = self.dir.display().to_string();
+        let mut spaces = ["--net", "--mount", "--uts", "--ipc", "--pid"].map(str::to_owned).to_vec();
+        let mut arguments =
+            vec![self.name.clone(), self.engine.root().to_owned(), self.dir.display().to_string()];
+        if self.is_server() {
+            let lab = self.dir.parent().context("a node is in no lab")?;
+            spaces.extend(server::fresh_uptime()?);
+            arguments.extend([
+                cgroup::for_server(lab, &self.name)?.display().to_string(),
+                server::INIT.to_owned(),
+            ]);
+        }
         let process = namespaces::start(
-            &["--net", "--mount", "--uts", "--ipc", "--pid"],
+            &Vec::from_iter(spaces.iter().map(String::as_str)),
             include_str!("boot.sh"),
-            &[&self.name, self.engine.root(), &dir],
+            &Vec::from_iter(arguments.iter().map(String::as_str)),
             &self.dir.join("boot.log"),
-            |process| self.register(Some(process)),
-        )
-        .with_context(|| format!("{}: failed to boot", self.name))?;
-        switch::plug(self.switch, &self.name, process, &self.address)
-            .with_context(|| format!("{}: failed to plug it in", self.name))
+            |process| self.register(Some(process)).and_then(|()| self.plug_in(process)),
+        );
+        process.map(drop).with_context(|| format!("{}: failed to boot", self.name))
+    }
+
+    fn plug_in(&self, process: Process) -> Result<()> {
+        // A server that has shut itself down may still be plugged in.
+        switch::unplug(self.switch, &self.name)?;
+        switch::plug(self.switch, &self.name, process)?;
+        if self.is_server() {
+            switch::set_mac_address(process, self.number)
+        } else {
+            switch::configure(process, &self.address)
+        }
     }
 
     /// Simulates a power failure: kills all processes of the node at once; the files stay.
@@ -155,7 +176,7 @@ impl Node {
     /// A program to run, for which standard input, user, time limit and environment can be set.
     pub fn command(&self, words: &[&str]) -> Result<Exec> {
         let pid1 = self.running().with_context(|| format!("{}: is switched off", self.name))?;
-        Ok(Exec::new(&self.name, pid1, words))
+        Ok(Exec::new(self, pid1, words))
     }
 
     /// Runs a shell script in the node, with arguments `$1`, `$2`, ... It must succeed; returns its output.
@@ -211,9 +232,12 @@ impl Node {
         self.shell(r#"rm -rf -- "$1""#, &[path]).map(drop)
     }
 
-    /// `/var/log/messages` of the node, also if it is off; empty before the first line.
+    /// `/var/log/messages` of the node, also if it is off, or the journal of a server that is on; empty before the first line.
     #[must_use]
     pub fn log(&self) -> String {
+        if self.is_server() {
+            return self.expect(&["journalctl", "--no-pager"]).unwrap_or_default();
+        }
         let bytes = fs::read(self.dir.join("root/var/log/messages")).unwrap_or_default();
         String::from_utf8_lossy(&bytes).into_owned()
     }

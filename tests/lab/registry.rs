@@ -20,6 +20,7 @@ pub(crate) struct Record {
     /// The lab ends with this process; `None` for a lab that is kept.
     pub(crate) owner: Option<Process>,
     pub(crate) switch: Option<Process>,
+    pub(crate) image_registry: Option<Process>,
 }
 
 const RECORD: &str = "lab.json";
@@ -69,7 +70,10 @@ pub(crate) fn claim(name: Option<&str>) -> Result<PathBuf> {
         }
         made => made.with_context(|| format!("failed to create {}", dir.display()))?,
     }
-    write(&dir.join(RECORD), &Record { owner: Process::with_pid(process::id()), switch: None })?;
+    write(
+        &dir.join(RECORD),
+        &Record { owner: Process::with_pid(process::id()), switch: None, image_registry: None },
+    )?;
     Ok(dir)
 }
 
@@ -107,7 +111,9 @@ fn take_down(dir: &Path) -> Result<()> {
         // A directory without a record is a node whose process was never started.
         processes.extend(Node::record(&node).ok().and_then(|record| record.pid1));
     }
-    processes.extend(record(dir).ok().and_then(|record| record.switch));
+    if let Ok(record) = record(dir) {
+        processes.extend(record.switch.into_iter().chain(record.image_registry));
+    }
     cgroup::thaw(dir);
     let dying = processes.iter().map(Process::kill).collect::<Result<Vec<_>>>().with_context(step)?;
     for dying in dying.into_iter().flatten() {
@@ -140,6 +146,11 @@ pub(crate) fn record(dir: &Path) -> Result<Record> {
 /// Records the process that holds the namespace of the switch.
 pub(crate) fn set_switch(dir: &Path, switch: Process) -> Result<()> {
     write(&dir.join(RECORD), &Record { switch: Some(switch), ..record(dir)? })
+}
+
+/// Records the process that serves images.
+pub(crate) fn set_image_registry(dir: &Path, process: Process) -> Result<()> {
+    write(&dir.join(RECORD), &Record { image_registry: Some(process), ..record(dir)? })
 }
 
 /// Removes the owner, so that the lab stays up.

@@ -10,7 +10,7 @@ use rustix::process::geteuid;
 use crate::program::run;
 
 /// The Debian packages that a lab needs on its host.
-pub const APT_PACKAGES: [&str; 19] = [
+pub const APT_PACKAGES: [&str; 20] = [
     "docker.io",
     "iptables",
     "iproute2",
@@ -30,6 +30,7 @@ pub const APT_PACKAGES: [&str; 19] = [
     "conntrack",
     "ipset",
     "ipvsadm",
+    "mmdebstrap",
 ];
 
 const PROGRAMS: [&str; 23] = [
@@ -81,9 +82,7 @@ pub fn missing() -> Vec<String> {
     if !geteuid().is_root() {
         return vec!["not root".to_owned()];
     }
-    let path = env::var_os("PATH").unwrap_or_default();
-    let installed = |name: &str| env::split_paths(&path).any(|dir| dir.join(name).is_file());
-    let absent = PROGRAMS.iter().filter(|name| !installed(name));
+    let absent = PROGRAMS.iter().filter(|name| !is_installed(name));
     let mut reasons: Vec<String> = absent.map(|name| format!("no {name}")).collect();
     if reasons.is_empty() {
         let spaces = ["--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "sh", "-euc"];
@@ -94,6 +93,16 @@ pub fn missing() -> Vec<String> {
         }
     }
     reasons
+}
+
+/// What else is missing for a lab with systemd.
+#[must_use]
+pub fn missing_for_servers() -> Option<String> {
+    (!is_installed("mmdebstrap")).then(|| "no mmdebstrap".to_owned())
+}
+
+fn is_installed(program: &str) -> bool {
+    env::split_paths(&env::var_os("PATH").unwrap_or_default()).any(|dir| dir.join(program).is_file())
 }
 
 /// Whether the kernel has IPVS, which VIPs and the routing mesh need.

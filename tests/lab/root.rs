@@ -1,15 +1,15 @@
 //! The files of a node before it first boots.
 
 use std::fs;
-use std::io;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 
+use anyhow::Result;
 use rustix::fs::{XattrFlags, setxattr};
 
 use crate::cgroup;
 use crate::engine::Engine;
-use crate::switch;
+use crate::{server, switch};
 
 /// The scripts that faults call in a node.
 const PROGRAMS: [(&str, &str); 2] = [
@@ -25,7 +25,7 @@ fn cgroup_parent(dir: &Path) -> String {
 }
 
 /// Creates the root file system of a node, with the node's files over those of the engine.
-pub(crate) fn lay_out(dir: &Path, engine: &Engine, number: usize, nodes: usize) -> io::Result<()> {
+pub(crate) fn lay_out(dir: &Path, engine: &Engine, number: usize, nodes: usize) -> Result<()> {
     let root = dir.join("root");
     for path in ["proc", "sys", "dev", "run", "usr", "etc", "home", "mnt", "opt", "srv", "root", "tmp"] {
         fs::create_dir_all(root.join(path))?;
@@ -56,19 +56,25 @@ pub(crate) fn lay_out(dir: &Path, engine: &Engine, number: usize, nodes: usize) 
         fs::set_permissions(program, fs::Permissions::from_mode(0o755))?;
     }
     let etc = dir.join("etc.upper");
-    let service = etc.join("init.d/docker");
-    fs::create_dir_all(etc.join("init.d"))?;
-    fs::write(&service, include_str!("programs/docker"))?;
-    fs::set_permissions(service, fs::Permissions::from_mode(0o755))?;
-    fs::create_dir_all(etc.join("default"))?;
-    fs::write(etc.join("default/docker"), format!("CGROUP_PARENT={}\n", cgroup_parent(dir)))?;
     let hosts =
         (1..=nodes).map(|number| format!("{} node{number}\n", switch::address(number))).collect::<String>();
     fs::write(etc.join("hosts"), format!("127.0.0.1 localhost\n{hosts}"))?;
     fs::write(etc.join("hostname"), format!("node{number}\n"))?;
     // Nothing listens there, so a DNS query fails at once instead of after a timeout.
     fs::write(etc.join("resolv.conf"), "nameserver 127.0.0.1\n")?;
-    fs::write(etc.join("rsyslog.conf"), include_str!("rsyslog.conf"))?;
     let machine_id = fs::read_to_string("/proc/sys/kernel/random/uuid")?.replace('-', "");
-    fs::write(etc.join("machine-id"), machine_id)
+    fs::write(etc.join("machine-id"), machine_id)?;
+    if engine.has_systemd() { server::lay_out(dir, engine, number) } else { add_init_script(dir) }
+}
+
+/// Adds what starts the engine and keeps its log on a node without systemd.
+fn add_init_script(dir: &Path) -> Result<()> {
+    let etc = dir.join("etc.upper");
+    let service = etc.join("init.d/docker");
+    fs::create_dir_all(etc.join("init.d"))?;
+    fs::write(&service, include_str!("programs/docker"))?;
+    fs::set_permissions(service, fs::Permissions::from_mode(0o755))?;
+    fs::create_dir_all(etc.join("default"))?;
+    fs::write(etc.join("default/docker"), format!("CGROUP_PARENT={}\n", cgroup_parent(dir)))?;
+    Ok(fs::write(etc.join("rsyslog.conf"), include_str!("rsyslog.conf"))?)
 }

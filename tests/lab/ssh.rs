@@ -43,11 +43,11 @@ fn keys(dir: &Path) -> Result<PathBuf> {
 }
 
 impl Lab {
-    /// Starts an ssh server on every node that is on, and lets root of each log in on all others.
+    /// Starts an ssh server on every node that is on, and lets root of each log in on all others. Servers have one for `admin` already.
     pub fn start_ssh(&self) -> Result<()> {
         let keys = keys(self.dir()).context("failed to make the keys for ssh")?;
         each(self.nodes(), |node| {
-            if node.pid1().is_none() {
+            if node.pid1().is_none() || node.is_server() {
                 return Ok(());
             }
             node.start_ssh(&keys).with_context(|| format!("{}: failed to start ssh", node.name()))

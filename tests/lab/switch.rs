@@ -25,14 +25,23 @@ pub(crate) fn address(number: usize) -> String {
 }
 
 /// Connects a node with a veth pair: `eth0` in the node, a bridge port with the node's name in the switch.
-pub(crate) fn plug(switch: Process, name: &str, node: Process, address: &str) -> Result<()> {
+pub(crate) fn plug(switch: Process, name: &str, node: Process) -> Result<()> {
     ip(
         switch,
         &format!(
             "link add {name} type veth peer name eth0 netns {}\nlink set {name} master br0 up\n",
             node.pid
         ),
-    )?;
+    )
+}
+
+/// Gives `eth0` the same MAC address at each boot, as a network card has.
+pub(crate) fn set_mac_address(node: Process, number: usize) -> Result<()> {
+    ip(node, &format!("link set eth0 address 02:00:00:00:00:{number:02x}\n"))
+}
+
+/// Brings up the interfaces of a host without networkd.
+pub(crate) fn configure(node: Process, address: &str) -> Result<()> {
     ip(node, &format!("link set lo up\naddress add {address}/24 dev eth0\nlink set eth0 up\n"))
 }
 

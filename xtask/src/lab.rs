@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, ValueEnum};
 use lab::{Engine, Lab, Node, SUITES};
 
 use crate::vm;
@@ -27,6 +27,14 @@ pub(crate) enum Command {
         #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
         command: Vec<String>,
     },
+    /// Reboot a node, cut its power, or switch it on
+    Power {
+        #[command(flatten)]
+        name: Name,
+        /// node1, node2, ...
+        node: String,
+        action: Power,
+    },
     /// List labs and their nodes
     Status,
     /// Stop and remove a lab
@@ -44,6 +52,13 @@ pub(crate) enum Command {
         /// Versions or Debian suites to download
         engines: Vec<String>,
     },
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+pub(crate) enum Power {
+    On,
+    Off,
+    Reboot,
 }
 
 #[derive(Args)]
@@ -69,6 +84,15 @@ pub(crate) struct Up {
     /// Engine version, Debian suite or folder of programs, assigned to the nodes round-robin [default: engine of the host]
     #[arg(long = "engine", value_name = "VERSION|DIR")]
     engines: Vec<String>,
+    /// Boots servers: systemd, journald, networkd, sshd, and the user admin with sudo
+    #[arg(long)]
+    systemd: bool,
+    /// Starts a registry for images at registry.test:5000
+    #[arg(long)]
+    registry: bool,
+    /// Installs this swarm-doctor on each node; on a server from its Debian package
+    #[arg(long, value_name = "FILE")]
+    doctor: Option<PathBuf>,
     /// Lets root of each node log in on all others with ssh
     #[arg(long)]
     ssh: bool,
@@ -85,6 +109,7 @@ impl Command {
         match self {
             Self::Up(up) => up.run()?,
             Self::Exec { name, node, command } => return exec(&name.name, &node, &command),
+            Self::Power { name, node, action } => power(&name.name, &node, action)?,
             Self::Status => status()?,
             Self::Down { name, all } => down(&name.name, all)?,
             Self::Vm(vm) => vm.run()?,
@@ -111,8 +136,15 @@ impl Up {
             .nodes(self.nodes)
             .engines(&engines)
             .name(&self.name.name)
+            .systemd(self.systemd)
             .keep()
             .up()?;
+        if self.registry {
+            lab.start_registry()?;
+        }
+        if let Some(doctor) = &self.doctor {
+            bench::install_doctor(&lab, doctor)?;
+        }
         if self.ssh {
             lab.start_ssh()?;
         }
@@ -130,10 +162,24 @@ impl Up {
     }
 }
 
+fn find_node<'a>(lab: &'a Lab, name: &str) -> Result<&'a Node> {
+    let node = lab.nodes().iter().find(|node| node.name() == name);
+    node.with_context(|| format!("lab {} has no such node", lab.name()))
+}
+
+fn power(lab: &str, node: &str, action: Power) -> Result<()> {
+    let lab = Lab::open(lab)?;
+    let node = find_node(&lab, node)?;
+    match action {
+        Power::On => node.power_on(),
+        Power::Off => node.power_off(),
+        Power::Reboot => node.reboot(),
+    }
+}
+
 fn exec(lab: &str, node: &str, words: &[String]) -> Result<ExitCode> {
     let lab = Lab::open(lab)?;
-    let node = lab.nodes().iter().find(|known| known.name() == node);
-    let node = node.with_context(|| format!("lab {} has no such node", lab.name()))?;
+    let node = find_node(&lab, node)?;
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let terminal = env::var("TERM").unwrap_or_else(|_| "dumb".to_owned());
     let status = node

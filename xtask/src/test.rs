@@ -94,6 +94,7 @@ fn in_spare_time(all: bool) -> anyhow::Result<()> {
 /// Installs packages for the live tests and the format tests with apt. Without root, these tests are skipped with a reason.
 pub(crate) fn install(all: bool) -> anyhow::Result<()> {
     let mut missing = lab::missing();
+    missing.extend(lab::missing_for_servers());
     let readers = consumers::missing(all);
     missing.extend(readers.iter().map(|package| format!("no {package}")));
     if missing.is_empty() {

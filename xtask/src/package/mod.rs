@@ -2,28 +2,14 @@
 //! sources and binary give the same bytes.
 
 mod archive;
-mod debian;
 mod image;
 mod rpm;
-mod tree;
 
 use anyhow::Context;
 use sha2::{Digest, Sha256};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
-
-/// The version of the packages.
-const VERSION: &str = env!("CARGO_PKG_VERSION");
-
-/// What the packages are made of.
-pub(crate) struct Source {
-    /// The static binary.
-    binary: PathBuf,
-    /// The time of every file, in seconds since 1970.
-    time: u64,
-    /// Where the packages go.
-    folder: PathBuf,
-}
+use swarm_package::{Source, VERSION, debian, tree};
 
 /// Packs a static binary; builds it where none is named.
 pub(crate) fn package(binary: Option<PathBuf>) -> anyhow::Result<()> {
@@ -41,7 +27,7 @@ pub(crate) fn package(binary: Option<PathBuf>) -> anyhow::Result<()> {
     std::fs::create_dir_all(&folder)?;
     let source = Source { binary, time: time()?, folder };
     let made = [
-        debian::package(&source)?,
+        debian::package(&source, debian::Compression::Xz)?,
         rpm::package(&source)?,
         archive::archive(&source)?,
         image::image(&source)?,
@@ -69,12 +55,4 @@ fn time() -> anyhow::Result<u64> {
 
 fn digest(content: &[u8]) -> String {
     Sha256::digest(content).iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-/// What the binary prints for these arguments, in an empty environment.
-fn output_of(binary: &Path, arguments: &[&str]) -> anyhow::Result<Vec<u8>> {
-    let output =
-        Command::new(binary).args(arguments).env_clear().output().context("failed to start the binary")?;
-    anyhow::ensure!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
-    Ok(output.stdout)
 }

@@ -8,7 +8,17 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::PathBuf;
 use std::process::Command;
 
-pub(super) fn package(source: &Source) -> anyhow::Result<PathBuf> {
+/// How the files in the package are compressed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Compression {
+    /// For a release.
+    Xz,
+    /// For a lab, where compressing a debug build would take a minute.
+    None,
+}
+
+/// Builds the package; returns its path.
+pub fn package(source: &Source, compression: Compression) -> anyhow::Result<PathBuf> {
     let staged = tempfile::tempdir()?;
     std::fs::set_permissions(staged.path(), Permissions::from_mode(0o755))?;
     let mut bytes = 0;
@@ -31,7 +41,11 @@ pub(super) fn package(source: &Source) -> anyhow::Result<PathBuf> {
     std::fs::write(control.join("control"), fields(bytes.div_ceil(1024)))?;
     let path = source.folder.join(format!("swarm-doctor_{VERSION}_amd64.deb"));
     let output = Command::new("dpkg-deb")
-        .args(["--root-owner-group", "-Zxz", "--build"])
+        .args([
+            "--root-owner-group",
+            if compression == Compression::Xz { "-Zxz" } else { "-Znone" },
+            "--build",
+        ])
         .arg(staged.path())
         .arg(&path)
         .env("SOURCE_DATE_EPOCH", source.time.to_string())

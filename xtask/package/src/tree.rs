@@ -1,13 +1,15 @@
 //! The files of an installed swarm-doctor.
 
-use super::{Source, output_of};
+use crate::Source;
+use anyhow::Context as _;
 use flate2::{Compression, GzBuilder};
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 /// A file, a link or a folder of a package.
-pub(super) enum Entry {
+pub enum Entry {
     /// A file with its permissions.
     File(u32, Vec<u8>),
     /// A symbolic link.
@@ -17,8 +19,9 @@ pub(super) enum Entry {
 }
 
 /// All entries by path below the root.
-pub(super) fn entries(source: &Source) -> anyhow::Result<Vec<(PathBuf, Entry)>> {
-    let packaging = crate::root().join("xtask/package");
+pub fn entries(source: &Source) -> anyhow::Result<Vec<(PathBuf, Entry)>> {
+    let packaging = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let repository = packaging.join("../..");
     let read = |path: PathBuf| -> anyhow::Result<Entry> {
         let executable = std::fs::metadata(&path)?.permissions().mode() & 0o100 != 0;
         Ok(Entry::File(if executable { 0o755 } else { 0o644 }, std::fs::read(path)?))
@@ -40,16 +43,16 @@ pub(super) fn entries(source: &Source) -> anyhow::Result<Vec<(PathBuf, Entry)>> 
         entries.push((path.into(), read(packaging.join(file))?));
     }
     let documents = Path::new("usr/share/doc/swarm-doctor");
-    entries.push((documents.join("README.md"), read(crate::root().join("README.md"))?));
+    entries.push((documents.join("README.md"), read(repository.join("README.md"))?));
     entries.push((
         documents.join("swarm-doctor.toml"),
-        read(crate::root().join("crates/diagnosis/policy/swarm-doctor.toml"))?,
+        read(repository.join("crates/diagnosis/policy/swarm-doctor.toml"))?,
     ));
-    let changes = std::fs::read(crate::root().join("CHANGELOG.md"))?;
+    let changes = std::fs::read(repository.join("CHANGELOG.md"))?;
     entries.push((documents.join("changelog.gz"), Entry::File(0o644, gzip(&changes)?)));
     for folder in ["rules", "monitoring"] {
         let mut files: Vec<PathBuf> = Vec::new();
-        for entry in std::fs::read_dir(crate::root().join("docs").join(folder)).into_iter().flatten() {
+        for entry in std::fs::read_dir(repository.join("docs").join(folder)).into_iter().flatten() {
             files.push(entry?.path());
         }
         for file in files {
@@ -70,21 +73,25 @@ pub(super) fn entries(source: &Source) -> anyhow::Result<Vec<(PathBuf, Entry)>> 
 /// The manual pages, by name: of the program and of each command.
 fn manual(source: &Source) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
     let mut pages = vec![("swarm-doctor".to_owned(), output_of(&source.binary, &["man"])?)];
-    for command in swarm_doctor::cli::command_names() {
-        pages.push((format!("swarm-doctor-{command}"), output_of(&source.binary, &["man", &command])?));
+    let help = String::from_utf8(output_of(&source.binary, &["help"])?)?;
+    let listed =
+        help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
+    let commands = listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+    for command in commands.filter(|name| !["", "help"].contains(name)) {
+        pages.push((format!("swarm-doctor-{command}"), output_of(&source.binary, &["man", command])?));
     }
     Ok(pages)
 }
 
 /// Compressed without a time and a name, so that it is always the same.
-pub(super) fn gzip(content: &[u8]) -> std::io::Result<Vec<u8>> {
+pub fn gzip(content: &[u8]) -> std::io::Result<Vec<u8>> {
     let mut encoder = GzBuilder::new().mtime(0).write(Vec::new(), Compression::best());
     encoder.write_all(content)?;
     encoder.finish()
 }
 
 /// A tar archive of the entries below a folder.
-pub(super) fn tar(entries: &[(PathBuf, Entry)], below: &Path, time: u64) -> anyhow::Result<Vec<u8>> {
+pub fn tar(entries: &[(PathBuf, Entry)], below: &Path, time: u64) -> anyhow::Result<Vec<u8>> {
     let mut builder = tar::Builder::new(Vec::new());
     for (path, entry) in entries {
         let mut header = tar::Header::new_gnu();
@@ -111,4 +118,12 @@ pub(super) fn tar(entries: &[(PathBuf, Entry)], below: &Path, time: u64) -> anyh
         }
     }
     Ok(builder.into_inner()?)
+}
+
+/// What the binary prints for these arguments, in an empty environment.
+fn output_of(binary: &Path, arguments: &[&str]) -> anyhow::Result<Vec<u8>> {
+    let output =
+        Command::new(binary).args(arguments).env_clear().output().context("failed to start the binary")?;
+    anyhow::ensure!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(output.stdout)
 }
