@@ -17,7 +17,7 @@ const BUNDLE: &str = "/dev/shm/judged.tar.zst";
 /// A report with the bundle that it judged.
 pub(crate) struct Recording {
     pub(crate) report: Report,
-    bundle: Vec<u8>,
+    pub(crate) bundle: Vec<u8>,
 }
 
 /// The content of `expectation.json`.

@@ -54,9 +54,13 @@ impl Node {
         self.kill_engine()
     }
 
-    /// Sends SIGKILL to dockerd only. Containers, socket and pid file remain, as after a crash.
+    /// Sends SIGKILL to dockerd only. Containers, socket and pid file remain, as after a crash. On a server it also
+    /// cancels the restart by systemd.
     pub fn kill_engine(&self) -> Result<()> {
         self.signal_engine("KILL")?;
+        if self.is_server() {
+            self.expect(&["systemctl", "stop", "docker.socket", "docker"])?;
+        }
         self.wait_for_engine_to_end()
     }
 

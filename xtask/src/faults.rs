@@ -33,6 +33,9 @@ pub(crate) struct Faults {
     /// Examine all nodes over ssh, from one without the fault
     #[arg(long, conflicts_with = "fix")]
     all_nodes: bool,
+    /// Run each fault on servers with systemd, also those that do not ask for them
+    #[arg(long)]
+    systemd: bool,
     /// List the faults and exit
     #[arg(long)]
     list: bool,
@@ -124,6 +127,9 @@ impl Faults {
                 ensure!(any, "no fault's name starts with {name:?}; --list shows them");
             }
             faults.retain(|fault| self.names.iter().any(|name| fault.name.starts_with(name.as_str())));
+        }
+        for fault in &mut faults {
+            fault.systemd |= self.systemd;
         }
         if self.all_nodes {
             faults = faults.iter().filter_map(Fault::from_another_node).collect();

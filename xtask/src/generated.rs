@@ -26,6 +26,9 @@ pub(crate) struct Generated {
     /// Deploy working and broken stacks instead, and check the verdict of `why --wait`
     #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "baseline", "drains", "site"])]
     deployments: bool,
+    /// Reboot servers of a healthy swarm instead, and run the doctor every two seconds meanwhile
+    #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "baseline", "drains", "site", "deployments"])]
+    reboots: bool,
     /// Change a site with a proxy, an API and databases instead, and compare `why URL` with curl
     #[arg(long, requires = "generate", conflicts_with_all = ["pairs", "hold", "drains"])]
     pub(crate) site: bool,
@@ -53,8 +56,14 @@ impl Generated {
             return Ok(Some(if alarms.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
         }
         let Some(count) = self.generate else { return Ok(None) };
-        if self.drains || self.deployments {
-            let run = if self.drains { bench::generated::drains } else { bench::generated::deployments };
+        if self.drains || self.deployments || self.reboots {
+            let run = if self.drains {
+                bench::generated::drains
+            } else if self.reboots {
+                bench::generated::reboots
+            } else {
+                bench::generated::deployments
+            };
             let wrong = run(bench, count, self.seed, |line: &str| eprintln!("{line}"))?;
             wrong.iter().for_each(|line| println!("wrong: {line}"));
             println!("{} of {count} answers were wrong", wrong.len());

@@ -5,6 +5,7 @@ mod drains;
 mod grade;
 mod oracle;
 mod parts;
+mod reboots;
 pub mod restores;
 pub mod site;
 mod workloads;
@@ -13,6 +14,7 @@ pub use deployments::deployments;
 pub use drains::drains;
 pub use grade::{Grade, LayersOf};
 pub use parts::Layer;
+pub use reboots::reboots;
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};

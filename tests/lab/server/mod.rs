@@ -16,7 +16,7 @@ use crate::time_limit::seconds;
 use crate::{cache, debian, switch};
 
 /// What a server has besides the packages of every node.
-const PACKAGES: &str = "systemd systemd-sysv sudo openssh-server netbase kmod ipset";
+const PACKAGES: &str = "systemd systemd-sysv passwd sudo openssh-server openssh-client netbase kmod ipset";
 const CONFIGURE: &str = include_str!("configure.sh");
 pub(crate) const INIT: &str = include_str!("init.sh");
 
@@ -27,6 +27,10 @@ pub(crate) fn root(suite: &str) -> Result<PathBuf> {
     packages.push("?exact-name(docker-cli)");
     let name = debian::name_of(suite, &format!("{packages:?}{CONFIGURE}"));
     cache::item(&name, |root| {
+        // mmdebstrap ignores the configuration of the host's apt, which says how its mirror is reached.
+        let of_mirror =
+            ["Acquire::http", "Acquire::https", "Acquire::Check-Date", "Acquire::Check-Valid-Until"];
+        let settings = run(Command::new("apt-config").args(["dump", "--no-empty"]).args(of_mirror))?;
         run(Command::new("unshare")
             .args([
                 "--mount",
@@ -41,6 +45,7 @@ pub(crate) fn root(suite: &str) -> Result<PathBuf> {
                 "--aptopt=APT::Sandbox::User \"root\"",
             ])
             .args(packages.iter().map(|package| format!("--include={package}")))
+            .args(settings.lines().map(|setting| format!("--aptopt={setting}")))
             .arg(suite)
             .arg(root)
             .arg(debian::source(suite)?))?;
