@@ -1,8 +1,8 @@
 use super::exit_cause::containerd_cause;
 use super::exit_reason::containerd_exit;
 use catalogue::{Kind, shows};
-use facts::Host;
-use facts::log::Line;
+use facts::log::{Line, Log, Program};
+use facts::{Host, Why};
 use model::KnownRemedy as _;
 use model::freshness;
 use model::{Confidence, Evidence, Findings, Judged, Step, Subject, View};
@@ -84,12 +84,27 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             );
         return Ok(());
     }
-    let Some(line) = line else { return Ok(()) };
+    // dockerd logs no error while it waits for a containerd that was stopped in order.
+    let logged = line.or_else(|| stop_by_systemd(log)).map(|line| Evidence::log(log, line));
+    let hangs = host.info.get().err().filter(|gap| matches!(gap.why, Why::TimedOut { .. }));
+    let is_confirmed = hangs.is_some() && logged.is_some();
+    if logged.is_none() && (hangs.is_none() || dockerd.flag("containerd").is_none()) {
+        return Ok(());
+    }
     let summary =
         format!("dockerd (pid {}) cannot start containers because containerd is not running", dockerd.pid);
+    let start = Step::StartUnit { node: host.into(), unit: "containerd".to_owned() };
     out.report(subject, summary, Evidence::absent(engine, "no process containerd"))
-        .with(Evidence::log(log, line))
-        .confidence(Confidence::Medium)
-        .remedy(remedy!("engine/start-containerd", host));
+        .with_all(logged)
+        .with_all(hangs.as_ref().map(Evidence::gap))
+        .confidence(if is_confirmed { Confidence::High } else { Confidence::Medium })
+        .remedy(remedy!("engine/start-containerd", host).then([start]));
     Ok(())
+}
+
+/// The line with which systemd stopped containerd, if dockerd has gone on since.
+fn stop_by_systemd(log: &Log) -> Option<&Line> {
+    let mut since_ready =
+        log.lines.iter().rev().take_while(|line| !line.is_engine_ready() && !line.is_engine_start());
+    since_ready.find(|line| line.program == Program::Systemd && shows(Kind::ContainerdStops, &line.message))
 }

@@ -1,5 +1,5 @@
 use super::directives::{DIRECTIVES, closest, directive, equally_close, flattened, known};
-use super::exit_reason::exit_message;
+use super::exit_reason::{exit_message, is_outdated};
 use catalogue::engine_version::EngineVersion;
 use catalogue::{Kind, shows, sign};
 use facts::engine::{DaemonJson, Process};
@@ -129,7 +129,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     // Errors that no table has, such as an unknown log level, are in the last message of dockerd.
     if let Some((log, line)) = exited
-        && !changed_since(file, line)
+        && !is_outdated(line, host)
     {
         let message = line
             .message
@@ -156,11 +156,6 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         host.log.get()?;
     }
     Ok(())
-}
-
-/// Whether the file was changed after a line about it; stamps of syslog have whole seconds only.
-fn changed_since(file: &DaemonJson, line: &Line) -> bool {
-    file.written.zip(line.at).is_some_and(|(written, at)| written.duration_since(at).as_secs_f64() > 1.5)
 }
 
 /// Why dockerd rejects a key with its value, if it does.

@@ -1,6 +1,7 @@
 //! How a dockerd that does not run ended, from the log of the engine, of systemd and of the kernel.
 
 use catalogue::{Kind, shows};
+use facts::Host;
 use facts::log::{Level, Line, Log, Program};
 use model::members::state_files::is_exhaustion;
 
@@ -32,13 +33,13 @@ pub(super) fn exit_reason(log: &Log) -> Option<ExitReason<'_>> {
         match line.program {
             Program::Engine if is_panic(line) => return Some(ExitReason::Panicked(line)),
             Program::Engine if is_exit_message(line) => return Some(ExitReason::Failed(line)),
-            Program::Engine if is_stop_signal(line) => {
+            Program::Engine if line.is_stop_signal() => {
                 return Some(match start_timeout(log, line) {
                     Some(timeout) => ExitReason::Failed(timeout),
                     None => refused_start(log, line).map_or(ExitReason::Stopped(line), ExitReason::Failed),
                 });
             }
-            Program::Engine if is_ready(line) || line.is_engine_start() => break,
+            Program::Engine if line.is_engine_ready() || line.is_engine_start() => break,
             Program::Systemd if shows(Kind::UnitRefused, &line.message) => {
                 return Some(ExitReason::Failed(line));
             }
@@ -56,7 +57,7 @@ pub(super) fn exit_reason(log: &Log) -> Option<ExitReason<'_>> {
 fn last_words(log: &Log) -> Option<&Line> {
     let mut lines = log.lines.iter().rev().filter(|line| line.program == Program::Engine);
     let last = lines.clone().take_while(|line| line.level == Level::Unknown).last()?;
-    lines.find(|line| is_ready(line) || line.is_engine_start())?.is_engine_start().then_some(last)
+    lines.find(|line| line.is_engine_ready() || line.is_engine_start())?.is_engine_start().then_some(last)
 }
 
 /// What a later process of dockerd wrote without a level: it exited before it logged its start.
@@ -126,8 +127,8 @@ pub(super) fn containerd_exit(log: &Log) -> Option<&Line> {
 /// The exit of containerd, where dockerd stopped or began a start, and has not served its API after both.
 pub(super) fn blocking_containerd_exit(log: &Log) -> Option<&Line> {
     let exit = containerd_exit(log)?;
-    let mut since_ready = log.lines.iter().rev().take_while(|line| !is_ready(line));
-    let is_down = since_ready.clone().any(|line| line.is_engine_start() || is_stop_signal(line));
+    let mut since_ready = log.lines.iter().rev().take_while(|line| !line.is_engine_ready());
+    let is_down = since_ready.clone().any(|line| line.is_engine_start() || line.is_stop_signal());
     (is_down && since_ready.any(|line| line == exit)).then_some(exit)
 }
 
@@ -156,14 +157,14 @@ pub(super) fn exit_message(log: &Log) -> Option<&Line> {
     }
 }
 
-/// Whether a line shows that dockerd serves its API.
-pub(super) fn is_ready(line: &Line) -> bool {
-    line.program == Program::Engine && line.message.starts_with("API listen on")
-}
-
-/// Whether a line shows that dockerd received a signal to stop.
-pub(super) fn is_stop_signal(line: &Line) -> bool {
-    line.program == Program::Engine && line.message.contains("Processing signal '")
+/// Whether the line refuses settings that were changed afterwards, so that it says nothing about the present ones.
+pub(super) fn is_outdated(refusal: &Line, host: &Host) -> bool {
+    let written = host.daemon_json.peek().and_then(|file| file.as_ref()?.written);
+    let changed = host.engine.peek().and_then(|engine| engine.settings_changed).max(written);
+    // The stamps of syslog are cut to whole seconds.
+    let is_later =
+        changed.zip(refusal.at).is_some_and(|(changed, at)| changed.duration_since(at).as_secs() >= 1);
+    is_later && [Kind::ConfigRefused, Kind::SettingsRefused].iter().any(|kind| shows(*kind, &refusal.text()))
 }
 
 /// Whether a line is the first one of a Go panic or of a fatal error of the Go runtime.

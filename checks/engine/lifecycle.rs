@@ -1,14 +1,16 @@
 //! Whether a dockerd that does not answer is still starting or already stopping.
 
-use super::exit_reason::{is_ready, is_stop_signal};
-use facts::engine::Process;
+use facts::engine::{EngineProcess, Process, ServiceManager};
 use facts::log::{Line, Log, Program};
 use facts::{Seen, SignedDuration, Timestamp};
+use model::engine::history::idle_since_boot;
 
 /// How long a start may take without a line in the log, before the engine counts as hung.
 const SILENT_START: SignedDuration = SignedDuration::from_secs(60);
 /// How long a start may take that the log shows: an engine restores all its containers before it answers.
 const START: SignedDuration = SignedDuration::from_mins(5);
+/// How long a boot may take to reach the engine: systemd waits up to two minutes for the network.
+const BOOT: SignedDuration = SignedDuration::from_secs(150);
 /// How long a stop may take: systemd kills a unit after 90 s.
 const STOP: SignedDuration = SignedDuration::from_secs(100);
 
@@ -42,13 +44,13 @@ pub(super) fn phase<'a>(process: &Process, log: Option<&'a Seen<Log>>, now: Time
     let lines = log.into_iter().flat_map(|log| log.lines.iter().rev()).filter(of_process);
     for line in lines {
         let since = line.at.map(|at| now.duration_since(at));
-        if is_stop_signal(line) {
+        if line.is_stop_signal() {
             return match since {
                 Some(since) if since < STOP => Phase::Stopping(since, line),
                 _ => Phase::Running,
             };
         }
-        if is_ready(line) {
+        if line.is_engine_ready() {
             return Phase::Running;
         }
         if line.is_engine_start() {
@@ -62,6 +64,16 @@ pub(super) fn phase<'a>(process: &Process, log: Option<&'a Seen<Log>>, now: Time
         Some(age) if age < SILENT_START => Phase::Starting(age, None),
         _ => Phase::Running,
     }
+}
+
+/// The uptime of a host that has just booted, if systemd is going to start the engine.
+pub(super) fn waits_for_boot(engine: &EngineProcess, log: &Log, now: Timestamp) -> Option<SignedDuration> {
+    let service = engine.service.as_ref()?;
+    let is_enabled =
+        service.manager == ServiceManager::Systemd && !service.disabled && service.masked.is_empty();
+    let can_start = engine.program.is_some() && engine.unit_mistake.is_none();
+    let uptime = now.duration_since(idle_since_boot(engine, log)?);
+    (is_enabled && can_start && uptime < BOOT).then_some(uptime)
 }
 
 /// For how long a dockerd that should have started is starting, with its last message; `None` where it has finished.
@@ -78,7 +90,8 @@ pub(super) fn unfinished_start<'a>(
     let begun = log.lines.iter().rposition(|line| of_process(&line) && line.is_engine_start())?;
     let (_, start) = log.lines.split_at(begun);
     let since = now.duration_since(start.first()?.at?);
-    let finished = start.iter().filter(of_process).any(|line| is_ready(line) || is_stop_signal(line));
+    let finished =
+        start.iter().filter(of_process).any(|line| line.is_engine_ready() || line.is_stop_signal());
     (!finished && since >= START).then_some((since, start.iter().rfind(of_process)?))
 }
 

@@ -1,3 +1,4 @@
+use super::exit_reason::is_outdated;
 use super::incompatible_option::{change, loaded, member, quote};
 use catalogue::engine_version::EngineVersion;
 use facts::log::{Line, Log};
@@ -53,7 +54,9 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if set.is_empty() && !running && info.is_err() {
         // The flags of an engine that does not run are unknown; its log has the error.
         let log = host.log.get()?;
-        set.extend(refused_start(log).map(|line| Evidence::log(log, line)));
+        set.extend(
+            refused_start(log).filter(|line| !is_outdated(line, host)).map(|line| Evidence::log(log, line)),
+        );
         by_flag = true;
     }
     if set.is_empty() {
@@ -89,9 +92,11 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// The line with which the last start of dockerd failed because of live restore.
 fn refused_start(log: &Log) -> Option<&Line> {
-    let last = log.lines.iter().rev().find(|line| {
-        line.message.contains("incompatible with swarm mode") || line.message.starts_with("API listen on")
-    });
+    let last = log
+        .lines
+        .iter()
+        .rev()
+        .find(|line| line.message.contains("incompatible with swarm mode") || line.is_engine_ready());
     last.filter(|line| line.message.contains("live-restore"))
 }
 

@@ -23,6 +23,7 @@ mod second_engine;
 mod stop_signal_denied;
 mod task_database_large;
 mod unexplained_errors;
+mod unit_refused;
 mod unjudged_lines;
 mod unreachable;
 mod version_skew;
@@ -35,6 +36,7 @@ pub use known_regression::{name_in_effects, regressions_behind};
 
 /// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[
+    &unit_refused::CHECK,
     &daemon_json_malformed::CHECK,
     &daemon_json_refused::CHECK,
     &live_restore::CHECK,

@@ -1,5 +1,7 @@
 use facts::Host;
-use model::{Confidence, Evidence, Findings, Judged, Subject, View};
+use model::engine::history::idle_since_boot;
+use model::phrase::minute;
+use model::{Confidence, Evidence, Findings, Judged, Role, Severity, Step, View};
 
 check! {
     /// The systemd unit of the engine is not enabled on a member of a swarm.
@@ -10,7 +12,7 @@ check! {
     /// RPM packages do not enable the unit.
     ///
     /// ## How to fix it
-    /// Enable the unit.
+    /// Enable the unit. If the host has already booted without the engine, the finding is an error: start the engine too.
     ///
     /// ## When it is wrong
     /// Another unit names it under `Wants=` or `Requires=`, or a cluster manager starts it.
@@ -18,7 +20,8 @@ check! {
     /// Source: flatcar/Flatcar#705; Docker docs, "Linux post-installation steps".
     "engine/not-enabled": Info, "the engine does not start at boot";
     healthy "the engine is not disabled in systemd";
-    needs EngineProcess, SwarmState;
+    needs EngineProcess, SwarmState, EngineLog;
+    shows Unit;
     for each Host: run
 }
 
@@ -29,12 +32,26 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     let (unit, node) = (&service.name, &host.name);
+    let evidence = Evidence::absent(engine, format!("no link to {unit} in a .wants directory of systemd"));
+    let enable = Step::EnableUnit { node: host.into(), unit: unit.clone() };
+    let idle_since = host.log.get().ok().and_then(|log| idle_since_boot(engine, log));
+    if let (Some(booted), []) = (idle_since, service.masked.as_slice()) {
+        let summary = format!("dockerd did not start when {node} booted, because {unit} is not enabled");
+        out.report(host, summary, evidence)
+            .with(Evidence::absent(
+                engine,
+                format!("dockerd has not run since the boot at {}", minute(booted)),
+            ))
+            .severity(Severity::Error)
+            .remedy(remedy!("engine/enable-and-start", host, unit).then([enable, Step::start_engine(host)]));
+        return Ok(());
+    }
     let summary = format!(
         "{node} will stay Down after a reboot until you start dockerd, because {unit} is not enabled"
     );
-    let evidence = Evidence::absent(engine, format!("no link to {unit} in a .wants directory of systemd"));
-    out.report(Subject::Node(node.clone()), summary, evidence)
-        .confidence(Confidence::Medium)
-        .remedy(remedy!("engine/enable-unit", host, unit));
+    let finding = out.report(host, summary, evidence);
+    // It breaks nothing before the next boot.
+    finding.role = Role::NONE;
+    finding.confidence(Confidence::Medium).remedy(remedy!("engine/enable-unit", host, unit).then([enable]));
     Ok(())
 }

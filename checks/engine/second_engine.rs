@@ -1,4 +1,3 @@
-use super::exit_reason::{is_ready, is_stop_signal};
 use facts::engine::{EngineProcess, Process};
 use facts::log::{Line, Program};
 use facts::{Host, Seen, SignedDuration};
@@ -59,19 +58,19 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     // At boot both start at once, and one that is replaced does not begin to serve after the start of the other.
     // The kernel gives the start up to a second too early, so the first line counts where there is one.
     let first_line = own_start.map_or(started, |at| at.max(started));
-    let serves_later = |line: &Line| is_ready(line) && line.at.is_some_and(|at| at > first_line);
+    let serves_later = |line: &Line| line.is_engine_ready() && line.at.is_some_and(|at| at > first_line);
     let logs_on = |pid: Option<u32>| {
         let mut of_pid = lines.iter().filter(|line| line.pid == pid);
         let lasts = of_pid.clone().any(|line| after_start(line) || serves_later(line));
-        lasts && !of_pid.any(|line| is_stop_signal(line))
+        lasts && !of_pid.any(|line| line.is_stop_signal())
     };
     let beside = || {
-        let serves = |line: &&&Line| !own(line) && line.pid.is_some() && is_ready(line);
+        let serves = |line: &&&Line| !own(line) && line.pid.is_some() && line.is_engine_ready();
         lines.iter().filter(|_| known).filter(serves).find(|line| logs_on(line.pid))
     };
     let Some(other) = later.or_else(beside) else { return Ok(()) };
     let pid = other.pid.map(|pid| format!(" (pid {pid})")).unwrap_or_default();
-    let serves = lines.iter().any(|line| line.pid == other.pid && is_ready(line));
+    let serves = lines.iter().any(|line| line.pid == other.pid && line.is_engine_ready());
     let summary = if serves {
         format!("two engines run on this host: dockerd (pid {}) and a second dockerd{pid}", running.pid)
     } else {

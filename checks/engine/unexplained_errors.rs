@@ -1,4 +1,4 @@
-use super::exit_reason::{is_exit_message, is_ready};
+use super::exit_reason::is_exit_message;
 use super::known_errors::{Known, known};
 use catalogue::{Kind, shows};
 use facts::IntoOrdered as _;
@@ -165,7 +165,7 @@ fn failed_starts(log: &Log) -> Vec<std::ops::RangeInclusive<usize>> {
     for (at, line) in log.lines.iter().enumerate().filter(|(_, line)| line.program == Program::Engine) {
         if line.is_engine_start() {
             start = Some(at);
-        } else if is_ready(line) {
+        } else if line.is_engine_ready() {
             start = None;
         } else if is_exit_message(line)
             && let Some(start) = start.take()

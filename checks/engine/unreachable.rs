@@ -3,7 +3,7 @@ mod exited;
 mod hung;
 mod not_running;
 
-use super::lifecycle::{Phase, phase, unfinished_start};
+use super::lifecycle::{Phase, phase, unfinished_start, waits_for_boot};
 use denied::{BAD_CERTIFICATE, certificate_rejected, denied};
 use facts::{Gap, Host, Why};
 use hung::{hung, no_endpoint, stuck_start};
@@ -24,7 +24,8 @@ check! {
     /// doctor on the node, or name the engine with `-H` or `--context`.
     ///
     /// ## When it is wrong
-    /// An engine that starts or stops at this moment is reported as unknown. Where its log cannot be read and dockerd has
+    /// An engine that starts or stops at this moment is reported as unknown, and so is one that a boot has yet to
+    /// start. Where its log cannot be read and dockerd has
     /// run for more than a minute, a slow start or stop looks like a hang. For a copied log the finding is about the time at
     /// which the log ends.
     ///
@@ -47,19 +48,33 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if let Some(process) = process
         && matches!(gap.why, Why::TimedOut { .. } | Why::Unreachable { .. })
     {
-        let what = match phase(process, host.log.get().ok(), view.snapshot.taken) {
-            Phase::Starting(age, _) => Some(format!("started {} s ago and is still starting", age.as_secs())),
-            Phase::Stopping(age, _) => {
-                Some(format!("received a stop signal {} s ago and is stopping", age.as_secs()))
-            }
+        let pid = process.pid;
+        let why = match phase(process, host.log.get().ok(), view.snapshot.taken) {
+            Phase::Starting(age, _) => Some(Why::Starting {
+                what: format!("dockerd (pid {pid}) started {} s ago and is still starting", age.as_secs()),
+            }),
+            Phase::Stopping(age, _) => Some(Why::Undecidable {
+                what: format!(
+                    "dockerd (pid {pid}) received a stop signal {} s ago and is stopping",
+                    age.as_secs()
+                ),
+            }),
             Phase::Running => None,
         };
-        if let Some(what) = what.map(|what| format!("dockerd (pid {}) {what}", process.pid)) {
-            return Err(Gap { source: gap.source, why: Why::Undecidable { what } });
+        if let Some(why) = why {
+            return Err(Gap { source: gap.source, why });
         }
     }
+    if let (Ok(engine), Ok(log)) = (&engine, host.log.get())
+        && let Some(uptime) = waits_for_boot(engine, log, view.snapshot.taken)
+    {
+        let (node, seconds) = (&host.name, uptime.as_secs());
+        return Err(
+            engine.starting(format!("{node} booted {seconds} s ago, and systemd has yet to start dockerd"))
+        );
+    }
     match &gap.why {
-        Why::NotAsked { .. } | Why::NotApplicable { .. } => return Err(gap),
+        Why::NotAsked { .. } | Why::NotApplicable { .. } | Why::Starting { .. } => return Err(gap),
         // A dockerd that failed leaves its socket behind.
         Why::Denied { .. } if engine.is_ok() && process.is_none() && last_start_failed(host) => {
             not_running(host, &gap, engine.as_ref().ok().copied(), view, out);

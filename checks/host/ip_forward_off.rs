@@ -27,7 +27,7 @@ check! {
 
 const KEY: &str = "net.ipv4.ip_forward";
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let sysctls = host.sysctls.get()?;
     let off = match sysctls.value(KEY) {
         Some("0") => {
@@ -45,7 +45,10 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     // Only a swarm member needs forwarding.
     let member = match host.info.get() {
         Ok(info) => info.swarm.state != LocalState::Inactive,
-        Err(_) => host.swarm_state.get()?.is_some(),
+        Err(_) if host.swarm_state.get()?.is_none() => false,
+        // It is off after a boot, until dockerd has started.
+        Err(gap) if has_yet_to_start(host, view) => return Err(gap),
+        Err(_) => true,
     };
     if !member {
         return Ok(());
@@ -56,6 +59,14 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .remedy(remedy!("host/enable-forwarding", host).then([Step::set_sysctl(host, &key, 1)]));
     }
     Ok(())
+}
+
+/// Whether dockerd does not run, or is so young that it may still wait for containerd.
+fn has_yet_to_start(host: &Host, view: &View<'_>) -> bool {
+    let is_young = |started| view.snapshot.taken.duration_since(started) < model::freshness::RETRIED;
+    host.engine
+        .peek()
+        .is_some_and(|engine| engine.running().is_none_or(|dockerd| dockerd.started.is_some_and(is_young)))
 }
 
 /// The per-interface settings that are 0 on the path between containers and the outside, each with its effect. A packet

@@ -5,6 +5,7 @@ use facts::service::{Changed, RestartCondition, Service, Task};
 use model::phrase::because;
 use model::remedies::restart_policy::without_limit;
 use model::remedies::roll_back::or_roll_back;
+use model::tasks::ending::{EndedBy, ended_by};
 use model::tasks::health_output::{Cause, health_output};
 use model::tasks::last_words::{Explained, is_killed, unhealthy};
 use model::tasks::task_slots::{Slot, listed, never_started, nodes_of, seconds_since, slots};
@@ -27,7 +28,7 @@ check! {
     ///
     /// ## When it is wrong
     /// A program that is meant to exit belongs into a job, or into a service with `--restart-condition none`. Kills from outside,
-    /// such as `docker rm -f`, are a warning once all tasks have run for 90 s.
+    /// such as `docker rm -f`, are a warning once all tasks have run for 90 s. A task that ended with its engine or its host does not count.
     ///
     /// Source: swarmkit `agent/exec/controller.go`, moby `daemon/cluster/executor/container/errors.go`.
     "service/crash-loop": Error, "the program of the service exits again and again";
@@ -57,7 +58,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let is_given_up = service.has_restart_limit() && slots.iter().all(|slot| slot.current().is_none());
         let is_steady =
             |slot: &Slot<'_>| slot.running().is_some_and(|it| seconds_since(it.since, view) > YOUNG);
-        let is_from_outside = |task: &Task| is_killed(task) && !is_explained(service, task);
+        let is_from_outside = |task: &Task| is_killed(task) && !is_explained(service, task, view);
         let outlasts_kills = worst.iter().all(|task| is_from_outside(task)) && slots.iter().all(is_steady);
         let span = seconds_since(first.created, view) - seconds_since(last.since, view);
         let times = match worst.len() {
@@ -161,8 +162,8 @@ fn deaths<'a>(service: &Service, slot: &Slot<'a>, is_down: bool, view: &View<'_>
     let life = |task: &Task| seconds_since(task.created, view) - seconds_since(task.since, view);
     let young = |task: &&Task| {
         let failed = task.exit_code.is_some_and(|code| code != 0);
-        let most = if failed || is_explained(service, task) { YOUNG_AND_EXPLAINED } else { YOUNG };
-        exited(service, task) && life(task) <= most
+        let most = if failed || is_explained(service, task, view) { YOUNG_AND_EXPLAINED } else { YOUNG };
+        exited(service, task) && life(task) <= most && ended_by(task, service, view) != EndedBy::Shutdown
     };
     // Between two exits a container may fail to start at all, for example when memory is short.
     let deaths: Vec<&Task> = slot.ended().filter(|task| !never_started(task)).take_while(young).collect();
@@ -173,8 +174,11 @@ fn deaths<'a>(service: &Service, slot: &Slot<'a>, is_down: bool, view: &View<'_>
     let fails =
         |task: &&Task| task.state == TaskState::Failed && (slot.running().is_none() || !is_killed(task));
     let fails_again = deaths.iter().all(fails);
-    let enough =
-        if fails_again || deaths.first().is_some_and(|task| is_explained(service, task)) { 2 } else { 3 };
+    let enough = if fails_again || deaths.first().is_some_and(|task| is_explained(service, task, view)) {
+        2
+    } else {
+        3
+    };
     if deaths.is_empty() || deaths.len() < enough && !is_down {
         return None;
     }
@@ -186,8 +190,8 @@ fn deaths<'a>(service: &Service, slot: &Slot<'a>, is_down: bool, view: &View<'_>
 }
 
 /// Whether a failed health check or the memory limit ended the task.
-fn is_explained(service: &Service, task: &Task) -> bool {
-    unhealthy(task) || (task.exit_code == Some(137) && service.limits.memory_bytes > 0)
+fn is_explained(service: &Service, task: &Task, view: &View<'_>) -> bool {
+    matches!(ended_by(task, service, view), EndedBy::HealthCheck | EndedBy::MemoryLimit)
 }
 
 /// Whether the program itself exited, and is meant to run.

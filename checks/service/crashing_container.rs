@@ -1,9 +1,10 @@
 use catalogue::claim::Writer;
 use catalogue::{Kind, shows};
-use facts::Host;
 use facts::SmallMap;
 use facts::log::Line;
+use facts::{Host, SignedDuration};
 use model::KnownRemedy as _;
+use model::engine::history::engine_starts;
 use model::freshness;
 use model::phrase::because;
 use model::tasks::last_words::{exited, explained, last_lines, last_words};
@@ -35,6 +36,8 @@ check! {
 const OFTEN: u32 = 3;
 const MINUTES: i64 = freshness::RECENT.as_mins();
 const PRESENT_SECONDS: i64 = freshness::RETRIED.as_secs();
+/// An engine logs the tasks that ended with it as failures, within this time after its next start.
+const LOST_TASKS_REPORTED: SignedDuration = SignedDuration::from_secs(15);
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
@@ -45,7 +48,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let age = |line: &Line| line.at.map(|at| now.duration_since(at));
     let mut by_service: SmallMap<&str, (u32, &Line)> = SmallMap::new();
     let recent = |line: &&Line| is_exit(line) && age(line).is_some_and(|age| age.as_mins() <= MINUTES);
-    for line in log.lines.iter().filter(recent) {
+    let since_start =
+        engine_starts(log).last().and_then(|start| start.started.checked_add(LOST_TASKS_REPORTED).ok());
+    for line in log.lines.iter().filter(recent).filter(|line| line.at > since_start) {
         let Some(service) = line.fields.get("service.id") else { continue };
         let (count, last) = by_service.entry(service).or_insert((0, line));
         *count += line.repeated;

@@ -2,6 +2,7 @@ use facts::TaskState;
 use facts::service::{RestartCondition, Service, Task};
 use model::placement::has_to_run;
 use model::remedies::restart_policy::without_limit;
+use model::tasks::ending::{EndedBy, ended_by};
 use model::tasks::task_slots::{nodes_of, not_replaced, seconds_since, slots};
 use model::{Confidence, Evidence, Findings, Judged, Severity, Subject, View};
 
@@ -83,24 +84,11 @@ fn serves(service: &Service, task: &Task, view: &View<'_>) -> bool {
             task.state != TaskState::Complete
                 || life >= LONG_SECONDS
                 || is_checked
-                || ended_with_engine(task, view)
+                || ended_by(task, service, view) == EndedBy::Shutdown
         }
         RestartCondition::Any => true,
     };
     by_policy || !service.ports.is_empty()
-}
-
-/// Whether the engine of its node, where that was examined, started again between the creation and the end of the task.
-fn ended_with_engine(task: &Task, view: &View<'_>) -> bool {
-    let nodes = nodes_of([task], view);
-    let logs = view
-        .snapshot
-        .hosts
-        .iter()
-        .filter(|host| nodes.contains(&host.name))
-        .filter_map(|host| host.log.get().ok());
-    let mut starts = logs.flat_map(|log| &log.lines).filter(|line| line.is_engine_start());
-    starts.any(|start| task.created.is_some() && task.created < start.at && start.at <= task.since)
 }
 
 /// The part of the restart policy that starts no other task.

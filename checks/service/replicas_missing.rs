@@ -4,6 +4,7 @@ use facts::TaskState;
 use facts::service::{RestartCondition, Service, Task};
 use model::placement::has_to_run;
 use model::remedies::restart_policy::without_limit;
+use model::settling::Settling;
 use model::tasks::task_slots::{Slot, is_on_down_node, listed, nodes_of, seconds_since, slots};
 use model::{Condition, Evidence, Findings, Judged, Remedy, ServiceChange, Step, Subject, Target, View};
 
@@ -19,7 +20,8 @@ check! {
     /// `preparing` for an image, a volume or a network, `starting` for the health check.
     ///
     /// ## When it is wrong
-    /// Pulling a large image may take longer than the three minutes that this check allows.
+    /// Pulling a large image may take longer than the three minutes that this check allows. Until then a service without
+    /// any running task counts as starting, and so does one that lost tasks in a restart of their node.
     ///
     /// Source: swarmkit `api/types.proto`, the states of a task; `manager/orchestrator/`.
     "service/replicas-missing": Error, "fewer tasks run than the service wants";
@@ -30,7 +32,14 @@ check! {
     for each Cluster: run
 }
 
+/// A longer restart delay after a clean exit is taken for a schedule.
+const MAX_RESTART_PAUSE_SECONDS: u64 = 30;
+
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    let settling = Settling::new(view);
+    if let Some(gap) = settling.unfinished(view) {
+        out.inconclusive(Subject::Cluster, gap);
+    }
     let services = view.snapshot.services.get()?;
     let tasks = view.snapshot.tasks.get()?;
     let nodes = view.snapshot.nodes.get()?;
@@ -49,10 +58,18 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let stuck: Vec<&Task> = slots.iter().filter_map(|slot| stuck(service, slot, view)).collect();
         let failed =
             || slots.iter().filter(|slot| slot.running().is_none()).find_map(|slot| slot.ended().next());
-        let Some(first) = stuck.first() else { continue };
         if running >= wanted {
             continue;
         }
+        let Some(first) = stuck.first() else {
+            if slots.iter().any(|slot| is_coming_up(service, slot, running, &settling, view)) {
+                out.inconclusive(
+                    service,
+                    tasks.starting(format!("{} runs {running} of {wanted} tasks so far", service.name)),
+                );
+            }
+            continue;
+        };
         let at = nodes_of(stuck.iter().copied(), view);
         let place = if at.is_empty() { String::new() } else { format!(" on {}", listed(&at)) };
         let unallocated = if first.state == TaskState::New {
@@ -104,6 +121,26 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         });
     }
     Ok(())
+}
+
+/// Whether the service is down until the next task of this slot runs, or is still recovering from the restart of a node.
+fn is_coming_up(
+    service: &Service,
+    slot: &Slot<'_>,
+    running: usize,
+    settling: &Settling,
+    view: &View<'_>,
+) -> bool {
+    if service.job || slot.running().is_some() {
+        return false;
+    }
+    // A service that does its work, exits and waits for a long restart delay is meant to pause.
+    let has_finished = slot.ended().next().is_some_and(|last| last.state == TaskState::Complete);
+    if has_finished && service.restart_delay > Some(MAX_RESTART_PAUSE_SECONDS) {
+        return false;
+    }
+    let nodes = nodes_of(slot.current(), view);
+    running == 0 || settling.returns.iter().any(|back| nodes.contains(&back.node))
 }
 
 /// The task that a slot has been waiting for longer than its state should take.

@@ -5,7 +5,7 @@ use crate::built_in;
 use catalogue::engine_version::EngineVersion;
 use facts::swarm::Node;
 use facts::{Fact, Gap, Host, Need, Snapshot, Why};
-use model::Condition::{Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions};
+use model::Condition::{Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions, Unit};
 use model::tasks::task_slots::listed;
 use model::{Check, Effect, Evidence, Finding, Findings, Judged, Severity, Step, Subject, Target, View};
 
@@ -92,13 +92,12 @@ fn quorum(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'_>) 
 fn stays_down(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let is_boot = matches!(prediction.change, Change::Reboot(_));
     // What an engine reads when it starts.
-    let stops_it = |finding: &&Finding| {
-        finding
-            .role
-            .broken()
-            .any(|it| matches!(it, ConfigSyntax | ConfigOptions | SwarmOptions | StateFiles | Address))
-            || is_boot && finding.check == "engine/not-enabled"
-    };
+    let stops_it =
+        |finding: &&Finding| {
+            finding.role.broken().any(|it| {
+                matches!(it, Unit | ConfigSyntax | ConfigOptions | SwarmOptions | StateFiles | Address)
+            }) || is_boot && finding.check == "engine/not-enabled"
+        };
     let (nodes, cluster) = (view.snapshot.nodes.get()?, view.snapshot.cluster.get()?);
     for node in prediction.change.nodes(view)? {
         let subject = Subject::Node(node.name.clone());

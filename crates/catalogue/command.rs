@@ -36,6 +36,14 @@ impl Command {
         }
     }
 
+    /// The same, after any command that it needs on this node.
+    pub fn lines(&self) -> Vec<String> {
+        match self {
+            Self::Engine { action, service } => service.commands(*action),
+            _ => vec![self.line()],
+        }
+    }
+
     /// The command of a table, after `fill` has put the values into its line.
     pub fn filled(&self, fill: impl FnOnce(&str) -> String) -> Self {
         match self {

@@ -104,6 +104,12 @@ pub enum Kind {
     UnitFailed,
     /// systemd cannot start the unit of the engine as it is written.
     UnitRefused,
+    /// The unit of the engine has failed, which counts towards systemd's start limit.
+    EngineUnitFailed,
+    /// systemd refuses another start of the engine.
+    StartLimit,
+    /// The engine does not start because of an option that swarm mode refuses, an unknown flag, or the commands of its unit.
+    SettingsRefused,
     /// containerd exits with it.
     ContainerdExit,
     /// The program was built for another release of the distribution.

@@ -1,9 +1,9 @@
 //! The engine as the operating system reports it: its process, its socket, its program and its service.
 
+use super::engine_service::{service, settings_changed, unit_file, unit_mistake};
 use super::namespaces::Scope;
 use super::{Artifact, Session, files};
-use facts::Order as _;
-use facts::engine::{EngineProcess, EngineService, Process, ServiceManager, SocketFile};
+use facts::engine::{EngineProcess, Process, SocketFile};
 use facts::{Timestamp, artifact};
 use nix::unistd::{AccessFlags, eaccess};
 use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
@@ -24,11 +24,15 @@ pub(super) async fn engine_process(session: &Session) -> Vec<Artifact> {
     let origin = format!("/proc and {endpoint}");
     let look = move || {
         let process = dockerd(Path::new("/proc"), Path::new("/run/docker.pid"));
+        let service = service(Path::new("/"), process.as_ref().map(|process| process.pid));
         Ok(EngineProcess {
             socket: endpoint.local_socket().and_then(socket),
             endpoint: endpoint.to_string(),
             containerd: Some(containerds(Path::new("/proc"), process.as_ref().map(|process| process.pid))),
-            service: Some(service(Path::new("/"), process.as_ref().map(|process| process.pid))),
+            booted: booted(Path::new("/proc")),
+            settings_changed: settings_changed(Path::new("/"), &service),
+            unit_mistake: unit_mistake(Path::new("/"), &service),
+            service: Some(service),
             others: process.as_ref().map(|first| others(Path::new("/proc"), first.pid)).unwrap_or_default(),
             process,
             program: program().map(str::to_owned),
@@ -168,92 +172,6 @@ fn containerds(proc: &Path, dockerd: Option<u32>) -> Vec<Process> {
     found.into_iter().map(|(_, process)| process).collect()
 }
 
-/// Units of the engine in the order in which they are looked for, and of the socket that they need.
-const UNITS: [&str; 3] = ["docker.service", "snap.docker.dockerd.service", "docker-ce.service"];
-/// Where systemd reads units; the first directory takes precedence.
-const UNIT_DIRECTORIES: [&str; 4] =
-    ["etc/systemd/system", "run/systemd/system", "usr/lib/systemd/system", "lib/systemd/system"];
-
-/// The service that starts the engine: the one of its control group, otherwise the one that is installed.
-fn service(root: &Path, dockerd: Option<u32>) -> EngineService {
-    let of =
-        |manager, name: &str| EngineService { manager, name: name.to_owned(), ..EngineService::default() };
-    if root.join("run/systemd/system").is_dir() {
-        let installed = |unit: &str| unit_file(root, unit).is_some();
-        let unit = dockerd.and_then(|pid| control_group_unit(root, pid));
-        let unit = unit.or_else(|| UNITS.iter().find(|unit| installed(unit)).map(|unit| (*unit).to_owned()));
-        let unit = unit.unwrap_or_else(|| "docker.service".to_owned());
-        if let Some(app) = unit.strip_prefix("snap.").and_then(|unit| unit.strip_suffix(".service")) {
-            return of(ServiceManager::Snap, app);
-        }
-        let masked = [unit.as_str(), "docker.socket", "containerd.service"]
-            .into_iter()
-            .filter(|unit| is_masked(root, unit))
-            .map(str::to_owned);
-        return EngineService {
-            masked: masked.collect(),
-            drop_ins: drop_ins(root, &unit),
-            disabled: installed(&unit) && !is_enabled(root, &unit),
-            ..of(ServiceManager::Systemd, &unit)
-        };
-    }
-    if root.join("run/openrc").is_dir() {
-        return of(ServiceManager::Openrc, "docker");
-    }
-    if root.join("etc/init.d/docker").is_file() {
-        return of(ServiceManager::InitScript, "docker");
-    }
-    of(ServiceManager::Unknown, "")
-}
-
-/// The systemd unit in whose control group a process is.
-fn control_group_unit(root: &Path, pid: u32) -> Option<String> {
-    let groups = std::fs::read_to_string(root.join("proc").join(pid.to_string()).join("cgroup")).ok()?;
-    groups.lines().find_map(|line| {
-        let name = line.rsplit('/').next()?;
-        name.ends_with(".service").then(|| name.to_owned())
-    })
-}
-
-fn unit_file(root: &Path, unit: &str) -> Option<PathBuf> {
-    let paths = UNIT_DIRECTORIES.iter().map(|directory| root.join(directory).join(unit));
-    paths.into_iter().find(|path| path.symlink_metadata().is_ok())
-}
-
-/// A masked unit is a symbolic link to `/dev/null`, or an empty file.
-fn is_masked(root: &Path, unit: &str) -> bool {
-    unit_file(root, unit).is_some_and(|path| match path.read_link() {
-        Ok(target) => target == Path::new("/dev/null"),
-        Err(_) => path.metadata().is_ok_and(|metadata| metadata.len() == 0),
-    })
-}
-
-/// Whether another unit, usually `multi-user.target`, wants or requires the unit by a link, as `systemctl enable` creates it.
-fn is_enabled(root: &Path, unit: &str) -> bool {
-    let directories = UNIT_DIRECTORIES.iter().chain(&["run/systemd/generator", "run/systemd/generator.late"]);
-    let entries = directories.filter_map(|directory| std::fs::read_dir(root.join(directory)).ok());
-    entries.flatten().flatten().map(|entry| entry.path()).any(|path| {
-        path.extension().is_some_and(|kind| kind == "wants" || kind == "requires" || kind == "upholds")
-            && path.join(unit).symlink_metadata().is_ok()
-    })
-}
-
-/// The drop-in files of a unit, by their paths on the host.
-fn drop_ins(root: &Path, unit: &str) -> Vec<String> {
-    let directories = UNIT_DIRECTORIES.iter().map(|directory| format!("/{directory}/{unit}.d"));
-    let mut found: Vec<String> = directories
-        .filter_map(|directory| {
-            let entries = std::fs::read_dir(root.join(directory.trim_start_matches('/'))).ok()?;
-            let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-            let confs = names.filter(|name| name.ends_with(".conf"));
-            Some(confs.map(|name| format!("{directory}/{name}")).collect::<Vec<_>>())
-        })
-        .flatten()
-        .collect();
-    found.order();
-    found
-}
-
 /// Whether a process is in another pid namespace than this one. Without the right to compare the namespaces, a process
 /// that has a pid in a nested namespace is in that one (`NSpid` of its status, which every user may read).
 fn elsewhere(proc: &Path, pid: u32) -> bool {
@@ -337,9 +255,13 @@ fn state(stat: &str) -> Option<char> {
 fn started(proc: &Path, stat: &str) -> Option<Timestamp> {
     let ticks: i64 = stat.rsplit_once(") ")?.1.split(' ').nth(19)?.parse().ok()?;
     let per_second = nix::unistd::sysconf(nix::unistd::SysconfVar::CLK_TCK).ok()??;
-    let of_machine = std::fs::read_to_string(proc.join("stat")).ok()?;
-    let boot: i64 = of_machine.lines().find_map(|line| line.strip_prefix("btime "))?.trim().parse().ok()?;
-    Timestamp::from_second(boot.checked_add(ticks.checked_div(per_second)?)?).ok()
+    Timestamp::from_second(booted(proc)?.as_second().checked_add(ticks.checked_div(per_second)?)?).ok()
+}
+
+fn booted(proc: &Path) -> Option<Timestamp> {
+    let stat = std::fs::read_to_string(proc.join("stat")).ok()?;
+    let seconds = stat.lines().find_map(|line| line.strip_prefix("btime "))?;
+    Timestamp::from_second(seconds.trim().parse().ok()?).ok()
 }
 
 #[cfg(test)]
@@ -441,36 +363,6 @@ mod tests {
         assert!(is_dockerd("dockerd-current", &args("dockerd-current")));
         assert!(!is_dockerd("docker", &args("docker ps")));
         assert!(!is_dockerd("docker-proxy", &args("docker-proxy")));
-    }
-
-    #[test]
-    fn finds_the_service_of_the_engine() {
-        let root = tempfile::tempdir().unwrap();
-        let path = |path: &str| root.path().join(path);
-        let found = |pid| service(root.path(), pid);
-        assert_eq!(found(None).manager, ServiceManager::Unknown);
-        std::fs::create_dir_all(path("etc/init.d")).unwrap();
-        std::fs::write(path("etc/init.d/docker"), "").unwrap();
-        assert_eq!(found(None).command(facts::engine::EngineAction::Start), "/etc/init.d/docker start");
-        std::fs::create_dir_all(path("run/systemd/system")).unwrap();
-        std::fs::create_dir_all(path("etc/systemd/system/docker.service.d")).unwrap();
-        std::fs::write(path("etc/systemd/system/docker.service.d/proxy.conf"), "").unwrap();
-        symlink("/dev/null", path("etc/systemd/system/docker.socket")).unwrap();
-        let systemd = found(None);
-        assert_eq!((systemd.manager, systemd.name.as_str()), (ServiceManager::Systemd, "docker.service"));
-        assert_eq!(systemd.masked, ["docker.socket"]);
-        assert_eq!(systemd.drop_ins, ["/etc/systemd/system/docker.service.d/proxy.conf"]);
-        std::fs::write(path("etc/systemd/system/docker.service"), "[Unit]").unwrap();
-        assert!(found(None).disabled && !systemd.disabled);
-        std::fs::create_dir_all(path("etc/systemd/system/multi-user.target.wants")).unwrap();
-        symlink("/nowhere", path("etc/systemd/system/multi-user.target.wants/docker.service")).unwrap();
-        assert!(!found(None).disabled);
-        std::fs::create_dir_all(path("proc/7")).unwrap();
-        std::fs::write(path("proc/7/cgroup"), "0::/system.slice/snap.docker.dockerd.service\n").unwrap();
-        assert_eq!(
-            found(Some(7)).command(facts::engine::EngineAction::Restart),
-            "snap restart docker.dockerd"
-        );
     }
 
     #[test]

@@ -17,6 +17,7 @@ mod endpoint;
 mod engine_api;
 mod engine_log;
 mod engine_process;
+mod engine_service;
 mod ethtool;
 mod files;
 mod firewall;

@@ -132,6 +132,15 @@ pub struct EngineProcess {
     /// The service that starts the engine. `None` in bundles without this fact.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service: Option<EngineService>,
+    /// When the host booted. `None` in bundles without this fact.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub booted: Option<Timestamp>,
+    /// When daemon.json, the unit, a drop-in or the file with the flags was last written or removed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings_changed: Option<Timestamp>,
+    /// The mistake for which systemd refuses the unit of the engine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unit_mistake: Option<UnitMistake>,
 }
 
 impl EngineProcess {
@@ -165,6 +174,32 @@ pub struct EngineService {
     /// Whether the systemd unit is installed and no target has a link to it, so that it does not start at boot.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub disabled: bool,
+    /// Whether its unit has failed, so that the next start may run into the start limit. Remedies take it from the log.
+    #[serde(skip)]
+    pub has_failed: bool,
+}
+
+/// An `ExecStart=` line after which a unit does not have exactly one command.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct UnitMistake {
+    /// What is wrong.
+    pub kind: UnitMistakeKind,
+    /// The unit file or drop-in.
+    pub file: String,
+    /// The line, from 1.
+    pub line: u32,
+}
+
+/// What is wrong with the commands of a unit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum UnitMistakeKind {
+    /// The line adds a command without clearing the one before it.
+    SecondCommand,
+    /// The line clears the command, and no other follows.
+    NoCommand,
 }
 
 /// What starts and stops services on a host.
@@ -240,6 +275,18 @@ impl EngineService {
             }
             (ServiceManager::Systemd | ServiceManager::Unknown, _) => format!("systemctl {action} {name}"),
         }
+    }
+
+    /// The command that has to come before this action, so that systemd's start limit does not refuse it.
+    fn reset_before(&self, action: EngineAction) -> Option<String> {
+        let starts = matches!(action, EngineAction::Start | EngineAction::Restart);
+        let is_limited = self.has_failed && self.manager == ServiceManager::Systemd;
+        (starts && is_limited).then(|| format!("systemctl reset-failed {}", self.short_name()))
+    }
+
+    /// All commands for an action, in order.
+    pub fn commands(&self, action: EngineAction) -> Vec<String> {
+        self.reset_before(action).into_iter().chain([self.command(action)]).collect()
     }
 
     /// The command that restarts the engine and what holds its socket.

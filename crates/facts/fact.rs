@@ -49,6 +49,11 @@ impl<T> Seen<T> {
         Gap { source: self.source.clone(), why: Why::Undecidable { what: what.into() } }
     }
 
+    /// The gap where it shows that something is still starting.
+    pub fn starting(&self, what: impl Into<String>) -> Gap {
+        Gap { source: self.source.clone(), why: Why::Starting { what: what.into() } }
+    }
+
     /// The gap where it shows that a question does not arise.
     pub fn not_applicable(&self, reason: impl Into<String>) -> Gap {
         Gap { source: self.source.clone(), why: Why::NotApplicable { reason: reason.into() } }
@@ -130,6 +135,11 @@ pub enum Why {
         /// What it depends on.
         what: String,
     },
+    /// It is too early to tell: a host, an engine or a task is still starting.
+    Starting {
+        /// What is starting, as a sentence.
+        what: String,
+    },
     /// There was an answer, and it could not be parsed.
     Malformed {
         /// The line, from 1, or 0 where lines mean nothing.
@@ -149,6 +159,7 @@ impl fmt::Display for Why {
             Self::Unreachable { what } => write!(f, "unreachable: {what}"),
             Self::Refused { status, what } => write!(f, "HTTP {status}: {what}"),
             Self::Undecidable { what } => write!(f, "cannot determine: {what}"),
+            Self::Starting { what } => write!(f, "too early to tell: {what}"),
             Self::Malformed { line: 0, what } => write!(f, "malformed: {what}"),
             Self::Malformed { line, what } => write!(f, "malformed at line {line}: {what}"),
         }

@@ -155,6 +155,16 @@ impl Line {
     pub fn is_engine_start(&self) -> bool {
         self.program == Program::Engine && self.message.starts_with("Starting up")
     }
+
+    /// Whether it shows that dockerd serves its API.
+    pub fn is_engine_ready(&self) -> bool {
+        self.program == Program::Engine && self.message.starts_with("API listen on")
+    }
+
+    /// Whether it shows that dockerd received a signal to stop.
+    pub fn is_stop_signal(&self) -> bool {
+        self.program == Program::Engine && self.message.contains("Processing signal '")
+    }
 }
 
 /// The program that wrote a line.

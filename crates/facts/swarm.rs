@@ -107,6 +107,8 @@ pub struct Node {
     pub state: NodeState,
     /// `Status.Message`.
     pub message: String,
+    /// `UpdatedAt`. Each new session with the managers changes it, and so does `docker node update`.
+    pub updated: Option<Timestamp>,
     /// `Status.Addr`: where its connection to the manager came from.
     pub addr: Option<IpAddr>,
     /// Its standing as a manager, where it is one.

@@ -1,10 +1,11 @@
 //! Look-ups in the lists of a manager, built once, so that judging takes time in proportion to the swarm.
 
 use crate::View;
+use crate::tasks::ending::Restarts;
 use facts::app::Program;
 use facts::connection::Dependency;
 use facts::service::{Service, Task};
-use facts::{Fact, ServiceId, TaskId};
+use facts::{Fact, NodeId, ServiceId, TaskId};
 use std::collections::HashMap;
 use std::hash::Hash;
 use std::sync::OnceLock;
@@ -16,6 +17,7 @@ pub struct Index {
     services_by_id: Table<ServiceId>,
     services_by_name: Table<String>,
     named_servers: OnceLock<Vec<Vec<Dependency>>>,
+    pub(crate) restarts: OnceLock<HashMap<NodeId, Restarts>>,
     /// The services that run a known clustered program.
     pub programs: OnceLock<Vec<(usize, &'static Program)>>,
 }

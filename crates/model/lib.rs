@@ -7,6 +7,7 @@
 
 #[macro_use]
 pub mod remedies;
+pub mod settling;
 
 mod check;
 mod finding;

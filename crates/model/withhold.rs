@@ -31,7 +31,9 @@ impl Findings<'_> {
     /// Takes the withheld words out of the reasons why the check could not decide.
     pub fn withhold_in_gaps(&mut self, withheld: &Withheld) {
         for (_, gap) in &mut self.unknown {
-            if let Why::Undecidable { what } | Why::Malformed { what, .. } = &mut gap.why {
+            if let Why::Undecidable { what } | Why::Starting { what } | Why::Malformed { what, .. } =
+                &mut gap.why
+            {
                 *what = withheld.mask(what);
             }
         }

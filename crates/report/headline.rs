@@ -32,6 +32,12 @@ pub(super) fn headline(diagnosis: &Diagnosis) -> Headline {
             let rest = format!(": {}{of}.{first}{incomplete}", count(causes, "root cause"));
             (Style::Red, Symbol::Severity(severity), "Unhealthy", rest)
         }
+        _ if diagnosis.is_starting() => (
+            Style::Yellow,
+            Symbol::Unknown,
+            "Starting",
+            ": it is too early to tell. Run this again in a minute.".to_owned(),
+        ),
         Some(severity @ Severity::Warning) => (
             Style::Yellow,
             Symbol::Severity(severity),

@@ -35,9 +35,14 @@ pub(super) struct Reason {
 pub(super) fn reasons(diagnosis: &Diagnosis) -> Vec<(Reason, usize)> {
     let mut reasons: SmallMap<String, (Option<&str>, BTreeSet<&str>)> = SmallMap::new();
     let denied = denied(diagnosis);
+    let is_starting = diagnosis.is_starting();
     for verdict in diagnosis.open().filter(|verdict| verdict.check != NOT_EXAMINED) {
         for (_, gap) in verdict.open() {
-            let Reason { what, advice } = reason(gap, denied.as_deref(), diagnosis.header.api.is_some());
+            let Reason { what, mut advice } = reason(gap, denied.as_deref(), diagnosis.header.api.is_some());
+            // While something starts, the headline's advice to wait is the only one.
+            if is_starting && !matches!(gap.why, Why::Denied { .. }) {
+                advice = None;
+            }
             let (known, checks) = reasons.entry(what).or_default();
             *known = known.or(advice);
             checks.insert(&verdict.check);
@@ -85,7 +90,9 @@ fn reason(gap: &Gap, denied: Option<&str>, engine_answers: bool) -> Reason {
             (what.clone(), Some("start dockerd, or name the engine with -H"))
         }
         Why::Refused { what, .. } => (first_sentence(what).to_owned(), Some("run again once that is fixed")),
-        Why::Unreachable { what } | Why::Undecidable { what } => (what.clone(), None),
+        Why::Unreachable { what } | Why::Undecidable { what } | Why::Starting { what } => {
+            (what.clone(), None)
+        }
         Why::Malformed { .. } => (format!("{}: {}", gap.source.need.name(), gap.why), None),
         why => (why.to_string(), None),
     };

@@ -30,6 +30,7 @@ mod rules;
 mod scale;
 mod screen;
 mod scripts;
+mod servers;
 mod show;
 mod side_effects;
 mod support;

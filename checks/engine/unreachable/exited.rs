@@ -83,8 +83,7 @@ pub(super) fn failed(
     finding.known_error(&known).rests_on_those_of(view.errors.matching(Place::EngineExit, &messages));
     finding.remedy(match &known {
         Some(cause) => {
-            let steps = [cause.step(&host.name)].into_iter().chain(reset(host, log));
-            let steps = steps.chain([Step::start_engine(&host.name)]);
+            let steps = [cause.step(&host.name), Step::start_engine(&host.name)];
             remedy!("engine/start-after-known-error", host, title = cause.filled(&cause.row.title))
                 .then(steps)
         }
@@ -146,17 +145,4 @@ fn about_storage<'a>(lines: &'a [Line], exit: &Line) -> Option<&'a str> {
 /// How many starts ended with the same message.
 fn failed_starts(log: &Log, line: &Line) -> u32 {
     log.lines.iter().filter(|other| other.message == line.message).map(|other| other.repeated).sum()
-}
-
-/// The line with which systemd gave up restarting the engine.
-pub(super) fn gave_up(log: &Log) -> Option<&Line> {
-    log.lines.iter().rev().take(50).find(|line| {
-        line.program == Program::Systemd && line.message.contains("Start request repeated too quickly")
-    })
-}
-
-/// systemd refuses another start until its counter of failures is reset.
-fn reset(host: &Host, log: &Log) -> Option<Step> {
-    gave_up(log)?;
-    Some(step!("engine/reset-failed-starts", host))
 }

@@ -1,11 +1,14 @@
 //! dockerd does not run: it is not installed, was stopped, or its log has the reason.
 
-use super::exited::{failed, gave_up, panicked, report_exit};
-use crate::engine::exit_reason::{ExitReason, blocking_containerd_exit, containerd_exit, exit_reason};
+use super::exited::{failed, panicked, report_exit};
+use crate::engine::exit_reason::{
+    ExitReason, blocking_containerd_exit, containerd_exit, exit_reason, is_outdated,
+};
 use catalogue::{Kind, shows};
 use facts::engine::{EngineProcess, EngineService};
 use facts::log::{Line, Log, Program};
 use facts::{Gap, Host, Seen};
+use model::engine::history::{idle_since_boot, start_limit};
 use model::{Evidence, Findings, Judged, Remedy, Subject, View};
 
 pub(super) fn not_installed(host: &Host, gap: &Gap, engine: &Seen<EngineProcess>, out: &mut Findings<'_>) {
@@ -54,7 +57,9 @@ pub(super) fn not_running(
         engine.and_then(|engine| engine.service.as_ref()).filter(|service| !service.masked.is_empty());
     match (log, reason) {
         (Some(log), Some(ExitReason::Panicked(line))) => panicked(host, gap, log, line, out),
-        (Some(log), Some(ExitReason::Failed(line))) => failed(host, gap, log, line, view, out),
+        (Some(log), Some(ExitReason::Failed(line))) if !is_outdated(line, host) => {
+            failed(host, gap, log, line, view, out)
+        }
         _ => {
             let summary = if engine.is_none() {
                 format!("the engine does not answer: {}", gap.why)
@@ -62,26 +67,7 @@ pub(super) fn not_running(
                 let list = service.masked.join(", ");
                 format!("dockerd is not running, and systemd does not start it because {list} is masked")
             } else {
-                match reason {
-                    Some(ExitReason::Stopped(line)) => {
-                        let with = if log.is_some_and(|log| stopped_with_containerd(log, line)) {
-                            ", together with containerd, which its unit requires"
-                        } else {
-                            ""
-                        };
-                        format!(
-                            "dockerd is not running because it received a stop signal{}{with}",
-                            at(line, host)
-                        )
-                    }
-                    Some(ExitReason::OutOfMemory(line)) => {
-                        let at = at(line, host);
-                        format!(
-                            "dockerd is not running because the kernel killed it{at} when memory was exhausted"
-                        )
-                    }
-                    _ => "dockerd is not running".to_owned(),
-                }
+                why_not_started(host, reason)
             };
             let finding = out.report(subject, summary, Evidence::gap(gap));
             if let (Some(log), Some(reason)) = (log, reason) {
@@ -97,9 +83,32 @@ pub(super) fn not_running(
             finding.with(Evidence::value(engine, format!("masked units: {}", service.masked.join(", "))));
         }
     }
-    if let Some((log, line)) = log.and_then(|log| Some((log, gave_up(log)?))) {
+    if let Some((log, line)) = log.and_then(|log| Some((log, start_limit(log)?))) {
         finding.with(Evidence::log(log, line));
     }
+}
+
+/// The summary where nothing is known to keep dockerd from starting.
+fn why_not_started(host: &Host, reason: Option<ExitReason<'_>>) -> String {
+    let Some((engine, log)) = host.engine.peek().zip(host.log.peek()) else {
+        return "dockerd is not running".to_owned();
+    };
+    let because = match reason {
+        None if start_limit(log).is_none() => return "dockerd is not running".to_owned(),
+        Some(ExitReason::Failed(_)) => "it was not started again after its settings were changed".to_owned(),
+        _ if idle_since_boot(engine, log).is_some() => {
+            "nothing has started it since the host booted".to_owned()
+        }
+        Some(ExitReason::OutOfMemory(line)) => {
+            format!("the kernel killed it{} when memory was exhausted", at(line, host))
+        }
+        Some(ExitReason::Stopped(line)) if start_limit(log).is_none() => {
+            let with = if stopped_with_containerd(log, line) { ", together with containerd" } else { "" };
+            format!("it received a stop signal{}{with}", at(line, host))
+        }
+        _ => "it was started too often, and hit systemd's start limit".to_owned(),
+    };
+    format!("dockerd is not running because {because}")
 }
 
 /// Whether systemd stopped containerd together with dockerd, as for an update of its package.

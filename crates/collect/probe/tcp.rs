@@ -39,15 +39,16 @@ pub(crate) async fn connect_despite_loss(addr: SocketAddr, deadline: Duration) -
     let repeated = async {
         tokio::time::sleep(deadline / SYNS).await;
         for _ in 1..SYNS {
-            if connect(addr, deadline / SYNS).await == Outcome::Open {
-                return true;
+            // A host that has just come up refuses a later connection, and has not dropped the first one.
+            if let answer @ (Outcome::Open | Outcome::Refused { .. }) = connect(addr, deadline / SYNS).await {
+                return Some(answer);
             }
         }
-        false
+        None
     };
     tokio::select! {
         outcome = connect(addr, deadline) => outcome,
-        true = repeated => Outcome::Open,
+        Some(answer) = repeated => answer,
     }
 }
 

@@ -7,6 +7,7 @@ mod map;
 mod scattered;
 mod service_map;
 mod swarm;
+mod too_early;
 
 use crate::policy::{Excuse, Policy};
 use facts::Order as _;
@@ -146,6 +147,11 @@ impl Diagnosis {
         verdicts.flat_map(Verdict::open)
     }
 
+    /// Whether it is too early for a verdict, because a host, an engine or a task is still starting.
+    pub fn is_starting(&self) -> bool {
+        self.verdicts.iter().flat_map(Verdict::open).any(|(_, gap)| matches!(gap.why, Why::Starting { .. }))
+    }
+
     /// The exit code for this diagnosis.
     pub fn exit_code(&self, fail_on: FailOn, allow_unknown: bool) -> ExitCode {
         if fail_on == FailOn::Never {
@@ -221,6 +227,7 @@ fn concluded(
     let snapshot = view.snapshot;
     let observer = Observer::of_swarm(snapshot);
     observed.splice(0..0, observe::node_list(snapshot));
+    too_early::sort_out(looked.iter_mut().map(|(out, _)| out).collect(), &observed, view);
     let mut found = Vec::new();
     let mut judged = Vec::new();
     let withheld = facts::hidden::withheld_on(&[snapshot]);

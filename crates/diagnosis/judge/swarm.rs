@@ -17,6 +17,8 @@ use facts::bundle::Manifest;
 use facts::log::Level;
 use facts::{Fact, Gap, Host, Need, NodeName, Snapshot, Source};
 use model::conditions::Observation;
+use model::engine::history::is_history;
+use model::links::gossip::gossip_members;
 use model::{Check, Confidence, Finding, Findings, Severity, Subject, View};
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -206,8 +208,12 @@ impl<'a, 'p> Judging<'a, 'p> {
         if let Fact::Seen(log) = &mut host.log
             && !unexplained
         {
-            // Checks of the swarm look for errors in the logs of the nodes.
-            log.value.lines.retain(|line| line.level >= Level::Warning);
+            // Checks of the swarm look for errors and restarts in the logs of the nodes.
+            log.value.lines.retain(|line| {
+                line.level >= Level::Warning
+                    || is_history(line)
+                    || gossip_members::event(&line.message).is_some()
+            });
             log.value.lines.shrink_to_fit();
         }
         let host = JudgedFacts { place, host, paths, observed, unexplained };

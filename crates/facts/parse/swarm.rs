@@ -14,6 +14,8 @@ pub(crate) struct NodeAnswer {
     #[serde(rename = "ID")]
     id: NodeId,
     #[serde(default, deserialize_with = "or_default")]
+    updated_at: String,
+    #[serde(default, deserialize_with = "or_default")]
     spec: NodeSpec,
     #[serde(default, deserialize_with = "or_default")]
     description: Description,
@@ -102,6 +104,7 @@ pub(crate) fn nodes(answers: Vec<NodeAnswer>) -> Vec<Node> {
         _ => answer.description.hostname.clone(),
     };
     let one = |answer: NodeAnswer| Node {
+        updated: super::services::stamp(&answer.updated_at),
         name: name(&answer),
         id: answer.id,
         wants_manager: answer.spec.role == "manager",

@@ -22,6 +22,7 @@ mod revival;
 mod saved;
 mod service;
 mod sysctl;
+mod unit;
 mod unversioned;
 
 pub(super) use before_undo::{check_undo, undo_notes};
@@ -146,6 +147,7 @@ operations! {
     Module(module::ModuleLoad),
     Firewall(firewall::FirewallEdit),
     Engine(engine::EngineAction),
+    Unit(unit::UnitChange),
     Address(address::AddressAdd),
     Service(service::ServiceEdit),
     MeshPorts(mesh_ports::MeshPorts),
@@ -206,6 +208,8 @@ impl Planned {
             Step::ReloadEngine { .. } => engine::plan(self, engine::Action::Reload, context),
             Step::StartEngine { .. } => engine::plan(self, engine::Action::Start, context),
             Step::RestartEngine { .. } => engine::plan(self, engine::Action::Restart, context),
+            Step::StartUnit { unit, .. } => unit::plan(self, unit::Action::Start, unit, context),
+            Step::EnableUnit { unit, .. } => unit::plan(self, unit::Action::Enable, unit, context),
             Step::AddAddress { device, addr, prefix, as_source, .. } => {
                 let add = address::AddressAdd {
                     device: device.clone(),

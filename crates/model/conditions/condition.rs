@@ -72,8 +72,9 @@ conditions! {
         ConfigSyntax "daemon.json is valid JSON" [];
         ConfigOptions "dockerd accepts its options" [ConfigSyntax];
         SwarmOptions "the options of dockerd allow swarm mode" [ConfigOptions] survives;
+        Unit "systemd can start the engine" [];
         StateFiles "the state files are readable" [DiskSpace] survives;
-        Engine "dockerd runs and answers" [SwarmOptions, Netfilter, DiskSpace, DiskIo, StateFiles] survives;
+        Engine "dockerd runs and answers" [Unit, SwarmOptions, Netfilter, DiskSpace, DiskIo, StateFiles] survives;
         Runtime "containerd answers" [DiskSpace] survives;
         Chains "the firewall has the chains of the engine" [Firewall] survives;
         Forwarding "the kernel forwards packets" [Engine] survives;

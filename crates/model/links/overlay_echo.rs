@@ -189,7 +189,9 @@ impl<'a> Joins<'a> {
         let (mut left, mut unreached) = (BTreeSet::new(), Vec::new());
         for Line { at, message, .. } in &log.lines {
             let Some(ago) = at.map(|at| now.as_second() - at.as_second()) else { continue };
-            if member_without_udp(message).is_some() || message.starts_with("memberlist: Suspect ") {
+            if member_without_udp(message).is_some()
+                || super::gossip::gossip_members::suspect(message).is_some()
+            {
                 unreached.push(ago);
             }
             let (before, often) = CUT_OFF;

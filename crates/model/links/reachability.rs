@@ -13,6 +13,8 @@ use std::net::SocketAddr;
 /// How long the peers of networks may lack a node that returned to gossip, in seconds. It returns over UDP, and its networks
 /// follow with the exchange of state over TCP, every 30 s.
 const SYNC_SECONDS: i64 = 90;
+/// How long gossip suspects a silent node before it gives the node up.
+const SUSPICION_SECONDS: i64 = 10;
 
 /// All probes of one peer.
 pub struct Reach<'a> {
@@ -106,10 +108,13 @@ pub fn note_untested(
 }
 
 /// Whether the engine of a node runs although its gossip port refuses connections: another swarm port is open, or
-/// gossip still lists the node, as it does for about 10 s after an engine stops.
+/// gossip lists the node and gets its answers.
 ///
 /// A worker has no other port, and the peers of networks may lack it while it is in gossip. The log decides then.
 pub fn engine_runs(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> Result<bool, Gap> {
+    if !reach.engine_answers() && is_suspected(host, reach, view) {
+        return Ok(false);
+    }
     if reach.engine_answers() || is_in_gossip(host, reach)? {
         return Ok(true);
     }
@@ -130,6 +135,15 @@ pub fn engine_runs(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> Result<bo
         return Err(networks.undecidable("the engine did not list the peers of the ingress network"));
     }
     Ok(logged == Some(true))
+}
+
+/// Whether the peer has just failed to answer gossip, which goes on listing it for about 10 s.
+fn is_suspected(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> bool {
+    let Ok(log) = host.log.get() else { return false };
+    let addresses = gossip_members::addresses(host, &[]);
+    let recent = log.lines.iter().rev().take_while(|line| line.age(view.snapshot.taken) <= SUSPICION_SECONDS);
+    let mut suspects = recent.filter_map(|line| gossip_members::suspect(&line.message));
+    suspects.any(|member| addresses.get(&member) == Some(&reach.peer.addr))
 }
 
 /// Whether gossip still lists the peer. Some seconds after a node went down it does not.

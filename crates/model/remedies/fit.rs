@@ -1,7 +1,9 @@
 //! Fits the remedies that checks write to the nodes that were examined.
 
+use crate::engine::history::has_unit_failed;
 use crate::{Command, Effect, Finding, Remedy, Risk, ServiceChange, Step, Subject, Target, View};
 use facts::Snapshot;
+use facts::engine::EngineService;
 
 /// Gives each step its manager, and the commands of the service manager of its node.
 pub fn fit_remedies(found: &mut [Finding], snapshot: &Snapshot) {
@@ -69,9 +71,10 @@ fn is_internal(name: &str, view: &View<'_>) -> bool {
 
 fn fit_service_manager(step: &mut Step, view: &View<'_>) {
     let Some(host) = view.snapshot.hosts.iter().find(|host| step.target().is(&host.name)) else { return };
-    let own = host.engine_service();
+    let own =
+        EngineService { has_failed: host.log.peek().is_some_and(has_unit_failed), ..host.engine_service() };
     match step {
-        _ if own.is_usual() => {}
+        _ if own.is_usual() && !own.has_failed => {}
         Step::ReloadEngine { service, .. }
         | Step::StartEngine { service, .. }
         | Step::RestartEngine { service, .. } => *service = own,

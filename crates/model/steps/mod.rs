@@ -98,6 +98,20 @@ pub enum Step {
         /// The service of the engine there.
         service: EngineService,
     },
+    /// Start a systemd unit that the engine needs.
+    StartUnit {
+        /// The node on which it is applied.
+        node: Target,
+        /// The unit.
+        unit: String,
+    },
+    /// Make systemd start a unit at every boot.
+    EnableUnit {
+        /// The node on which it is applied.
+        node: Target,
+        /// The unit.
+        unit: String,
+    },
     /// Set the availability of a node to active.
     ActivateNode {
         /// The manager on which it is applied.
@@ -249,6 +263,8 @@ impl Step {
             | Self::LoadModule { .. }
             | Self::ChangeFirewall { .. }
             | Self::ReloadEngine { .. }
+            | Self::StartUnit { .. }
+            | Self::EnableUnit { .. }
             | Self::CreateIngress { .. }
             | Self::Unlock { .. } => Effect::Configures,
             Self::StartEngine { .. } | Self::ActivateNode { .. } => Effect::StartsTasks,
@@ -280,6 +296,8 @@ impl Step {
             | Self::ReloadEngine { node, .. }
             | Self::StartEngine { node, .. }
             | Self::RestartEngine { node, .. }
+            | Self::StartUnit { node, .. }
+            | Self::EnableUnit { node, .. }
             | Self::ActivateNode { node, .. }
             | Self::RemoveNode { node, .. }
             | Self::UpdateService { node, .. }
@@ -309,6 +327,8 @@ impl Step {
             Self::ReloadEngine { .. } => "reload-engine",
             Self::StartEngine { .. } => "start-engine",
             Self::RestartEngine { .. } => "restart-engine",
+            Self::StartUnit { .. } => "start-unit",
+            Self::EnableUnit { .. } => "enable-unit",
             Self::ActivateNode { .. } => "activate-node",
             Self::RemoveNode { .. } => "remove-node",
             Self::UpdateService { .. } => "update-service",
@@ -350,6 +370,8 @@ impl Step {
             Self::ReloadEngine { .. } => "reload the configuration of dockerd; nothing restarts".to_owned(),
             Self::StartEngine { .. } => "start dockerd if it does not run".to_owned(),
             Self::RestartEngine { .. } => "restart dockerd".to_owned(),
+            Self::StartUnit { unit, .. } => format!("start {unit}"),
+            Self::EnableUnit { unit, .. } => format!("let systemd start {unit} at every boot"),
             Self::ActivateNode { name, .. } => format!("set the availability of {name} to active"),
             Self::RemoveNode { id, manager: true, .. } => {
                 format!("demote node {id} and remove it from the node list")
@@ -422,8 +444,10 @@ impl Step {
             }
             Self::ChangeFirewall { changes, .. } => changes.iter().map(FirewallChange::command).collect(),
             Self::ReloadEngine { service, .. } => vec![service.command(EngineAction::Reload)],
-            Self::StartEngine { service, .. } => vec![service.command(EngineAction::Start)],
-            Self::RestartEngine { service, .. } => vec![service.command(EngineAction::Restart)],
+            Self::StartEngine { service, .. } => service.commands(EngineAction::Start),
+            Self::RestartEngine { service, .. } => service.commands(EngineAction::Restart),
+            Self::StartUnit { unit, .. } => vec![format!("systemctl start {}", shell_quote(unit))],
+            Self::EnableUnit { unit, .. } => vec![format!("systemctl enable {}", shell_quote(unit))],
             Self::ActivateNode { name, .. } => {
                 vec![format!("docker node update --availability active {}", shell_quote(name.as_str()))]
             }
@@ -484,7 +508,7 @@ impl Step {
                     .collect()
             }
             Self::Manual(instruction) | Self::Alternative(instruction) => {
-                instruction.commands.iter().map(Command::line).collect()
+                instruction.commands.iter().flat_map(Command::lines).collect()
             }
         }
     }

@@ -1,5 +1,6 @@
 //! The tasks of services, and why they fail.
 
+pub mod ending;
 pub mod health_output;
 pub mod last_update;
 pub mod last_words;

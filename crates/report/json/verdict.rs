@@ -42,6 +42,7 @@ fn blank<'a>(subject: &'a Subject, gap: &'a Gap) -> Blank<'a> {
         Why::Unreachable { .. } => "unreachable",
         Why::Refused { .. } => "refused",
         Why::Undecidable { .. } => "undecidable",
+        Why::Starting { .. } => "starting",
         Why::Malformed { .. } => "malformed",
     };
     Blank {

@@ -67,6 +67,7 @@ pub struct State {
     directories: BTreeSet<PathBuf>,
     sysctls: BTreeMap<String, String>,
     modules: BTreeMap<String, u64>,
+    enabled_units: BTreeSet<String>,
     addresses: BTreeSet<IpAddr>,
     /// The rules of each chain of iptables and nft, with their handles.
     chains: BTreeMap<String, Vec<(String, u64)>>,

@@ -13,6 +13,10 @@ impl State {
             // Without its socket unit, the next client starts the engine again.
             ["systemctl", "stop", units @ ..] => self.engine_runs = !units.contains(&"docker.socket"),
             ["systemctl", _, _] => self.engine_runs = true,
+            ["systemctl", "enable", "--", unit] => drop(self.enabled_units.insert((*unit).into())),
+            ["systemctl", "disable", "--", unit] => drop(self.enabled_units.remove(*unit)),
+            ["systemctl", "is-enabled", "--", unit] if self.enabled_units.contains(*unit) => {}
+            ["systemctl", "start" | "is-active", "--", _] => {}
             // This host has no such program; the live tests have the real one.
             ["dockerd", ..] => {
                 let failure = CommandFailure::Start(ErrorKind::NotFound.into());

@@ -30,6 +30,11 @@ pub fn joined_addr(message: &str) -> Option<IpAddr> {
     event(message).filter(|it| it.joined).map(|it| it.addr)
 }
 
+/// The name in gossip of the node that did not answer, if the message reports one.
+pub fn suspect(message: &str) -> Option<&str> {
+    message.strip_prefix("memberlist: Suspect ")?.split(' ').next()
+}
+
 /// Addresses by gossip name, from the peers of networks and from the log.
 pub fn addresses<'a>(host: &'a Host, lines: &'a [Line]) -> SmallMap<&'a str, IpAddr> {
     let joined = lines

@@ -1,0 +1,224 @@
+//! The service that starts the engine, read from the files of its service manager.
+
+use super::files;
+use facts::Order as _;
+use facts::Timestamp;
+use facts::engine::{EngineService, ServiceManager, UnitMistake, UnitMistakeKind};
+use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+/// Units of the engine in the order in which they are looked for, and of the socket that they need.
+const UNITS: [&str; 3] = ["docker.service", "snap.docker.dockerd.service", "docker-ce.service"];
+/// Where systemd reads units; the first directory takes precedence.
+const UNIT_DIRECTORIES: [&str; 4] =
+    ["etc/systemd/system", "run/systemd/system", "usr/lib/systemd/system", "lib/systemd/system"];
+
+/// The service that starts the engine: the one of its control group, otherwise the one that is installed.
+pub(super) fn service(root: &Path, dockerd: Option<u32>) -> EngineService {
+    let of =
+        |manager, name: &str| EngineService { manager, name: name.to_owned(), ..EngineService::default() };
+    if root.join("run/systemd/system").is_dir() {
+        let installed = |unit: &str| unit_file(root, unit).is_some();
+        let unit = dockerd.and_then(|pid| control_group_unit(root, pid));
+        let unit = unit.or_else(|| UNITS.iter().find(|unit| installed(unit)).map(|unit| (*unit).to_owned()));
+        let unit = unit.unwrap_or_else(|| "docker.service".to_owned());
+        if let Some(app) = unit.strip_prefix("snap.").and_then(|unit| unit.strip_suffix(".service")) {
+            return of(ServiceManager::Snap, app);
+        }
+        let masked = [unit.as_str(), "docker.socket", "containerd.service"]
+            .into_iter()
+            .filter(|unit| is_masked(root, unit))
+            .map(str::to_owned);
+        return EngineService {
+            masked: masked.collect(),
+            drop_ins: drop_ins(root, &unit),
+            disabled: installed(&unit) && !is_enabled(root, &unit),
+            ..of(ServiceManager::Systemd, &unit)
+        };
+    }
+    if root.join("run/openrc").is_dir() {
+        return of(ServiceManager::Openrc, "docker");
+    }
+    if root.join("etc/init.d/docker").is_file() {
+        return of(ServiceManager::InitScript, "docker");
+    }
+    of(ServiceManager::Unknown, "")
+}
+
+/// The systemd unit in whose control group a process is.
+fn control_group_unit(root: &Path, pid: u32) -> Option<String> {
+    let groups = std::fs::read_to_string(root.join("proc").join(pid.to_string()).join("cgroup")).ok()?;
+    groups.lines().find_map(|line| {
+        let name = line.rsplit('/').next()?;
+        name.ends_with(".service").then(|| name.to_owned())
+    })
+}
+
+pub(super) fn unit_file(root: &Path, unit: &str) -> Option<PathBuf> {
+    let paths = UNIT_DIRECTORIES.iter().map(|directory| root.join(directory).join(unit));
+    paths.into_iter().find(|path| path.symlink_metadata().is_ok())
+}
+
+/// A masked unit is a symbolic link to `/dev/null`, or an empty file.
+fn is_masked(root: &Path, unit: &str) -> bool {
+    unit_file(root, unit).is_some_and(|path| match path.read_link() {
+        Ok(target) => target == Path::new("/dev/null"),
+        Err(_) => path.metadata().is_ok_and(|metadata| metadata.len() == 0),
+    })
+}
+
+/// Whether another unit, usually `multi-user.target`, wants or requires the unit by a link, as `systemctl enable` creates it.
+fn is_enabled(root: &Path, unit: &str) -> bool {
+    let directories = UNIT_DIRECTORIES.iter().chain(&["run/systemd/generator", "run/systemd/generator.late"]);
+    let entries = directories.filter_map(|directory| std::fs::read_dir(root.join(directory)).ok());
+    entries.flatten().flatten().map(|entry| entry.path()).any(|path| {
+        path.extension().is_some_and(|kind| kind == "wants" || kind == "requires" || kind == "upholds")
+            && path.join(unit).symlink_metadata().is_ok()
+    })
+}
+
+/// The drop-in files of a unit, by their paths on the host.
+fn drop_ins(root: &Path, unit: &str) -> Vec<String> {
+    let directories = UNIT_DIRECTORIES.iter().map(|directory| format!("/{directory}/{unit}.d"));
+    let mut found: Vec<String> = directories
+        .filter_map(|directory| {
+            let entries = std::fs::read_dir(root.join(directory.trim_start_matches('/'))).ok()?;
+            let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
+            let confs = names.filter(|name| name.ends_with(".conf"));
+            Some(confs.map(|name| format!("{directory}/{name}")).collect::<Vec<_>>())
+        })
+        .flatten()
+        .collect();
+    found.order();
+    found
+}
+
+/// The unit file and its drop-ins, in the order in which systemd reads them.
+fn unit_files(root: &Path, service: &EngineService) -> Vec<PathBuf> {
+    let mut by_name = BTreeMap::new();
+    // A drop-in hides those of the same name in later directories.
+    for directory in UNIT_DIRECTORIES {
+        let paths = service.drop_ins.iter().map(|path| Path::new(path.trim_start_matches('/')));
+        for path in paths.filter(|path| path.starts_with(directory)) {
+            by_name.entry(path.file_name()).or_insert_with(|| root.join(path));
+        }
+    }
+    unit_file(root, &service.name).into_iter().chain(by_name.into_values()).collect()
+}
+
+/// The settings of the `[Service]` section: line, key and the start of the value.
+fn service_settings(text: &str) -> Vec<(u32, &str, &str)> {
+    let (mut settings, mut section, mut is_continued) = (Vec::new(), "", false);
+    for (number, line) in (1..).zip(text.lines().map(str::trim)) {
+        if line.starts_with(['#', ';']) || std::mem::replace(&mut is_continued, line.ends_with('\\')) {
+            continue;
+        }
+        if line.starts_with('[') {
+            section = line;
+        } else if let ("[Service]", Some((key, value))) = (section, line.split_once('=')) {
+            settings.push((number, key.trim(), value.trim()));
+        }
+    }
+    settings
+}
+
+/// The line that leaves the unit with no command or with several, which systemd allows only for `Type=oneshot`.
+pub(super) fn unit_mistake(root: &Path, service: &EngineService) -> Option<UnitMistake> {
+    let (mut mistake, mut has_command, mut is_oneshot) = (None, false, false);
+    for path in unit_files(root, service) {
+        let content = match files::read(&path) {
+            Ok(file) => file?.content,
+            // A link to /dev/null masks a drop-in.
+            Err(_) if !path.is_file() => continue,
+            Err(_) => return None,
+        };
+        for (line, key, value) in service_settings(&String::from_utf8_lossy(&content)) {
+            let here = |kind| Some(UnitMistake { kind, file: path.display().to_string(), line });
+            match (key, value) {
+                ("Type", _) => is_oneshot = value == "oneshot",
+                ("ExecStart", "") => (has_command, mistake) = (false, here(UnitMistakeKind::NoCommand)),
+                ("ExecStart", _) if has_command => mistake = here(UnitMistakeKind::SecondCommand),
+                ("ExecStart", _) => (has_command, mistake) = (true, None),
+                _ => {}
+            }
+        }
+    }
+    if is_oneshot { None } else { mistake }
+}
+
+/// The last change of a file that configures the engine. A removed file shows in the time of its directory.
+pub(super) fn settings_changed(root: &Path, service: &EngineService) -> Option<Timestamp> {
+    let drop_ins = format!("etc/systemd/system/{}.d", service.name);
+    let usual =
+        ["etc/docker", "etc/docker/daemon.json", "etc/default/docker", "etc/sysconfig/docker", &drop_ins];
+    let paths = usual.iter().map(|path| root.join(path)).chain(unit_files(root, service));
+    let changed = |path: PathBuf| {
+        let metadata = path.metadata().ok()?;
+        Timestamp::new(metadata.ctime(), metadata.ctime_nsec().try_into().ok()?).ok()
+    };
+    paths.filter_map(changed).max()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::os::unix::fs::symlink;
+
+    #[test]
+    fn finds_the_service_of_the_engine() {
+        let root = tempfile::tempdir().unwrap();
+        let path = |path: &str| root.path().join(path);
+        let found = |pid| service(root.path(), pid);
+        assert_eq!(found(None).manager, ServiceManager::Unknown);
+        std::fs::create_dir_all(path("etc/init.d")).unwrap();
+        std::fs::write(path("etc/init.d/docker"), "").unwrap();
+        assert_eq!(found(None).command(facts::engine::EngineAction::Start), "/etc/init.d/docker start");
+        std::fs::create_dir_all(path("run/systemd/system")).unwrap();
+        std::fs::create_dir_all(path("etc/systemd/system/docker.service.d")).unwrap();
+        std::fs::write(path("etc/systemd/system/docker.service.d/proxy.conf"), "").unwrap();
+        symlink("/dev/null", path("etc/systemd/system/docker.socket")).unwrap();
+        let systemd = found(None);
+        assert_eq!((systemd.manager, systemd.name.as_str()), (ServiceManager::Systemd, "docker.service"));
+        assert_eq!(systemd.masked, ["docker.socket"]);
+        assert_eq!(systemd.drop_ins, ["/etc/systemd/system/docker.service.d/proxy.conf"]);
+        std::fs::write(path("etc/systemd/system/docker.service"), "[Unit]").unwrap();
+        assert!(found(None).disabled && !systemd.disabled);
+        std::fs::create_dir_all(path("etc/systemd/system/multi-user.target.wants")).unwrap();
+        symlink("/nowhere", path("etc/systemd/system/multi-user.target.wants/docker.service")).unwrap();
+        assert!(!found(None).disabled);
+        std::fs::create_dir_all(path("proc/7")).unwrap();
+        std::fs::write(path("proc/7/cgroup"), "0::/system.slice/snap.docker.dockerd.service\n").unwrap();
+        assert_eq!(
+            found(Some(7)).command(facts::engine::EngineAction::Restart),
+            "snap restart docker.dockerd"
+        );
+    }
+
+    #[test]
+    fn finds_the_line_for_which_systemd_refuses_a_unit() {
+        let root = tempfile::tempdir().unwrap();
+        let after_writing = |file: &str, text: &str| {
+            let path = root.path().join(file);
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(path, text).unwrap();
+            unit_mistake(root.path(), &service(root.path(), None)).map(|mistake| (mistake.kind, mistake.line))
+        };
+        let second = "[Service]\n# ExecStart=\nExecStart = dockerd -D\n";
+        assert_eq!(
+            after_writing("run/systemd/system/docker.service", "[Service]\nExecStart=dockerd\n"),
+            None
+        );
+        let vendor = "usr/lib/systemd/system/docker.service.d/a.conf";
+        assert_eq!(after_writing(vendor, second), Some((UnitMistakeKind::SecondCommand, 3)));
+        for (text, expected) in [
+            ("[Service]\r\nExecStart=\r\nExecStart=dockerd\r\n", None),
+            ("[Service]\nExecStart=\n", Some((UnitMistakeKind::NoCommand, 2))),
+            ("[Unit]\nExecStart=dockerd\n", None),
+            ("[Service]\nEnvironment=A=1 \\\n ExecStart=x\n", None),
+            ("[Service]\nType=oneshot\nExecStart=dockerd\n", None),
+        ] {
+            assert_eq!(after_writing("etc/systemd/system/docker.service.d/a.conf", text), expected, "{text}");
+        }
+    }
+}

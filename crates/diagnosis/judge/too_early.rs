@@ -1,0 +1,40 @@
+//! Keeps "broken" and "still starting" apart.
+
+use facts::Why;
+use model::conditions::{Model, Observation};
+use model::settling::Settling;
+use model::{Finding, Findings, Severity, Subject, View};
+use std::collections::BTreeSet;
+
+/// Makes unknown what a recent restart explains, and removes "starting" from each service that is seen to be broken.
+pub(super) fn sort_out(mut results: Vec<&mut Findings<'_>>, observed: &[Observation], view: &View<'_>) {
+    postpone_symptoms(&mut results, observed, view);
+    let errors =
+        results.iter().flat_map(|out| &out.found).filter(|finding| finding.severity == Severity::Error);
+    let broken: BTreeSet<Subject> = errors.map(|finding| finding.subject.clone()).collect();
+    for out in results {
+        out.unknown.retain(|(subject, gap)| {
+            !(matches!((subject, &gap.why), (Subject::Service(_), Why::Starting { .. }))
+                && broken.contains(subject))
+        });
+    }
+}
+
+/// A symptom with a cause of its own stays under that cause. One without a cause waits, and so does all that follows from it.
+fn postpone_symptoms(results: &mut [&mut Findings<'_>], observed: &[Observation], view: &View<'_>) {
+    let settling = Settling::new(view);
+    if settling.is_over() {
+        return;
+    }
+    let found: Vec<Finding> = results.iter().flat_map(|out| out.found.clone()).collect();
+    let checks: Vec<_> = results.iter().map(|out| out.meta).collect();
+    for cause in (Model { view, observed, found: &found }).root_causes(&vec![true; found.len()], &checks) {
+        let Some(gap) = settling.postpones(&cause.finding, view) else { continue };
+        for postponed in cause.findings() {
+            for out in results.iter_mut().filter(|out| out.meta.id == postponed.check) {
+                out.found.retain(|finding| !finding.is_same_problem(postponed));
+                out.inconclusive(postponed.subject.clone(), gap.clone());
+            }
+        }
+    }
+}

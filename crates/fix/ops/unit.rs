@@ -1,0 +1,102 @@
+//! Starting a systemd unit, and enabling it for the next boot.
+
+use super::{Change, Operation, Planned, Reversal};
+use crate::error::{FixError, Result};
+use crate::system::ServiceManager;
+use crate::{FixContext, Level};
+use serde::{Deserialize, Serialize};
+use std::path::Path;
+use std::time::Duration;
+
+const SYSTEMCTL_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// What is done to the unit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Action {
+    Start,
+    Enable,
+}
+
+/// A unit that does not run, or is not enabled.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct UnitChange {
+    action: Action,
+    unit: String,
+}
+
+pub(super) fn plan(
+    planned: &mut Planned,
+    action: Action,
+    unit: &str,
+    context: &FixContext<'_>,
+) -> Result<()> {
+    let change = UnitChange { action, unit: unit.to_owned() };
+    if !matches!(context.system.service_manager(), Some(ServiceManager::Systemd { .. })) {
+        return Err(FixError::Refused(format!(
+            "systemd does not run on this host: {} {unit} yourself",
+            change.verb()
+        )));
+    }
+    planned.push(Operation::Unit(change));
+    Ok(())
+}
+
+impl UnitChange {
+    fn verb(&self) -> &'static str {
+        match self.action {
+            Action::Start => "start",
+            Action::Enable => "enable",
+        }
+    }
+
+    fn systemctl(&self, verb: &str, context: &FixContext<'_>) -> Result<()> {
+        let argv = ["systemctl", verb, "--", &self.unit].map(str::to_owned);
+        context.system.run(&argv, SYSTEMCTL_TIMEOUT).map(drop)
+    }
+}
+
+impl Change for UnitChange {
+    fn describe(&self) -> String {
+        format!("systemctl {} {}", self.verb(), self.unit)
+    }
+
+    fn describe_revert(&self) -> String {
+        format!("systemctl disable {}", self.unit)
+    }
+
+    fn level(&self) -> Level {
+        Level::Safe
+    }
+
+    /// A unit that was started keeps running, as the engine does.
+    fn reversal(&self) -> Reversal {
+        match self.action {
+            Action::Start => Reversal::Unneeded,
+            Action::Enable => Reversal::Revert,
+        }
+    }
+
+    fn settles_within(&self) -> Duration {
+        Duration::from_secs(30)
+    }
+
+    async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+        self.systemctl(self.verb(), context)
+    }
+
+    async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
+        let question = match self.action {
+            Action::Start => "is-active",
+            Action::Enable => "is-enabled",
+        };
+        Ok(self.systemctl(question, context).is_ok())
+    }
+
+    async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
+        match self.action {
+            Action::Start => Ok(()),
+            Action::Enable => self.systemctl("disable", context),
+        }
+    }
+}

@@ -1,0 +1,251 @@
+//! The time after a reboot or a restart of an engine, in which the swarm mends itself and no verdict holds yet.
+
+use crate::engine::history::engine_starts;
+use crate::links::gossip::gossip_members;
+use crate::links::reachability::{Reach, by_peer};
+use crate::{Condition, Finding, View};
+use facts::link::Outcome;
+use facts::log::Log;
+use facts::swarm::{LocalState, NodeState};
+use facts::{Fact, Gap, Host, NodeName, SignedDuration, Source, Timestamp, Why};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+/// How long a node may stay out of gossip. Workers try to rejoin a restarted manager once a minute.
+const REJOIN_LIMIT: SignedDuration = SignedDuration::from_secs(90);
+/// How long sessions, tasks and the tables of gossip may take from there.
+const SETTLE_LIMIT: SignedDuration = SignedDuration::from_secs(30);
+/// How long the managers may go on listing the tasks that the node has lost.
+const REPORT_LIMIT: SignedDuration = SignedDuration::from_secs(8);
+/// Managers begin an election 10 to 20 s after they last heard from their leader.
+const ELECTION_LIMIT: SignedDuration = SignedDuration::from_secs(30);
+/// How long a restart is remembered, for tasks that start slowly.
+const MAX_AGE: SignedDuration = SignedDuration::from_mins(5);
+
+/// What a restart breaks for a while, without anything being wrong.
+const MENDS_ITSELF: &[Condition] = {
+    use Condition::*;
+    &[
+        Quorum,
+        Raft,
+        Ready,
+        Peer,
+        Session,
+        GossipPort,
+        GossipJoin,
+        Gossip,
+        GossipHealth,
+        IngressSandbox,
+        Stopped,
+        Discovery,
+        Backends,
+        Vip,
+        Fdb,
+        Overlay,
+        Records,
+        Replicas,
+        Reach,
+        Serving,
+    ]
+};
+
+/// The return of a node to the swarm.
+#[derive(Clone, Debug)]
+pub struct Return {
+    /// The node.
+    pub node: NodeName,
+    /// When it came back into gossip, or else when its engine started; `None` while gossip still has to find it.
+    pub at: Option<Timestamp>,
+    source: Source,
+}
+
+/// The nodes that have just come back.
+#[derive(Debug)]
+pub struct Settling {
+    /// As each examined node saw them.
+    pub returns: Vec<Return>,
+    election: Option<Gap>,
+    now: Timestamp,
+}
+
+/// What the log of one node says about an address in gossip. An engine takes a new name there at each start.
+#[derive(Default)]
+struct GossipHistory<'a> {
+    name: &'a str,
+    /// When it joined under its present name.
+    joined: Option<Timestamp>,
+    had_other_name: bool,
+    /// When it first left under that name, unless it is in gossip now. A path that comes and goes does not renew it.
+    left: Option<Timestamp>,
+    departures: u32,
+    first_suspected: Option<Timestamp>,
+}
+
+impl Settling {
+    /// Reads the logs of the examined nodes. They only postpone a verdict, so no check lists them among its needs for this.
+    pub fn new(view: &View<'_>) -> Self {
+        let now = view.snapshot.taken;
+        let mut returns: Vec<Return> =
+            view.snapshot.hosts.iter().flat_map(|host| seen_from(host, view)).collect();
+        returns.retain(|back| back.at.is_none_or(|at| now.duration_since(at) < MAX_AGE));
+        let election = view.snapshot.hosts.iter().find_map(|host| election(host, view));
+        Self { returns, election, now }
+    }
+
+    /// Whether nothing has happened that could postpone a cause.
+    pub fn is_over(&self) -> bool {
+        self.election.is_none() && self.within(SETTLE_LIMIT).next().is_none()
+    }
+
+    /// The reason why it is too early to call the services healthy.
+    pub fn unfinished(&self, view: &View<'_>) -> Option<Gap> {
+        let snapshot = view.snapshot;
+        let (has_services, limit) = match (snapshot.services.peek(), snapshot.nodes.peek()) {
+            (Some(services), Some(nodes)) => {
+                let awaits_node = nodes
+                    .iter()
+                    .any(|node| matches!(node.state, NodeState::Unknown | NodeState::Disconnected));
+                (!services.is_empty(), if awaits_node { SETTLE_LIMIT } else { REPORT_LIMIT })
+            }
+            // A worker does not know which tasks are still to come.
+            _ => (snapshot.hosts.iter().any(has_tasks), SETTLE_LIMIT),
+        };
+        self.within(limit).next().filter(|_| has_services).map(Return::gap)
+    }
+
+    /// The reason to wait instead of reporting this root cause: it names no reason of its own, and every node answers again.
+    pub fn postpones(&self, cause: &Finding, view: &View<'_>) -> Option<Gap> {
+        let shows = cause.role.shows;
+        if let (true, Some(election)) = (shows == [Condition::Quorum], &self.election) {
+            return Some(election.clone());
+        }
+        let back = self.within(SETTLE_LIMIT).next()?;
+        let is_symptom = cause.role.explains.is_empty()
+            && !shows.is_empty()
+            && shows.iter().all(|condition| MENDS_ITSELF.contains(condition));
+        let probed = view.snapshot.hosts.iter().filter_map(|host| host.probes.peek());
+        let all_answer = probed.flat_map(|probes| by_peer(probes)).all(|reach| answers(&reach));
+        (is_symptom && all_answer).then(|| back.gap())
+    }
+
+    fn within(&self, limit: SignedDuration) -> impl Iterator<Item = &Return> {
+        self.returns.iter().filter(move |back| back.at.is_none_or(|at| self.now.duration_since(at) < limit))
+    }
+}
+
+impl Return {
+    fn gap(&self) -> Gap {
+        let waits_for =
+            if self.at.is_some() { "the swarm is still settling" } else { "gossip has yet to reconnect" };
+        let what = format!("the engine of {} has just started, and {waits_for}", self.node);
+        Gap { source: self.source.clone(), why: Why::Starting { what } }
+    }
+}
+
+/// The last return of this node itself, and of each of its peers.
+fn seen_from(host: &Host, view: &View<'_>) -> Vec<Return> {
+    let (Fact::Seen(log), Some(_)) = (&host.log, host.ping.peek()) else { return Vec::new() };
+    if host
+        .info
+        .peek()
+        .is_some_and(|info| !matches!(info.swarm.state, LocalState::Active | LocalState::Pending))
+    {
+        return Vec::new();
+    }
+    let back = |node: NodeName, at| Return { node, at, source: log.source.clone() };
+    let may_rejoin = |since: Timestamp| view.snapshot.taken.duration_since(since) < REJOIN_LIMIT;
+    let gossip = gossip_since_start(log);
+    let mut peers = by_peer(host.probes.peek().map_or(&[], Vec::as_slice));
+    peers.retain(answers);
+
+    let mut returns = Vec::new();
+    if let Some(start) = engine_starts(log).pop().filter(|start| start.as_member) {
+        let joins: Vec<Option<Timestamp>> =
+            peers.iter().map(|reach| gossip.get(&reach.peer.addr)?.joined).collect();
+        let rejoined =
+            joins.iter().flatten().filter(|at| at.duration_since(start.started) < REJOIN_LIMIT).max();
+        let is_waiting = joins.contains(&None) && may_rejoin(start.started);
+        returns.push(back(host.name.clone(), (!is_waiting).then(|| *rejoined.unwrap_or(&start.started))));
+    }
+    for reach in &peers {
+        let Some(history) = gossip.get(&reach.peer.addr) else { continue };
+        match history.left {
+            Some(left) if may_rejoin(left) => returns.push(back(view.name_of_peer(reach.peer), None)),
+            None if history.had_other_name => {
+                returns.push(back(view.name_of_peer(reach.peer), history.joined))
+            }
+            _ => {}
+        }
+    }
+    returns
+}
+
+/// The election that follows when a manager has just gone, and a majority still answers.
+fn election(host: &Host, view: &View<'_>) -> Option<Gap> {
+    let (Fact::Seen(log), Fact::Unseen(_)) = (&host.log, &view.snapshot.nodes) else { return None };
+    let mut others = by_peer(host.probes.peek()?);
+    others.retain(|reach| reach.peer.manager_port.is_some());
+    let answering = 1 + others.iter().filter(|reach| answers(reach)).count();
+    if answering * 2 <= 1 + others.len() || host.certificate.peek()?.as_ref()?.unit != "swarm-manager" {
+        return None;
+    }
+    let gossip = gossip_since_start(log);
+    let has_just_gone = |reach: &&Reach<'_>| {
+        let gone = gossip.get(&reach.peer.addr).and_then(|history| history.left.or(history.first_suspected));
+        gone.is_some_and(|at| view.snapshot.taken.duration_since(at) < ELECTION_LIMIT)
+    };
+    let manager = view.name_of_peer(others.iter().find(has_just_gone)?.peer);
+    Some(log.starting(format!("manager {manager} has just gone, and the others are electing a leader")))
+}
+
+fn gossip_since_start(log: &Log) -> BTreeMap<IpAddr, GossipHistory<'_>> {
+    let start = log.lines.iter().rposition(|line| line.is_engine_start()).unwrap_or(0);
+    let mut by_address: BTreeMap<IpAddr, GossipHistory<'_>> = BTreeMap::new();
+    for line in log.lines.iter().skip(start).filter(|line| line.at.is_some()) {
+        if let Some(name) = gossip_members::suspect(&line.message)
+            && let Some(history) = by_address.values_mut().find(|history| history.name == name)
+        {
+            history.first_suspected = history.first_suspected.or(line.at);
+        }
+        let Some(event) = gossip_members::event(&line.message) else { continue };
+        let history = by_address.entry(event.addr).or_insert_with(|| GossipHistory {
+            name: event.member,
+            joined: line.at,
+            ..GossipHistory::default()
+        });
+        match (event.member == history.name, event.joined) {
+            (true, true) => history.left = None,
+            (true, false) => {
+                history.departures += 1;
+                history.left = line.at.filter(|_| history.departures == 1);
+            }
+            (false, true) => {
+                *history = GossipHistory {
+                    name: event.member,
+                    joined: line.at,
+                    had_other_name: true,
+                    ..GossipHistory::default()
+                };
+            }
+            // The old name of a node that has already returned.
+            (false, false) => {}
+        }
+    }
+    by_address
+}
+
+/// Whether the engine of a peer answers. A manager opens its own port first, and that of gossip once it has a session.
+fn answers(reach: &Reach<'_>) -> bool {
+    matches!(
+        (reach.manager(), reach.gossip()),
+        (None, Some(Outcome::Open)) | (Some(Outcome::Open), Some(Outcome::Open | Outcome::Refused { .. }))
+    )
+}
+
+/// Whether a worker runs tasks, has just lost some, or has the network for one.
+fn has_tasks(host: &Host) -> bool {
+    let mut networks = host.networks.peek().into_iter().flatten();
+    host.containers.peek().is_some_and(|containers| !containers.is_empty())
+        || host.apps.peek().is_some_and(|apps| !apps.exited.is_empty())
+        || networks.any(|network| network.driver == "overlay" && !network.ingress)
+}

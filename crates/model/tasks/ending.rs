@@ -1,0 +1,83 @@
+//! Who ended a task. Its exit code alone does not tell: most servers exit with 0 when their host shuts down.
+
+use super::last_words::unhealthy;
+use crate::View;
+use crate::engine::history::{EngineStart, engine_starts};
+use catalogue::{Kind, shows};
+use facts::service::{Service, Task};
+use facts::{NodeId, SignedDuration, TaskState, Timestamp};
+use std::collections::HashMap;
+
+/// A node reports the tasks that it lost as soon as it has a new session.
+const REPORT_DELAY: SignedDuration = SignedDuration::from_secs(5);
+
+/// What ended a task.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EndedBy {
+    /// Its program exited, or someone killed it.
+    Program,
+    /// The engine killed it, because its health check failed.
+    HealthCheck,
+    /// The OOM killer, as far as the task tells: it has a memory limit, and was killed.
+    MemoryLimit,
+    /// An update, a drain or a scale-down.
+    Swarm,
+    /// Its engine or its host went down.
+    Shutdown,
+}
+
+/// What is known about the restarts of one node.
+#[derive(Default)]
+pub(crate) struct Restarts {
+    /// From the log of the node, if it was examined.
+    starts: Option<Vec<EngineStart>>,
+    /// From the node list: the latest time at which it may have got a new session.
+    last_session: Option<Timestamp>,
+}
+
+/// What ended this task of the service.
+pub fn ended_by(task: &Task, service: &Service, view: &View<'_>) -> EndedBy {
+    if unhealthy(task) {
+        EndedBy::HealthCheck
+    } else if ended_with_engine(task, view) {
+        EndedBy::Shutdown
+    } else if task.state == TaskState::Shutdown {
+        EndedBy::Swarm
+    } else if task.exit_code == Some(137) && service.limits.memory_bytes > 0 {
+        EndedBy::MemoryLimit
+    } else {
+        EndedBy::Program
+    }
+}
+
+fn ended_with_engine(task: &Task, view: &View<'_>) -> bool {
+    let all = view.index.restarts.get_or_init(|| restarts(view));
+    let of_node = task.node.as_ref().and_then(|node| all.get(node));
+    let (Some(restarts), Some(created), Some(ended)) = (of_node, task.created, task.since) else {
+        return false;
+    };
+    if let Some(starts) = &restarts.starts {
+        return starts
+            .iter()
+            .any(|start| created < start.started && start.stopped.unwrap_or(start.started) <= ended);
+    }
+    // A program obeys SIGTERM with 0 or 143, or gets SIGKILL. After a power failure the engine records 255.
+    let fits_shutdown =
+        matches!(task.exit_code, Some(0 | 137 | 143 | 255)) || shows(Kind::ContainerGone, &task.error);
+    let is_reported_on_return =
+        |session| created < session && ended.duration_since(session).abs() <= REPORT_DELAY;
+    fits_shutdown && restarts.last_session.is_some_and(is_reported_on_return)
+}
+
+fn restarts(view: &View<'_>) -> HashMap<NodeId, Restarts> {
+    let mut restarts: HashMap<NodeId, Restarts> = HashMap::new();
+    for node in view.snapshot.nodes.peek().into_iter().flatten() {
+        restarts.entry(node.id.clone()).or_default().last_session = node.updated;
+    }
+    for host in &view.snapshot.hosts {
+        if let (Some(id), Ok(log)) = (host.own_id(), host.log.get()) {
+            restarts.entry(id).or_default().starts = Some(engine_starts(log));
+        }
+    }
+    restarts
+}

@@ -1,0 +1,122 @@
+//! The life of a server with systemd, on bundles that were recorded there.
+
+#![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
+
+use crate::support::fixtures;
+use checks::what_if::Change;
+use diagnosis::bundles::judged;
+use facts::engine::{EngineProcess, UnitMistake, UnitMistakeKind};
+use facts::{Fact, SignedDuration, Snapshot};
+use model::{Check, Finding, Findings, Severity, Step, View};
+use swarm_doctor::judge::Diagnosis;
+use swarm_doctor::policy::{Policy, Selection};
+use swarm_doctor::rules::Catalogue;
+use terminal::exit::{ExitCode, FailOn};
+
+fn examine(name: &str, edit: impl FnOnce(&mut Snapshot)) -> (Snapshot, Diagnosis) {
+    let bundle = swarm_doctor::bundle::read(&fixtures().join(format!("servers/{name}.tar.zst"))).unwrap();
+    let mut snapshot = Snapshot::of(&bundle);
+    edit(&mut snapshot);
+    // What is true of the hosts that they were recorded on.
+    let excluded = ["!host/ipvs-missing", "!host/out-of-memory"].map(str::to_owned);
+    let policy = Policy::from(Selection::of(&excluded, "a test", &Catalogue::default()).unwrap());
+    let diagnosis = judged(&snapshot, &bundle.manifest, &policy);
+    (snapshot, diagnosis)
+}
+
+/// Each root cause that is more than an info, as its check and its commands.
+fn causes(diagnosis: &Diagnosis) -> Vec<String> {
+    let line = |finding: &Finding| {
+        let steps = finding.remedy.iter().flat_map(|remedy| &remedy.steps);
+        format!("{}: {}", finding.check, steps.flat_map(Step::commands).collect::<Vec<_>>().join("; "))
+    };
+    let problems = diagnosis.findings.iter().filter(|cause| cause.severity() > Severity::Info);
+    problems.map(|cause| line(&cause.finding)).collect()
+}
+
+fn engine(snapshot: &mut Snapshot) -> &mut EngineProcess {
+    let Fact::Seen(engine) = &mut snapshot.hosts[0].engine else {
+        unreachable!("each bundle has the process")
+    };
+    &mut engine.value
+}
+
+/// Adds the time of the boot to a bundle that lacks it.
+fn note_boot(snapshot: &mut Snapshot) {
+    let engine = engine(snapshot);
+    engine.booted = engine.containerd.as_ref().unwrap()[0].started;
+}
+
+#[test]
+fn the_unit_that_has_to_start_is_the_only_cause() {
+    for (name, cause) in [
+        ("containerd-stopped", "engine/containerd-unresponsive: systemctl start containerd"),
+        ("containerd-stopped-manager", "engine/containerd-unresponsive: systemctl start containerd"),
+        ("start-limit", "engine/live-restore: systemctl reset-failed docker; systemctl start docker"),
+        ("live-restore-stale", "engine/unreachable: systemctl reset-failed docker; systemctl start docker"),
+    ] {
+        assert_eq!(causes(&examine(name, |_| {}).1), [cause], "{name}");
+    }
+}
+
+#[test]
+fn an_engine_that_is_not_enabled_is_named_beside_a_changed_address() {
+    let causes = causes(&examine("disabled-and-new-address", note_boot).1);
+    let enable = "engine/not-enabled: systemctl enable docker.service; systemctl start docker";
+    assert!(causes.iter().any(|cause| cause == enable), "{causes:#?}");
+    assert!(causes.iter().any(|cause| cause.starts_with("swarm/stale-advertise-addr")), "{causes:#?}");
+}
+
+#[test]
+fn a_boot_gets_time_to_start_an_enabled_engine_and_to_turn_on_forwarding() {
+    let after = |minutes| {
+        let edit = |snapshot: &mut Snapshot| {
+            note_boot(snapshot);
+            engine(snapshot).service.as_mut().unwrap().disabled = false;
+            snapshot.taken += SignedDuration::from_mins(minutes);
+        };
+        examine("disabled", edit).1
+    };
+    assert!(after(0).is_starting() && causes(&after(0)).is_empty(), "{:?}", causes(&after(0)));
+    assert_eq!(causes(&after(5)), ["engine/unreachable: systemctl start docker"]);
+}
+
+#[test]
+fn a_swarm_that_is_still_settling_is_neither_broken_nor_healthy() {
+    for name in
+        ["reboots-as-crashes", "worker-booted", "worker-returned", "manager-returning", "leader-rebooting"]
+    {
+        let (_, diagnosis) = examine(name, |_| {});
+        assert_eq!(causes(&diagnosis), [""; 0], "{name}");
+        assert!(diagnosis.is_starting(), "{name}");
+        assert_eq!(diagnosis.exit_code(FailOn::Error, false), ExitCode::Unknown, "{name}");
+    }
+}
+
+#[test]
+fn what_does_not_mend_itself_becomes_an_error() {
+    for name in ["worker-returned", "manager-returning", "leader-rebooting"] {
+        let (_, diagnosis) = examine(name, |snapshot| snapshot.taken += SignedDuration::from_mins(4));
+        assert_eq!(diagnosis.exit_code(FailOn::Error, false), ExitCode::Errors, "{name}");
+    }
+}
+
+#[test]
+fn a_booting_peer_that_gossip_still_lists_has_no_blocked_port() {
+    let causes = causes(&examine("worker-booting", |_| {}).1);
+    assert!(matches!(&causes[..], [cause] if cause.starts_with("network/peer-unreachable")), "{causes:#?}");
+}
+
+#[test]
+fn a_refused_unit_stands_in_the_way_of_a_reboot() {
+    let mistake = UnitMistake { kind: UnitMistakeKind::SecondCommand, file: "/etc/a.conf".into(), line: 2 };
+    let (snapshot, diagnosis) =
+        examine("worker-returned", |snapshot| engine(snapshot).unit_mistake = Some(mistake));
+    let found: Vec<Finding> = diagnosis.all_findings().cloned().collect();
+    let reboot = Change::Reboot(snapshot.hosts[0].own_id().unwrap());
+    let predictions = reboot.predictions(&found);
+    let check = predictions.iter().find(|check| check.meta().id == "change/node-stays-down").unwrap();
+    let mut out = Findings::of(check.meta());
+    check.judge(&View::of(&snapshot), &mut out);
+    assert!(out.found[0].summary.contains("two ExecStart="), "{:?}", out.found);
+}
