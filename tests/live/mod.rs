@@ -10,6 +10,7 @@
 
 mod all_nodes;
 mod backup;
+mod blind;
 mod bundles;
 mod container;
 mod crash;
