@@ -207,21 +207,25 @@ impl Endpoint {
 
 impl Tcp {
     fn parse(rest: &str, port: u16, tls: Option<Tls>) -> Result<Self, &'static str> {
-        let (authority, base) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-        let (host, given) = match authority.strip_prefix('[') {
-            Some(bracketed) => bracketed.split_once(']').ok_or("a bracket is not closed")?,
-            None => authority.split_at(authority.find(':').unwrap_or(authority.len())),
-        };
-        let port = match given.strip_prefix(':') {
-            Some(given) => given.parse().map_err(|_| "its port is not a number below 65536")?,
-            None if given.is_empty() => port,
-            None => return Err("there is something between its host and its port"),
-        };
-        let host = if host.is_empty() { "localhost" } else { host }.to_owned();
-        if host.contains(|c: char| c.is_whitespace() || c.is_control() || "@?#".contains(c)) {
-            return Err("its host is not a name");
+        // Docker allows two things that a URL does not: no host, and the zone of an IPv6 address.
+        let default_host = if rest.is_empty() || rest.starts_with([':', '/']) { "localhost" } else { "" };
+        let zone =
+            rest.find('%').zip(rest.find(']')).and_then(|(from, to)| rest.get(from..to)).unwrap_or_default();
+        let url = url::Url::parse(&format!("tcp://{default_host}{}", rest.replacen(zone, "", 1)));
+        let url = url.map_err(|error| match error {
+            url::ParseError::InvalidPort => "its port is not a number below 65536",
+            _ => "its host is not a name",
+        })?;
+        if url.authority().contains('@') || url.query().is_some() || url.fragment().is_some() {
+            return Err("it has more than a host, a port and a path");
         }
-        Ok(Self { host, port, base: base.trim_end_matches('/').to_owned(), tls })
+        let host = format!("{}{zone}", url.host_str().unwrap_or_default().trim_matches(['[', ']']));
+        Ok(Self {
+            host,
+            port: url.port().unwrap_or(port),
+            base: url.path().trim_end_matches('/').to_owned(),
+            tls,
+        })
     }
 
     /// The host and the port, as they stand in an address.
@@ -438,6 +442,8 @@ mod tests {
         assert!(parse("127.0.0.1:2375").unwrap().is_local());
         assert_eq!(parse("m1:99").unwrap().to_string(), "tcp://m1:99");
         assert_eq!(tcp(parse("tcp://").unwrap()).authority(), "localhost:2375");
+        assert_eq!(tcp(parse("tcp://:99").unwrap()).authority(), "localhost:99");
+        assert_eq!(tcp(parse("tcp://[fe80::1%eth0]").unwrap()).host, "fe80::1%eth0");
         assert_eq!(tcp(parse("http://m1").unwrap()).port, 80);
         assert_eq!(tcp(parse("https://m1").unwrap()).tls, Some(Tls::default()));
         assert_eq!(parse("unix://").unwrap().to_string(), DEFAULT);

@@ -124,6 +124,10 @@ pub struct Options {
     pub request: Option<Url>,
     /// A node that serves its port, for a worker that knows of none.
     pub request_at: Option<IpAddr>,
+    /// Further URLs whose secret parts are taken out of what programs write.
+    pub masked_urls: Vec<Url>,
+    /// Contact only published ports, the swarm, and the hosts in the settings of a service.
+    pub swarm_only: bool,
     /// The service or stack whose details are collected.
     pub focus: Option<String>,
     /// The stack to deploy, for `preflight --stack`.
@@ -235,6 +239,7 @@ impl Session {
         let taken = Timestamp::now();
         Self {
             utc_offset_seconds: files::utc_offset(&options.root, taken),
+            secrets: secrets::KnownSecrets::new(options.request.iter().chain(&options.masked_urls)),
             options,
             taken,
             began: Instant::now(),
@@ -245,7 +250,6 @@ impl Session {
             request: OnceCell::new(),
             directory: OnceCell::new(),
             parsed: Id::ALL.iter().map(|_| OnceLock::new()).collect(),
-            secrets: secrets::KnownSecrets::default(),
             peers: OnceCell::new(),
         }
     }

@@ -5,6 +5,7 @@ use super::{Session, apart};
 use facts::SmallMap;
 use facts::artifact::{self, Artifact as _};
 use facts::bundle::Bundle;
+use facts::connection::request::Url;
 use facts::messages;
 use facts::service::Task;
 use facts::{ContainerId, Why};
@@ -24,11 +25,21 @@ const MAX_BYTES: usize = 16 << 10;
 /// The files are in memory, so only a container that hangs takes longer.
 const READ_WITHIN: Duration = Duration::from_secs(1);
 
-/// The secrets that were seen so far, by the id of a service or of a container.
-#[derive(Default)]
-pub(super) struct KnownSecrets(Mutex<SmallMap<String, Secrets>>);
+/// The secrets that were seen so far.
+pub(super) struct KnownSecrets {
+    /// By the id of a service or of a container.
+    by_owner: Mutex<SmallMap<String, Secrets>>,
+    /// Any program on the way of a request may log its URL.
+    of_urls: Secrets,
+}
 
 impl KnownSecrets {
+    pub(super) fn new<'a>(urls: impl Iterator<Item = &'a Url>) -> Self {
+        let mut of_urls = Secrets::default();
+        urls.for_each(|url| of_urls.extend(&url.secrets()));
+        Self { by_owner: Mutex::default(), of_urls }
+    }
+
     /// Learns from the list of services, before and after it was redacted.
     pub(super) fn learn_services(&self, whole: &[u8], redacted: &[u8]) {
         if whole == redacted {
@@ -44,7 +55,7 @@ impl KnownSecrets {
     /// The output of a service or a container without its secrets. Call it before lines are cut or redacted.
     pub(super) fn mask(&self, owner: &str, output: &str) -> String {
         let masked = self.by_owner().get(owner).map(|secrets| secrets.mask(output));
-        redact_tokens(masked.as_deref().unwrap_or(output)).into_owned()
+        redact_tokens(&self.of_urls.mask(masked.as_deref().unwrap_or(output))).into_owned()
     }
 
     /// Takes the distinctive secrets of all services out of all messages: a server logs the password that a client sent.
@@ -77,7 +88,7 @@ impl KnownSecrets {
     }
 
     fn by_owner(&self) -> MutexGuard<'_, SmallMap<String, Secrets>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.by_owner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

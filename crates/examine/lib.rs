@@ -23,7 +23,7 @@ pub use crate::fleet::collect;
 pub use crate::request::Asked;
 pub use diagnosis::{diagnose, diagnose_by, members, offline, together};
 pub use question::{asking, examination};
-pub use urls::request_listed;
+pub use urls::{masking_listed, request_listed};
 
 /// How long the matrix captures packets, unless --listen is given.
 const MATRIX_LISTENS: Duration = Duration::from_secs(30);
@@ -40,7 +40,8 @@ pub async fn examine(
         return offline(&run.bundle, policy);
     }
     if run.fleet.all_nodes {
-        let (snapshot, mut diagnosis) = all_nodes(gather(run).await?, policy)?;
+        let masking = Run { source: masking_listed(&run.source, policy), ..run.clone() };
+        let (snapshot, mut diagnosis) = all_nodes(gather(&masking).await?, policy)?;
         Box::pin(request_listed(&run.source, &run.fleet, policy, &mut diagnosis)).await?;
         return Ok((snapshot, diagnosis));
     }

@@ -99,6 +99,8 @@ pub fn options(source: &Source, asked: Asked) -> Result<Options, ExpectedError> 
         connections: source.connections.clone(),
         request: source.request.clone(),
         request_at: source.request_at,
+        masked_urls: source.masked_urls.clone(),
+        swarm_only: source.swarm_only,
         focus: source.focus.clone(),
         stack: asked.stack,
         programs: Vec::new(),

@@ -31,7 +31,9 @@ impl Answers {
         } else {
             Some(Arc::new(examine::examination(scope, None).await?))
         };
-        Ok(Self { scope: scope.clone(), recorded })
+        let mut scope = scope.clone();
+        scope.source.swarm_only = true;
+        Ok(Self { scope, recorded })
     }
 
     async fn examine(&self, question: Option<Question>) -> Result<Arc<Examination>, ExpectedError> {
@@ -107,7 +109,8 @@ impl Answers {
     }
 
     /// An operator may have any host probed. An assistant may have read the host in a log, so it gets only those of the swarm and of the
-    /// client's own settings, and no request to a port that is not public.
+    /// client's own settings, and no request to a port that is not public. This explains a refusal; the collectors check each
+    /// connection that follows from the question.
     async fn stays_inside(&self, question: &Question) -> Result<(), ExpectedError> {
         let refusal = match question {
             // From a bundle nothing is sent.

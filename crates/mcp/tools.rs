@@ -80,7 +80,9 @@ pub(super) fn all() -> Vec<Tool> {
         ),
         tool(
             "why",
-            "Follows one thing hop by hop, and gives the cause and the remedy. For a URL it sends one GET to the swarm's published port.",
+            "Follows one thing hop by hop, and gives the cause and the remedy. For a URL, each examined node may send one GET to the \
+             swarm's published port. If the proxy forwards it and it fails, the GET is repeated at up to 4 tasks of each of up to 8 \
+             backends. Do not pass a URL whose GET changes data.",
             1,
             &[
                 ("what", "A service, stack or node, `:PORT`, or a URL"),

@@ -79,6 +79,12 @@ pub struct Source {
     /// A node that serves the port of that URL
     #[arg(long, value_name = "ADDRESS", hide = true)]
     pub request_at: Option<std::net::IpAddr>,
+    /// A URL whose secret parts are taken out of logs
+    #[arg(long = "mask-url", value_name = "URL", hide = true)]
+    pub masked_urls: Vec<facts::connection::request::Url>,
+    /// Contact only the swarm and the hosts in the settings of its services, as `mcp` does
+    #[arg(long, hide = true)]
+    pub swarm_only: bool,
     /// Also collect the details of this service or stack
     ///
     /// Its log, configs, processes and data, for a bundle that `show` is to read.

@@ -73,7 +73,8 @@ pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io
             Indent(0, 2),
             &[Span::plain(format!("More is to be seen on {node}. Ask there, or ask all nodes:"))],
         )?;
-        writer.line(2, Style::Cyan, &format!("swarm-doctor why {} --all-nodes", answer.question))?;
+        let question = if answer.is_masked { "THE_SAME_URL" } else { &answer.question };
+        writer.line(2, Style::Cyan, &format!("swarm-doctor why {question} --all-nodes"))?;
     }
     Ok(())
 }

@@ -69,7 +69,13 @@ async fn diagnose(serve: &Serve, policy: &Policy) -> Result<Diagnosis, ExpectedE
     let asked = Asked { clocks: serve.fleet.all_nodes, ..Asked::default() };
     let mut diagnosis = if serve.fleet.all_nodes {
         examine::all_nodes(
-            fleet::gather(&serve.source, &serve.fleet, asked, Wanted::default()).await?,
+            fleet::gather(
+                &examine::masking_listed(&serve.source, policy),
+                &serve.fleet,
+                asked,
+                Wanted::default(),
+            )
+            .await?,
             policy,
         )?
         .1

@@ -17,6 +17,7 @@ const SERVICES_WITHIN: Duration = Duration::from_millis(700);
 pub(crate) struct Directory {
     networks: Vec<Network>,
     services: Vec<Service>,
+    swarm_only: bool,
 }
 
 impl Directory {
@@ -29,7 +30,7 @@ impl Directory {
             tokio::time::timeout(session.patience(SERVICES_WITHIN), session.fact::<artifact::Services>());
         let (networks, services) = tokio::join!(session.fact::<artifact::Networks>(), services);
         let services = services.map(|services| services.items().to_vec()).unwrap_or_default();
-        Self { networks: networks.items().to_vec(), services }
+        Self { networks: networks.items().to_vec(), services, swarm_only: session.options.swarm_only }
     }
 
     /// The services; none on a worker.
@@ -61,6 +62,22 @@ impl Directory {
         let name = host.strip_prefix("tasks.").unwrap_or(host);
         self.services.iter().any(|service| service.is_called(name))
             || self.endpoints(host, own).next().is_some()
+    }
+
+    /// Whether a host may be resolved and probed. An assistant must not reach one that only the program itself has named.
+    pub(super) fn may_contact(&self, dependency: &Dependency, own: &[Attachment]) -> bool {
+        if !self.swarm_only || !matches!(dependency.origin, Origin::Output | Origin::Socket) {
+            return true;
+        }
+        let tasks = self
+            .networks
+            .iter()
+            .flat_map(|network| network.records.iter().flatten())
+            .map(|record| record.addr);
+        let vips = self.services.iter().flat_map(|service| &service.vips).map(|(_, vip)| *vip);
+        let is_address_of_swarm =
+            dependency.host.parse().is_ok_and(|addr: IpAddr| tasks.chain(vips).any(|known| known == addr));
+        is_address_of_swarm || self.knows(&dependency.host, own)
     }
 
     /// The addresses of the tasks behind a name.

@@ -73,11 +73,14 @@ pub(super) fn of_proxies(process: &Process) -> Vec<(Proxy, Vec<(String, String)>
 
 /// The servers in the files of a Traefik with these options.
 pub(super) fn traefik_upstreams(process: &Process, options: &[String]) -> Vec<Dependency> {
+    facts::connection::upstreams(Proxy::Traefik, &of_traefik_routes(process, options))
+}
+
+/// The paths and texts of those files.
+pub(super) fn of_traefik_routes(process: &Process, options: &[String]) -> Vec<(String, String)> {
     let paths =
         traefik_routes(options).map(|it| matching(process, &Path::new("/").join(it))).unwrap_or_default();
-    let files: Vec<_> =
-        paths.into_iter().filter_map(|path| text(process, &path).map(|it| (path, it))).collect();
-    facts::connection::upstreams(Proxy::Traefik, &files)
+    paths.into_iter().filter_map(|path| text(process, &path).map(|it| (path, it))).collect()
 }
 
 /// The files of the container that a path with wildcards in its last part stands for.

@@ -13,8 +13,15 @@ use std::time::{Duration, Instant};
 /// The most bytes of a body that are read. That many have shown that full-size packets pass.
 const MAX_BODY_BYTES: usize = 1 << 20;
 
+/// What came back.
+pub(super) struct Answered {
+    pub(super) exchange: Exchange,
+    /// The length that the server gave for the body.
+    pub(super) length: Option<u64>,
+}
+
 /// Sends the request for `url` to `addr`, over TLS if `tls` says so.
-pub(super) async fn get(url: &Url, addr: SocketAddr, tls: bool, limit: Duration) -> Result<Exchange, Why> {
+pub(super) async fn get(url: &Url, addr: SocketAddr, tls: bool, limit: Duration) -> Result<Answered, Why> {
     let not_sent = |error: &dyn Error| Why::Unreachable { what: format!("set up the request: {error}") };
     let (config, chain) = tls::recording().map_err(|error| not_sent(&error))?;
     let client = Client::builder()
@@ -33,12 +40,14 @@ pub(super) async fn get(url: &Url, addr: SocketAddr, tls: bool, limit: Duration)
     let request = client.get(dialled.to_string()).header(HOST, url.authority()).build();
     let request = request.map_err(|error| not_sent(&error.without_url()))?;
     let began = Instant::now();
-    let reply = match client.execute(request).await {
+    let response = client.execute(request).await;
+    let length = response.as_ref().ok().and_then(Response::content_length);
+    let reply = match response {
         Ok(response) => read_to_end(response).await,
         Err(error) => failure(&error, tls),
     };
     let took_ms = millis(began.elapsed());
-    Ok(Exchange { addr, certificate: chain.judged(&url.host), reply, took_ms })
+    Ok(Answered { exchange: Exchange { addr, certificate: chain.judged(&url.host), reply, took_ms }, length })
 }
 
 async fn read_to_end(mut response: Response) -> Reply {

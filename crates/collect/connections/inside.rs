@@ -87,8 +87,12 @@ pub(super) fn probe(
     // What only looks like a host may be a secret, such as `admin:1234`.
     dependencies.retain(|it| is_tried(it) || directory.knows(&it.host, attachments));
     let is_probed = |it: &&mut Dependency| is_tried(it) || !directory.tasks(&it.host, attachments).is_empty();
-    let mut probed: Vec<&mut Dependency> =
-        dependencies.iter_mut().filter(is_probed).take(MAX_PROBES).collect();
+    let mut probed: Vec<&mut Dependency> = dependencies
+        .iter_mut()
+        .filter(is_probed)
+        .filter(|it| directory.may_contact(it, attachments))
+        .take(MAX_PROBES)
+        .collect();
     if probed.is_empty() {
         return Ok(());
     }

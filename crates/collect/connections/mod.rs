@@ -144,8 +144,13 @@ impl From<Listed> for Client {
 }
 
 fn asked<'a>(session: &'a Session, client: &'a Client) -> impl Iterator<Item = Dependency> + 'a {
-    let of_it =
-        session.options.connections.iter().filter(|it| [&client.name, &client.service].contains(&&it.client));
+    let services = session.directory.get().map_or(&[][..], |directory| directory.services());
+    let is_meant = move |typed: &String| {
+        let is_short_name = client.service.ends_with(&format!("_{typed}"))
+            && services.iter().all(|service| service.name != *typed);
+        is_short_name || [&client.name, &client.service].contains(&typed)
+    };
+    let of_it = session.options.connections.iter().filter(move |it| is_meant(&it.client));
     of_it.map(|it| Dependency::new(&it.host, it.port, Origin::Asked))
 }
 

@@ -1,14 +1,15 @@
-//! Sends the request of `why URL` to the published port and, if it fails there, to each backend from inside the proxy.
+//! Sends the request of `why URL` to the published port. If the proxy forwards it and it fails, each backend gets it from inside the proxy.
 //!
 //! Each address is that of a node or a task of this swarm. The host in the URL is never resolved.
 
 use super::directory::Directory;
 use super::files;
-use super::get::get;
+use super::get::{Answered, get};
 use super::inspected::inspected;
 use crate::netns::Process;
 use crate::{Artifact, Place, Session, apart, join_all, why};
 use facts::IntoOrdered as _;
+use facts::connection::refusal::Failed;
 use facts::connection::request::{Backend, Request, Routing, Url};
 use facts::connection::router::Router;
 use facts::connection::{Client, Dependency, Origin, Proxy, nginx_route};
@@ -90,14 +91,23 @@ async fn surroundings(session: &Session) -> Result<Snapshot, Why> {
 async fn send(session: &Session, url: &Url) -> Result<Request, Why> {
     let snapshot = surroundings(session).await?;
     let entrance = Entrance::find(url, &snapshot, session.peers().await, session.options.request_at)?;
-    let front = get(url, SocketAddr::new(entrance.addr, url.port), url.tls, FRONT_LIMIT).await?;
-    let (mut backends, mut routing) = (Vec::new(), None);
-    if let Some(proxy) = entrance.container.filter(|_| !front.succeeded() || front.is_slow()) {
+    if session.options.swarm_only && !entrance.is_public(url.port, &snapshot, session.options.request_at) {
+        let reason = format!("port {} of {} is not published", url.port, entrance.addr);
+        return Err(Why::NotApplicable { reason });
+    }
+    let answered = get(url, SocketAddr::new(entrance.addr, url.port), url.tls, FRONT_LIMIT).await?;
+    let front = &answered.exchange;
+    let mut behind = BehindProxy::default();
+    if let Some(proxy) =
+        entrance.container.filter(|_| front.reply.may_be_of_backend() || front.succeeded() && front.is_slow())
+    {
         // Without root the proxy cannot be entered, and the answer of the published port still counts.
-        (backends, routing) = ask_backends(session, url, proxy).await.unwrap_or_default();
+        behind = look_behind(session, url, proxy, &answered).await.unwrap_or_default();
     }
     let Entrance { other_node, service, .. } = entrance;
-    Ok(Request { digest: os::sha256::of(url.to_string()), other_node, service, front, backends, routing })
+    let BehindProxy { backends, routing, is_held_back } = behind;
+    let digest = os::sha256::of(url.to_string());
+    Ok(Request { digest, other_node, service, front: answered.exchange, backends, routing, is_held_back })
 }
 
 /// Where the request enters the swarm.
@@ -110,6 +120,30 @@ struct Entrance<'a> {
 }
 
 impl<'a> Entrance<'a> {
+    /// Whether clients reach the same program there, and not one that only this node may talk to.
+    fn is_public(&self, port: u16, snapshot: &Snapshot, serving: Option<IpAddr>) -> bool {
+        let Some(host) = snapshot.hosts.first() else { return false };
+        let mut of_mesh = host.networks.items().iter().flat_map(|network| &network.ports);
+        if of_mesh.any(|published| published.published == port) {
+            return true;
+        }
+        if self.other_node.is_some() {
+            let service =
+                snapshot.services.items().iter().find(|service| Some(&service.name) == self.service.as_ref());
+            let node = snapshot.nodes.items().iter().find(|node| node.addr == Some(self.addr));
+            let Some((service, node)) = service.zip(node) else { return serving == Some(self.addr) };
+            let mut tasks = snapshot.tasks.items().iter().filter(|task| task.state == TaskState::Running);
+            return service.ports.iter().any(|own| own.published == port && own.ingress)
+                || tasks.any(|task| task.service == service.id && task.node.as_ref() == Some(&node.id));
+        }
+        // A web server in front of the swarm may trust requests from the loopback address.
+        let is_web_server = [80, 443].contains(&port)
+            && !self.addr.is_loopback()
+            && facts::connection::sockets(host.listeners.items())
+                .any(|socket| socket.port == port && socket.addr.is_unspecified());
+        self.container.is_some() || is_web_server
+    }
+
     fn find(
         url: &Url,
         snapshot: &'a Snapshot,
@@ -191,11 +225,21 @@ impl<'a> Entrance<'a> {
     }
 }
 
-async fn ask_backends(
+/// The parts of a [`Request`] that are seen from inside the proxy.
+#[derive(Default)]
+struct BehindProxy {
+    backends: Vec<Backend>,
+    routing: Option<Routing>,
+    is_held_back: bool,
+}
+
+async fn look_behind(
     session: &Session,
     url: &Url,
     proxy: &Container,
-) -> Result<(Vec<Backend>, Option<Routing>), Why> {
+    front: &Answered,
+) -> Result<BehindProxy, Why> {
+    let (reply, length) = (front.exchange.reply, front.length);
     let client =
         Client { container: proxy.id.clone(), service: proxy.service_name.clone(), ..Client::default() };
     let inspected = inspected(session, &client).await?;
@@ -212,9 +256,11 @@ async fn ask_backends(
             .chain(&proxy.ports)
             .find(|port| port.published == url.port);
         let inside = Url { port: published.map_or(url.port, |port| port.target), ..url.clone() };
-        let mut routing = None;
+        let failed = Failed { url: &inside, reply, length };
+        let (mut routing, mut may_be_refused) = (None, false);
         for (proxy, files) in files::of_proxies(&process) {
             upstreams.extend(facts::connection::upstreams(proxy, &files));
+            may_be_refused |= failed.may_be_refused_by(proxy, &files);
             if proxy == Proxy::Nginx {
                 routing = routing.or_else(|| nginx_route(&files, &inside, &mut upstreams));
             }
@@ -223,10 +269,23 @@ async fn ask_backends(
             (inspected.args.as_deref().unwrap_or_default(), |name: &str| inspected.config.variable(name));
         let traefik =
             files::traefik(&inspected.config.image, args, variable, |path| files::text(&process, path));
-        upstreams.extend(files::traefik_upstreams(
-            &process,
-            traefik.as_ref().map_or(args, |(_, options)| options),
-        ));
+        let options = traefik.as_ref().map_or(args, |(_, options)| options);
+        let route_files = files::of_traefik_routes(&process, options);
+        upstreams.extend(facts::connection::upstreams(Proxy::Traefik, &route_files));
+        if facts::service::base_name(&inspected.config.image) == "traefik" || !route_files.is_empty() {
+            let settings = [options, inspected.config.env.as_deref().unwrap_or_default()].concat();
+            may_be_refused |= failed.may_be_refused_by_traefik(&settings, directory.services(), &route_files);
+        }
+        let candidates = candidates(&upstreams, &url, &directory).into_iter().take(MAX_BACKENDS);
+        // A request that succeeded has been carried out, and a slow one is costly.
+        if !reply.may_be_of_backend() {
+            let unasked =
+                candidates.map(|(host, port)| Backend { host: host.to_owned(), port, tasks: Vec::new() });
+            return Ok(BehindProxy { backends: unasked.collect(), routing, is_held_back: false });
+        }
+        if may_be_refused {
+            return Ok(BehindProxy { backends: Vec::new(), routing, is_held_back: candidates.len() > 0 });
+        }
         process.enter()?;
         let ask = async |(host, port): (&str, u16)| {
             let addrs = directory.tasks(host, &proxy.attachments).into_iter().take(MAX_TASKS);
@@ -235,13 +294,18 @@ async fn ask_backends(
             Backend {
                 host: host.to_owned(),
                 port,
-                tasks: join_all(asked).await.into_iter().flatten().collect(),
+                tasks: join_all(asked)
+                    .await
+                    .into_iter()
+                    .flatten()
+                    .map(|answered| answered.exchange)
+                    .collect(),
             }
         };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| why(&error, "ask the backends"))?;
-        let asked = candidates(&upstreams, &url, &directory).into_iter().take(MAX_BACKENDS).map(ask);
-        Ok((runtime.block_on(join_all(asked)), routing))
+        let backends = runtime.block_on(join_all(candidates.map(ask)));
+        Ok(BehindProxy { backends, routing, is_held_back: false })
     })
     .await
 }

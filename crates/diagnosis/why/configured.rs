@@ -24,10 +24,11 @@ impl Diagnosis {
             let shown = answer
                 .note
                 .clone()
+                .filter(|_| answer.reply.is_none())
                 .or(worst.map(|hop| format!("{}: {}", hop.what, hop.detail)))
                 .unwrap_or_default();
             if answer.state() != State::Broken {
-                if answer.state() == State::Unknown || answer.note.is_some() {
+                if answer.state() == State::Unknown || answer.reply.is_none() {
                     let why = Why::Undecidable { what: format!("{}: {shown}", url.authority()) };
                     out.inconclusive(Subject::Cluster, Gap { source: source.clone(), why });
                 }

@@ -18,6 +18,21 @@ impl<'a, 'v> Asking<'a, 'v> {
             .find(|it| it.name == name || it.container.is_some_and(|(client, _)| client.name == name))
     }
 
+    /// The same for a name that the user typed, possibly without its stack.
+    fn caller_meant(&self, typed: &str) -> Option<&'v Caller<'a>> {
+        if let Some(caller) = self.caller(typed) {
+            return Some(caller);
+        }
+        if self.view.snapshot.services.peek().is_some() {
+            return self.caller(&self.view.service_meant(typed)?.name);
+        }
+        // A worker has no list of services.
+        let suffix = format!("_{typed}");
+        let mut possible =
+            self.callers.iter().filter(|caller| !caller.is_plain() && caller.name.ends_with(&suffix));
+        possible.next().filter(|first| possible.all(|other| other.name == first.name))
+    }
+
     pub(super) fn runs_here(&mut self, caller: &Caller<'a>) -> bool {
         match (caller.service, caller.container) {
             (Some(service), _) => self.runs(&Server::of(service, &[], self.view)),
@@ -35,9 +50,16 @@ impl<'a, 'v> Asking<'a, 'v> {
     }
 
     pub(super) fn connection(&mut self, client: &str, host: &str, port: Option<u16>) -> Result<(), Unknown> {
-        let Some(caller) = self.caller(client) else {
+        let Some(caller) = self.caller_meant(client) else {
             // A service that is scaled to 0 connects to nothing.
-            return self.name(client);
+            self.name(client)?;
+            let what = format!("{client} reaches {}", Dependency::new(host, port, Origin::Asked));
+            self.hop(
+                State::Unknown,
+                what,
+                "it was not probed; the client has to be a running service or container",
+            );
+            return Ok(());
         };
         self.runs_here(caller);
         self.follow(caller, host, port);

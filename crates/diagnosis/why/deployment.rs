@@ -140,6 +140,8 @@ impl Deployment {
         let note = notes.into_iter().reduce(|all, next| format!("{all} {next}"));
         Explanation {
             question: self.name.clone(),
+            is_masked: false,
+            reply: None,
             hops,
             causes,
             elsewhere: Vec::new(),

@@ -2,7 +2,8 @@
 
 use crate::judge::{Cause, Diagnosis};
 use crate::why::{Answer, Hop, Question, Sent, State};
-use facts::connection::request::Reply;
+use facts::connection::request::{Reply, Url};
+use facts::connection::{Dependency, Origin};
 use facts::{NodeName, Snapshot};
 use model::conditions::Model;
 use model::paths::callers;
@@ -14,8 +15,12 @@ use terminal::spelling::hint;
 /// The hops of a question, and why those that are broken are so.
 #[derive(Debug)]
 pub struct Explanation {
-    /// The question as it was typed.
+    /// The question as it was typed, without the secret parts of a URL.
     pub question: String,
+    /// Whether asterisks stand for such parts, so that the question cannot be pasted.
+    pub is_masked: bool,
+    /// How the request ended, if one was sent.
+    pub reply: Option<Reply>,
     /// What has to hold.
     pub hops: Vec<Hop>,
     /// The root causes, the worst first.
@@ -60,8 +65,8 @@ pub fn explain(
     let found: Vec<Finding> = diagnosis.all_findings().cloned().collect();
     let view = View::of(snapshot);
     let model = Model { view: &view, observed: &diagnosis.observed, found: &found };
-    let (sent, note) = requests(&question, snapshot);
-    let Answer { mut hops, found: mut own, related, blamed, elsewhere, suspect, mut leads } =
+    let (sent, note) = requests(&question, subject, &view);
+    let Answer { mut hops, found: mut own, related, blamed, elsewhere, suspect, mut leads, reply } =
         crate::why::answer(&question, &view, model, &sent).map_err(|unknown| {
             let hint = match unknown.name.parse::<u16>() {
                 Ok(port) => format!("; for a port, write :{port}"),
@@ -86,25 +91,28 @@ pub fn explain(
         name_setting(&mut first.finding, &service, &sent, &view);
         first.finding.withhold(&withheld, snapshot);
     }
-    // A URL is repeated without its password.
-    let subject = match question {
-        Question::Url(url) if subject.contains('@') => &url.to_string(),
-        _ => subject,
+    let (words, is_masked) = match question {
+        Question::Url(url) if url.masked() != url || subject.contains(['@', '#']) => {
+            (vec![url.masked().to_string()], url.masked() != url)
+        }
+        Question::Connection { client, host, port } => {
+            (vec![client, Dependency::new(&host, port, Origin::Asked).to_string()], false)
+        }
+        _ => (vec![subject.to_owned()], false),
     };
-    let question = [subject].into_iter().chain(target).map(model::shell_quote).collect::<Vec<_>>().join(" ");
-    Ok(Explanation {
-        question,
-        hops,
-        causes,
-        elsewhere: elsewhere.into_iter().collect(),
-        suspect,
-        leads,
-        note,
-    })
+    let question = words.iter().map(|word| model::shell_quote(word)).collect::<Vec<_>>().join(" ");
+    let elsewhere = elsewhere.into_iter().collect();
+    Ok(Explanation { question, is_masked, reply, hops, causes, elsewhere, suspect, leads, note })
 }
 
-/// The requests that were sent for the question, or else a note that none was.
-fn requests<'a>(question: &Question, snapshot: &'a Snapshot) -> (Vec<Sent<'a>>, Option<String>) {
+/// Earlier releases stored the digest of a URL with its path as it was typed, before percent-encoding.
+fn digest_as_typed(url: &Url, typed: &str) -> Option<String> {
+    let path = typed.split('#').next()?.splitn(4, '/').nth(3)?;
+    Some(os::sha256::of(Url { path: format!("/{path}"), ..url.clone() }.to_string()))
+}
+
+/// The requests that were sent for the question, and a note that says how many.
+fn requests<'a>(question: &Question, typed: &str, view: &View<'a>) -> (Vec<Sent<'a>>, Option<String>) {
     let url = match question {
         Question::Url(url) => url,
         Question::Port(_) => {
@@ -112,11 +120,12 @@ fn requests<'a>(question: &Question, snapshot: &'a Snapshot) -> (Vec<Sent<'a>>, 
         }
         Question::Name(_) | Question::Connection { .. } => return (Vec::new(), None),
     };
-    let digest = os::sha256::of(url.to_string());
+    let digests =
+        Vec::from_iter(digest_as_typed(url, typed).into_iter().chain([os::sha256::of(url.to_string())]));
     let (mut sent, mut reason) = (Vec::new(), String::new());
-    for from in &snapshot.hosts {
+    for from in &view.snapshot.hosts {
         match from.request.get() {
-            Ok(request) if request.digest == digest => sent.push(Sent { from, request }),
+            Ok(request) if digests.contains(&request.digest) => sent.push(Sent { from, request }),
             Err(facts::Gap { why: facts::Why::NotApplicable { reason: why }, .. }) => {
                 reason = format!(" because {why}")
             }
@@ -126,7 +135,8 @@ fn requests<'a>(question: &Question, snapshot: &'a Snapshot) -> (Vec<Sent<'a>>, 
     }
     let note = sent
         .is_empty()
-        .then(|| format!("No request was sent{reason}, so an HTTP or TLS error would not show."));
+        .then(|| format!("No request was sent{reason}, so an HTTP or TLS error would not show."))
+        .or_else(|| super::request::account(&sent, view));
     (sent, note)
 }
 

@@ -59,6 +59,8 @@ pub struct Answer {
     pub leads: Vec<String>,
     /// The nodes on which the unknown hops can be seen.
     pub elsewhere: BTreeSet<NodeName>,
+    /// How the request ended, if one was sent.
+    pub reply: Option<facts::connection::request::Reply>,
 }
 
 /// The name in a question stands for nothing that was examined.

@@ -1,7 +1,7 @@
 //! The forms of a question.
 
-use facts::connection::host_and_port;
 use facts::connection::request::Url;
+use facts::connection::typed_address;
 
 /// What the user asks about.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,26 +29,22 @@ impl Question {
     /// # Errors
     /// If the words have none of these forms.
     pub fn of(first: &str, second: Option<&str>) -> Result<Self, String> {
-        let address = |text| {
-            host_and_port(text)
-                .ok_or_else(|| format!("{text:?} is no address; write NAME:PORT, such as db:5432"))
-        };
         if let Some(second) = second {
-            let (host, port) = address(second)?;
-            return Ok(Self::Connection { client: first.to_owned(), host: host.to_owned(), port });
+            let (host, port) =
+                typed_address(second).ok_or("the target is no address; write NAME:PORT, such as db:5432")?;
+            return Ok(Self::Connection { client: first.to_owned(), host, port });
         }
         if let Some(port) = first.strip_prefix(':') {
             let port = port.parse().ok().filter(|port| *port != 0);
             return port.map(Self::Port).ok_or_else(|| format!("{first:?} is no port; write :1 to :65535"));
         }
-        match first.split_once("://") {
-            Some(("http" | "https", _)) => first.parse().map(Self::Url),
-            Some(_) => {
-                Err(format!("{first:?} is no http or https URL; name the client too: why CLIENT {first}"))
-            }
-            None if first.contains(':') => Err(format!("name the client too: why CLIENT {first}")),
-            None => Ok(Self::Name(first.to_owned())),
+        if !first.contains(':') {
+            return Ok(Self::Name(first.to_owned()));
         }
+        first.parse().map(Self::Url).map_err(|not_a_url| match typed_address(first) {
+            Some((host, Some(port))) => format!("name the client too: why CLIENT {host}:{port}"),
+            _ => not_a_url,
+        })
     }
 }
 

@@ -72,6 +72,14 @@ impl<'a> Asking<'a, '_> {
         if sent.has_arrived() {
             self.passed_so_far();
         }
+        if let Ok(addr) = url.host.parse::<std::net::IpAddr>()
+            && all.iter().all(|other| other.request.front.addr.ip() != addr)
+        {
+            let detail =
+                format!("it is no known address of a node and was not asked; the request went to {node}");
+            self.hop(State::Unknown, format!("{addr} leads to this swarm"), detail);
+        }
+        self.answer.reply = Some(front.reply);
         let mut what = "the request succeeds";
         if let Some(mut certificate) = front.certificate {
             // Only the node on which the user asks may have been given the private authority.
@@ -122,7 +130,8 @@ impl<'a> Asking<'a, '_> {
             .backends
             .iter()
             .find_map(|backend| Some((backend, backend.tasks.iter().find(|task| task.is_slow())?)));
-        let mut name = server;
+        // Only a bundle of an earlier release has the answers of backends to a slow request.
+        let mut name = self.likely_slow(sent, server).unwrap_or(server);
         if let Some(((backend, _), proxy)) = slow.zip(self.caller(server)) {
             self.backend_hop(backend, State::Unknown);
             name = model::paths::Server::behind(&backend.host, proxy, self.view)
@@ -131,8 +140,21 @@ impl<'a> Asking<'a, '_> {
         let Some(first) = self.caller(name) else { return };
         let last =
             serving::chain(first, Symptom::Delay, self.callers, &|_| false, self.view).pop().unwrap_or(first);
-        let symptom = format!("{name} is slow: the request {}", describe(&sent.request.front));
+        let symptom = format!("the request to {name} is slow: it {}", describe(&sent.request.front));
         self.report(sent, last.name, symptom, serving::lead(last, Symptom::Delay, self.view));
+    }
+
+    /// The service on the route with a reason to be slow, or else its only backend.
+    fn likely_slow(&self, sent: Sent<'a>, server: &str) -> Option<&'a str> {
+        let proxy = self.caller(server)?;
+        let service = |backend: &Backend| {
+            self.caller(model::paths::Server::behind(&backend.host, proxy, self.view)?.name)
+        };
+        let unasked = sent.request.backends.iter().filter(|backend| backend.tasks.is_empty());
+        let backends: Vec<_> = unasked.filter_map(service).collect();
+        let has_reason = |caller: &&Caller<'a>| serving::lead(caller, Symptom::Delay, self.view).is_reason;
+        let only = backends.first().copied().filter(|_| backends.len() == 1);
+        backends.iter().copied().chain([proxy]).find(has_reason).or(only).map(|caller| caller.name)
     }
 
     /// The request got through, so the hops before it need no further look. One that seems broken did not stop it, and may still
@@ -196,7 +218,8 @@ impl<'a> Asking<'a, '_> {
             let is_passed_on = front.reply == Reply::Status(500)
                 && sent.request.other_node.is_some()
                 && proxy.is_some_and(|proxy| proxy.container.is_some());
-            return if proxy.is_some_and(Caller::is_proxy) && !is_passed_on {
+            let may_be_passed_on = sent.request.is_held_back && !matches!(front.reply, Reply::Status(..500));
+            return if proxy.is_some_and(Caller::is_proxy) && !is_passed_on && !may_be_passed_on {
                 self.blame(sent, server, symptom)
             } else {
                 self.blame_last(sent, server, symptom)
@@ -240,6 +263,31 @@ impl<'a> Asking<'a, '_> {
         );
         self.hop(state, format!("{}:{} serves it", backend.host, backend.port), detail);
     }
+}
+
+/// Says how many requests went where, unless the hops show the only one.
+pub(super) fn account(all: &[Sent<'_>], view: &View<'_>) -> Option<String> {
+    let mut counts = std::collections::BTreeMap::<String, usize>::new();
+    for sent in all {
+        *counts.entry(sent.node(view).to_string()).or_default() += 1;
+        for Backend { host, port, tasks } in
+            sent.request.backends.iter().filter(|backend| !backend.tasks.is_empty())
+        {
+            *counts.entry(format!("{host}:{port}")).or_default() += tasks.len();
+        }
+    }
+    let total: usize = counts.values().sum();
+    let mut sentences = Vec::new();
+    if total > 1 {
+        let places: Vec<String> = counts.iter().map(|(place, count)| format!("{count} to {place}")).collect();
+        sentences.push(format!("{total} GET requests were sent: {}.", places.join(", ")));
+    }
+    if all.iter().any(|sent| sent.request.is_held_back) {
+        sentences.push(
+            "No backend was asked, because the proxy may have refused the request on purpose.".to_owned(),
+        );
+    }
+    (!sentences.is_empty()).then(|| sentences.join(" "))
 }
 
 /// The backend whose own answer accounts for that of the proxy, with that answer; it has none if no task was found.
@@ -292,7 +340,8 @@ fn state(exchange: &Exchange) -> State {
     match exchange.reply {
         _ if exchange.succeeded() => State::Holds,
         // A client with a login, another method or more patience may get its page.
-        Reply::Status(401 | 403 | 405 | 407 | 426 | 429) | Reply::Unfinished(_) => State::Unknown,
+        reply if reply.is_denial() => State::Unknown,
+        Reply::Unfinished(_) => State::Unknown,
         _ => State::Broken,
     }
 }

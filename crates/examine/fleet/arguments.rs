@@ -35,6 +35,12 @@ pub(super) fn arguments(source: &Source, asked: &Asked, log_lines: Option<usize>
     if let Some(addr) = source.request_at {
         option("--request-at", addr.to_string());
     }
+    for url in &source.masked_urls {
+        option("--mask-url", url.to_string());
+    }
+    if source.swarm_only {
+        words.push("--swarm-only".to_owned());
+    }
     words.extend(source.focus.iter().map(|name| format!("--focus={name}")));
     if asked.clocks {
         words.push("--clocks".to_owned());

@@ -29,6 +29,7 @@ pub struct Login {
 /// # Errors
 /// Where the options cannot be used, or ssh brings no bundle.
 pub async fn collect(source: &Source, policy: &Policy, asked: Asked) -> Result<Bundle, ExpectedError> {
+    let source = &crate::masking_listed(source, policy);
     // A preflight has a token or files of this host.
     let is_preflight = asked.join.is_some() || asked.stack.is_some();
     match Login::of(source)?.filter(|_| !is_preflight) {
@@ -54,7 +55,7 @@ impl Login {
     }
 
     fn parse(url: &str) -> Option<Self> {
-        let url = reqwest::Url::parse(url).ok()?;
+        let url = url::Url::parse(url).ok()?;
         let (user, host) = (url.username(), url.host_str()?.trim_matches(['[', ']']));
         let has_more = url.password().is_some() || url.query().is_some() || url.path().len() > 1;
         if has_more || !is_host(host) || !(user.is_empty() || is_host(user)) {

@@ -54,16 +54,37 @@ impl<'a> Address<'a> {
             Some(ports) => Some(last(ports)?),
             None => None,
         };
-        // `postgresql+psycopg2`.
-        let name = scheme.and_then(|scheme| scheme.split('+').next());
-        let usual = SCHEMES.iter().find(|(names, _)| name.is_some_and(|name| names.contains(&name)));
         (is_host(host) && port != Some(0)).then(|| Self {
             host,
-            port: port.or(usual.map(|(_, port)| *port)),
+            port: port.or(scheme.and_then(usual_port)),
             written,
             is_evident: scheme.is_some() || port.is_some(),
         })
     }
+}
+
+fn usual_port(scheme: &str) -> Option<u16> {
+    // `postgresql+psycopg2`.
+    let name = scheme.split('+').next()?;
+    SCHEMES.iter().find(|(names, _)| names.contains(&name)).map(|(_, port)| *port)
+}
+
+/// The host and the port of an address that the user typed, such as `db:5432` or `postgres://db`.
+pub fn typed_address(text: &str) -> Option<(String, Option<u16>)> {
+    let with_scheme = if text.contains("://") { text.to_owned() } else { format!("tcp://{text}") };
+    let Some(url) =
+        url::Url::parse(&with_scheme).ok().filter(|url| url.has_host() && !url.authority().contains('='))
+    else {
+        // What is copied from a setting need not be a URL: `jdbc:postgresql://db`, `server.1=zk1:2888:3888`.
+        return Address::of(text).map(|address| (address.host.to_owned(), address.port));
+    };
+    let host = url.host_str()?.trim_matches(['[', ']']);
+    let is_name = host.parse::<IpAddr>().is_err()
+        && host.contains(|char: char| char.is_ascii_alphabetic())
+        && host.chars().all(|char| char.is_ascii_alphanumeric() || "-_.".contains(char));
+    let port = url.port_or_known_default().or(usual_port(url.scheme()));
+    let is_tcp = !OTHER_SCHEMES.contains(&url.scheme()) && port != Some(0);
+    (is_tcp && (is_name || is_host(host))).then(|| (host.to_owned(), port))
 }
 
 /// Whether the text is an address that can be connected to, or may be a host name.

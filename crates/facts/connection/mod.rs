@@ -9,11 +9,13 @@ mod nginx;
 mod output;
 mod proxy;
 mod quoted;
+pub mod refusal;
 pub mod request;
 pub mod router;
 mod settings;
 mod traefik;
 
+pub use address::typed_address;
 pub use announced::announced;
 pub use errors::{errors, errors_since, has_any_error};
 pub use files::{FileLine, is_settings_file, loopback_line, of_files};
@@ -296,13 +298,13 @@ impl std::str::FromStr for Connection {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let parts = text.split_once('=').and_then(|(client, to)| Some((client, host_and_port(to)?)));
+        let parts = text.split_once('=').and_then(|(client, to)| Some((client, typed_address(to)?)));
         let (client, (host, port)) = parts.ok_or("write CLIENT=NAME:PORT, such as web=db:5432")?;
-        Ok(Self { client: client.to_owned(), host: host.to_owned(), port })
+        Ok(Self { client: client.to_owned(), host, port })
     }
 }
 
-/// The host and the port in an address or URL such as `db:5432`, as people type it.
+/// The host and the port in an address or URL such as `db:5432`, as settings and logs write it.
 pub fn host_and_port(text: &str) -> Option<(&str, Option<u16>)> {
     address::Address::of(text).map(|address| (address.host, address.port))
 }

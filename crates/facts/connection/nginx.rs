@@ -177,6 +177,27 @@ pub fn nginx_route(
     Some(Routing { routed, file: directive.file.to_owned(), line: *directive.lines.start() })
 }
 
+/// What nginx does with a request, and the directives that apply to it: all but those of other servers and locations.
+pub(super) fn directives_on_route<'a>(
+    files: &'a [(String, String)],
+    url: &Url,
+) -> Option<(Routed, Vec<Vec<&'a str>>)> {
+    // nginx decodes the path and merges its slashes before it chooses a location.
+    if url.path_alone().contains('%') || url.path_alone().contains("//") {
+        return None;
+    }
+    let configuration = Configuration::read(files);
+    let (routed, deciding) = configuration.route(url)?;
+    let all = &configuration.0;
+    let enclosing = |at: usize| std::iter::successors(Some(at), |at| all[*at].parent);
+    let is_of_other_route = |block: usize| {
+        matches!(all[block].words[..], ["server"] | ["location", ..])
+            && enclosing(deciding).all(|own| own != block)
+    };
+    let applying = (0..all.len()).filter(|at| !enclosing(*at).any(is_of_other_route));
+    Some((routed, applying.map(|at| all[at].words.clone()).collect()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,10 +1,9 @@
 //! The request that `why URL` sends, and what came back. Neither the URL nor a body is kept.
 
-use super::host_and_port;
 use crate::{NodeName, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
 /// From how many milliseconds an answer counts as slow.
@@ -36,6 +35,21 @@ impl Url {
             || domain.starts_with('.') && self.host.ends_with(domain)
     }
 
+    /// The parts of its path and query that may be secrets: each parameter, and each word that looks like an ID or a token.
+    pub fn secrets(&self) -> redaction::Secrets {
+        let query = self.path.split_once('?').map_or("", |(_, query)| query);
+        let parameters = query.split('&').filter(|parameter| parameter.contains('='));
+        let tokens = self.path.split(['/', '?', '&', '=', ';']).filter(|word| may_be_token(word));
+        let mut secrets = redaction::Secrets::default();
+        parameters.chain(tokens).for_each(|part| secrets.add(part));
+        secrets
+    }
+
+    /// The URL with asterisks in place of those parts.
+    pub fn masked(&self) -> Self {
+        Self { path: self.secrets().mask(&self.path), ..self.clone() }
+    }
+
     /// The value of the header `Host`.
     pub fn authority(&self) -> String {
         let host = if self.host.contains(':') { format!("[{}]", self.host) } else { self.host.clone() };
@@ -44,17 +58,33 @@ impl Url {
     }
 }
 
+/// Words such as `oauth2` and `shop-api` are also the names of hosts, which a log has to keep.
+fn may_be_token(word: &str) -> bool {
+    let digits = word.chars().filter(char::is_ascii_digit).count();
+    let has_inner_capital = word.chars().skip(1).any(|letter| letter.is_ascii_uppercase());
+    let is_irregular = word.len() >= 6 && (digits >= 2 || has_inner_capital);
+    (is_irregular || word.len() >= 20) && word.parse::<IpAddr>().is_err()
+}
+
+/// An error does not repeat the text, which may have a password in it.
 impl FromStr for Url {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let wrong = || format!("{text:?} is no URL such as https://shop.example/cart");
-        let Some((scheme @ ("http" | "https"), rest)) = text.split_once("://") else { return Err(wrong()) };
-        let Some((host, Some(port))) = host_and_port(text) else { return Err(wrong()) };
-        let rest = rest.split('#').next().unwrap_or_default();
-        let path = rest.find(['/', '?']).map_or("", |at| &rest[at..]);
-        let path = format!("/{}", path.strip_prefix('/').unwrap_or(path));
-        Ok(Self { tls: scheme == "https", host: host.to_ascii_lowercase(), port, path })
+        let wrong = |reason: &str| {
+            format!("the URL is not valid ({reason}); write it like https://shop.example/cart")
+        };
+        let url = url::Url::parse(text).map_err(|error| wrong(&error.to_string()))?;
+        let tls = match url.scheme() {
+            "http" => false,
+            "https" => true,
+            _ => return Err(wrong("it begins with neither http:// nor https://")),
+        };
+        let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']).to_owned();
+        let port =
+            url.port_or_known_default().filter(|port| *port != 0).ok_or_else(|| wrong("its port is 0"))?;
+        let path = url[url::Position::BeforePath..url::Position::AfterQuery].to_owned();
+        Ok(Self { tls, host, port, path })
     }
 }
 
@@ -75,11 +105,14 @@ pub struct Request {
     pub service: Option<String>,
     /// What the published port answered.
     pub front: Exchange,
-    /// What each backend answered from inside the proxy. They are asked only if the request failed or was slow.
+    /// What each backend answered from inside the proxy. None is asked unless [`Reply::may_be_of_backend`].
     pub backends: Vec<Backend>,
-    /// What the files of an nginx say about the request, on the same terms.
+    /// What the files of an nginx say about a request that failed or was slow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub routing: Option<Routing>,
+    /// Whether no backend was asked because the proxy may have refused the request itself.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_held_back: bool,
 }
 
 /// The line of a proxy's files that decides about a request.
@@ -114,7 +147,7 @@ pub struct Backend {
     pub host: String,
     /// Its port.
     pub port: u16,
-    /// One for each task that was asked; none where the name stands for no running task.
+    /// One for each task that was asked; none where the name stands for no running task, or where the request succeeded.
     pub tasks: Vec<Exchange>,
 }
 
@@ -163,6 +196,18 @@ pub enum Reply {
     Silent,
     /// The server closed the connection, or does not speak HTTP.
     NotHttp,
+}
+
+impl Reply {
+    /// Whether the server wants a login, another method or fewer requests.
+    pub fn is_denial(self) -> bool {
+        matches!(self, Self::Status(401 | 403 | 405 | 407 | 426 | 429))
+    }
+
+    /// Whether it is a failure that a backend can cause. A proxy that closes the connection may do so on purpose.
+    pub fn may_be_of_backend(self) -> bool {
+        matches!(self, Self::Status(400..) | Self::Cut(_) | Self::Silent) && !self.is_denial()
+    }
 }
 
 /// The certificate of a server.

@@ -43,7 +43,7 @@ impl<'a> Router<'a> {
         format!("{}{option}", self.label.trim_end_matches("rule"))
     }
 
-    fn option(&self, option: &str) -> Option<&'a str> {
+    pub(super) fn option(&self, option: &str) -> Option<&'a str> {
         self.service.labels.get(&self.label_of(option)).map(String::as_str)
     }
 

@@ -315,6 +315,8 @@ fn collected(machine: &Machine) -> Ruleset {
             connections: Vec::new(),
             request: None,
             request_at: None,
+            masked_urls: Vec::new(),
+            swarm_only: false,
             focus: None,
             stack: None,
             programs: Vec::new(),

@@ -1,0 +1,130 @@
+//! Whether a proxy may have answered a failed request by itself.
+//!
+//! Repeating such a request at a backend would take it around the proxy's access rules, so a doubt counts as a yes.
+
+use super::Proxy;
+use super::nginx::directives_on_route;
+use super::proxy::statements;
+use super::request::{Reply, Routed, Url};
+use super::router::Router;
+use crate::service::Service;
+
+/// Parts of the directives that leave the decision to a script, a file or another server. If that fails, any status may result.
+const DELEGATING: [&str; 8] =
+    ["auth_request", "auth_basic", "forward_auth", "forwardauth", "_by_lua", "lua.", "spoe", "plugin"];
+/// The middlewares of Traefik that never answer with an error.
+const PASSING: [&str; 9] = [
+    "addprefix",
+    "compress",
+    "headers",
+    "redirectregex",
+    "redirectscheme",
+    "replacepath",
+    "retry",
+    "stripprefix",
+    "stripprefixregex",
+];
+/// The body of Traefik's own 404.
+const TRAEFIK_NOT_FOUND: &str = "404 page not found\n";
+
+/// A request that failed at a proxy.
+#[derive(Clone, Copy)]
+pub struct Failed<'a> {
+    /// Its URL, with the port inside the container.
+    pub url: &'a Url,
+    /// How it ended.
+    pub reply: Reply,
+    /// The length that the answer gave for its body.
+    pub length: Option<u64>,
+}
+
+impl Failed<'_> {
+    /// For a proxy that has its routes in these files.
+    pub fn may_be_refused_by(&self, proxy: Proxy, files: &[(String, String)]) -> bool {
+        if files.is_empty() || proxy == Proxy::Prometheus {
+            return false;
+        }
+        if proxy == Proxy::Nginx
+            && let Some((routed, directives)) = directives_on_route(files, self.url)
+        {
+            return routed != Routed::Forwarded
+                || directives.iter().any(|words| self.may_result_from(proxy, words));
+        }
+        let mut directives = files.iter().flat_map(|(_, text)| statements(proxy, text));
+        // HAProxy answers 503 to a request that it has no backend for.
+        let may_lack_route =
+            self.is_client_error() || proxy == Proxy::Haproxy && self.reply == Reply::Status(503);
+        may_lack_route || directives.any(|(_, words)| self.may_result_from(proxy, &words))
+    }
+
+    /// For a Traefik with these options, which has its routes in the labels of these services and in these files.
+    pub fn may_be_refused_by_traefik(
+        &self,
+        options: &[String],
+        services: &[Service],
+        files: &[(String, String)],
+    ) -> bool {
+        // A router that Traefik has dropped, say for a missing login middleware, is still in the labels.
+        if self.reply == Reply::Status(404) && self.length == Some(TRAEFIK_NOT_FOUND.len() as u64) {
+            return true;
+        }
+        if self.is_forwarded() {
+            return false;
+        }
+        if options.iter().any(|option| option.to_ascii_lowercase().contains("middlewares")) {
+            return true;
+        }
+        let labels = || services.iter().flat_map(|service| service.labels.keys());
+        let is_passing = |middleware: &str| {
+            let prefix = format!(
+                "traefik.http.middlewares.{}.",
+                middleware.trim().split('@').next().unwrap_or_default()
+            );
+            let kind = labels().find_map(|label| label.strip_prefix(&prefix)?.split('.').next());
+            kind.is_some_and(|kind| PASSING.contains(&kind.to_ascii_lowercase().as_str()))
+        };
+        let is_guarded = |router: Router<'_>| {
+            router.option("middlewares").is_some_and(|all| !all.split(',').all(is_passing))
+        };
+        if let Some(router) = Router::taking(self.url, services) {
+            return is_guarded(router);
+        }
+        let mut possible = Router::all(services).filter(|router| router.matches(self.url) != Some(false));
+        self.is_client_error() || possible.any(is_guarded) || self.may_be_refused_by(Proxy::Traefik, files)
+    }
+
+    fn is_client_error(&self) -> bool {
+        matches!(self.reply, Reply::Status(400..500))
+    }
+
+    /// Whether the answer is one that a proxy gives after it has tried a server.
+    fn is_forwarded(&self) -> bool {
+        matches!(self.reply, Reply::Status(502 | 504) | Reply::Cut(_))
+    }
+
+    /// Whether a directive can make the proxy give this answer without asking the backend.
+    fn may_result_from(&self, proxy: Proxy, words: &[&str]) -> bool {
+        let has = |parts: &[&str]| {
+            words.iter().any(|word| parts.iter().any(|part| word.to_ascii_lowercase().contains(part)))
+        };
+        let is_status = |word: &str| word.parse().is_ok_and(|status| self.reply == Reply::Status(status));
+        match words {
+            [] | [_, "off"] => false,
+            // Caddy treats the server that decides like a backend.
+            _ if has(&DELEGATING) => proxy == Proxy::Caddy || !self.is_forwarded(),
+            ["error_page" | "try_files", ..] => {
+                words.iter().filter_map(|word| word.strip_prefix('=')).any(is_status)
+            }
+            ["errorfile" | "maxconn" | "proxy_cache_valid", ..] => false,
+            ["internal"] | ["deny" | "secure_link" | "ssl_verify_client", ..] => self.is_client_error(),
+            ["listen", ..] => {
+                self.reply == Reply::Status(400)
+                    && (has(&["proxy_protocol"]) || has(&["ssl"]) && !self.url.tls)
+            }
+            ["limit_req" | "limit_conn", ..] => matches!(self.reply, Reply::Status(503) | Reply::Silent),
+            ["error", ..] if self.reply == Reply::Status(500) => true,
+            _ if has(&["tarpit", "silent-drop"]) && !self.is_forwarded() => true,
+            _ => words.iter().copied().any(is_status),
+        }
+    }
+}
