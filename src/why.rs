@@ -30,11 +30,11 @@ pub(crate) async fn deployed(
     loop {
         let mut verdict = deployment.verdict(&seen);
         if verdict.state() != State::Unknown {
-            return Ok(verdict);
+            return Ok(verdict.with_missing_nodes(&seen.diagnosis));
         }
         if began.elapsed() >= limit {
             verdict.note = Some(format!("The outcome is still open after {} s.", limit.as_secs()));
-            return Ok(verdict);
+            return Ok(verdict.with_missing_nodes(&seen.diagnosis));
         }
         for hop in verdict.hops.iter().filter(|hop| hop.state == State::Unknown && !printed.contains(*hop)) {
             console.say(MessageKind::Plain, &format!("Waiting for {}: {}", hop.what, hop.detail));

@@ -69,7 +69,10 @@ pub(super) fn sentence(finding: &Finding) -> String {
 /// Says where tasks were not examined, unless an error was found without them.
 pub(super) fn other_nodes(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
     let nodes = diagnosis.header.other_task_nodes;
-    if nodes == 0 || diagnosis.all_findings().any(|finding| finding.severity == Severity::Error) {
+    if nodes == 0
+        || diagnosis.not_examined().next().is_some()
+        || diagnosis.all_findings().any(|finding| finding.severity == Severity::Error)
+    {
         return Ok(());
     }
     let text = format!("Tasks on {} were not examined: run with --all-nodes.", count(nodes, "other node"));

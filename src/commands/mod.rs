@@ -133,7 +133,7 @@ fn to_the_end(
         .map_err(|error| ExpectedError::usage(format!("cannot start: {error}")))?;
     // With one type for all commands, the scheduler is compiled once.
     let work: Pin<Box<dyn Future<Output = _>>> = Box::pin(work);
-    let outcome = runtime.block_on(work);
+    let outcome = runtime.block_on(fleet::sharing_connections(work));
     // A read that hangs in a dead file system must not keep the process alive.
     runtime.shutdown_background();
     outcome

@@ -105,6 +105,12 @@ fn health(diagnosis: &Diagnosis, name: &str) -> (StatusCode, String) {
         return (StatusCode::NOT_FOUND, "there is no such service".to_owned());
     };
     let tasks = format!("{} of {} tasks run", service.tasks.len(), service.wanted);
+    let has_task_on = |subject: &model::Subject| matches!(subject, model::Subject::Node(node) if service.tasks.contains(node));
+    if service.error.is_none()
+        && let Some((node, _)) = diagnosis.not_examined().find(|(node, _)| has_task_on(node))
+    {
+        return (StatusCode::SERVICE_UNAVAILABLE, format!("unknown: {tasks}, but {node} was not examined"));
+    }
     match &service.error {
         None if !service.tasks.is_empty() => (StatusCode::OK, format!("ok: {tasks}")),
         error => (StatusCode::SERVICE_UNAVAILABLE, format!("down: {}", error.as_ref().unwrap_or(&tasks))),

@@ -132,7 +132,10 @@ impl Deployment {
             (!self.left_over.is_empty())
                 .then(|| format!("Not part of this deployment: {}.", self.left_over.join(", "))),
         );
-        if worst.is_none() && seen.diagnosis.header.other_task_nodes > 0 {
+        if worst.is_none()
+            && seen.diagnosis.header.other_task_nodes > 0
+            && seen.diagnosis.not_examined().next().is_none()
+        {
             notes.push(
                 "The ports of tasks on other nodes were not examined; --all-nodes does that.".to_owned(),
             );

@@ -36,6 +36,16 @@ pub struct Explanation {
 }
 
 impl Explanation {
+    /// Adds an unknown hop for each node that was to be examined and was not.
+    pub fn with_missing_nodes(mut self, diagnosis: &Diagnosis) -> Self {
+        for (subject, gap) in diagnosis.not_examined() {
+            let (what, detail) = (format!("{subject} is examined"), gap.why.to_string());
+            self.hops.push(Hop { state: State::Unknown, what, detail, observations: Vec::new() });
+            self.elsewhere.retain(|node| *subject != model::Subject::Node(node.clone()));
+        }
+        self
+    }
+
     /// The worst state of its hops.
     pub fn state(&self) -> State {
         self.hops.iter().map(|hop| hop.state).max().unwrap_or(State::Unknown)
@@ -102,7 +112,8 @@ pub fn explain(
     };
     let question = words.iter().map(|word| model::shell_quote(word)).collect::<Vec<_>>().join(" ");
     let elsewhere = elsewhere.into_iter().collect();
-    Ok(Explanation { question, is_masked, reply, hops, causes, elsewhere, suspect, leads, note })
+    Ok(Explanation { question, is_masked, reply, hops, causes, elsewhere, suspect, leads, note }
+        .with_missing_nodes(diagnosis))
 }
 
 /// Earlier releases stored the digest of a URL with its path as it was typed, before percent-encoding.

@@ -94,7 +94,7 @@ async fn from_each_node(
         plan.add_peers(&facts::peers_of(&known));
     }
     if plan.targets().is_empty() {
-        return Err(none_known(fleet));
+        return Err(none_known(fleet, &known));
     }
 
     let mut waiting: VecDeque<Target> =
@@ -220,8 +220,12 @@ impl Way {
     }
 }
 
-fn none_known(fleet: &Fleet) -> ExpectedError {
+fn none_known(fleet: &Fleet, known: &Snapshot) -> ExpectedError {
+    let is_denied = known.nodes.get().is_err_and(|gap| matches!(gap.why, Why::Denied { .. }));
     ExpectedError::usage(match (&fleet.hosts, fleet.nodes.is_empty()) {
+        (None, _) if is_denied => {
+            "cannot list the nodes: permission denied; run this command with sudo".to_owned()
+        }
         (_, false) => "--nodes: no node has such a name or address".to_owned(),
         (Some(path), true) => format!("{} names no host", path.display()),
         (None, true) => {

@@ -2,7 +2,9 @@
 //! others are reached with ssh, or by a service of the swarm.
 //! Nothing is started and nothing is created unless `--all-nodes` or an `ssh://` address is given.
 
+mod account;
 mod arguments;
+mod connection;
 mod first;
 mod free_cpu;
 mod gather;
@@ -11,6 +13,7 @@ mod lines;
 mod login;
 mod missing;
 mod plan;
+mod pool;
 mod progress;
 mod registry_auth;
 mod relay;
@@ -20,4 +23,5 @@ mod swarm;
 pub use gather::{Gathered, Reach, Wanted, gather};
 pub use login::{Login, collect};
 pub use missing::{Missing, report};
+pub use pool::sharing_connections;
 pub use relay::{collect_as_lines, relay};

@@ -2,7 +2,7 @@
 #   here -> there  "swarm-doctor: digest" unless this version is installed
 #   there -> here  after "digest": a line with the SHA-256 digest of the program
 #   here -> there  "swarm-doctor: ready" where the program is here, else "swarm-doctor: send"
-#   there -> here  after "send": the program until the end of the input
+#   there -> here  after "send": the program, which has the given size
 #   here -> there  the output of swarm-doctor
 # Exit codes of its own: 73 another processor, 74 no room for the program, 75 the program arrived damaged.
 set -u
@@ -64,7 +64,7 @@ else
     done
     [ -n "$dir" ] || exit 74
     echo "swarm-doctor: send"
-    cat >"$program" || exit 74
+    head -c "$size" >"$program" || exit 74
     intact "$program" || exit 75
     if [ "$keep" = keep ] && mkdir -p -- "$saved" && may_save && mv -f -- "$program" "$saved/swarm-doctor"; then
         program=$saved/swarm-doctor

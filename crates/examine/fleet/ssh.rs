@@ -1,28 +1,18 @@
 //! One node over ssh. The system's ssh program connects, so that its configuration, agent, jump hosts and known hosts
 //! apply. No shell runs on this side; on the other side the script is fixed and its arguments are quoted.
 
+use super::connection::{Connection, Ended, PROGRAM};
 use super::plan::{Target, is_host};
+use super::pool;
 use super::progress::Stage;
 use facts::Why;
 use facts::bundle::Bundle;
 use options::SshArguments;
-use os::process_group::ProcessGroup;
-use std::io::{self, Read as _};
-use std::process::ExitStatus;
 use std::time::Duration;
 use terminal::Printable;
 use terminal::error::ExpectedError;
 use terminal::exit::ExitCode;
-use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
-use tokio::process::{ChildStdout, Command};
-use tokio::sync::OnceCell;
 
-/// What runs on the other side.
-const SCRIPT: &str = include_str!("remote.sh");
-/// The lines of the script that carry the exchange.
-const DIGEST: &[u8] = b"swarm-doctor: digest\n";
-const READY: &[u8] = b"swarm-doctor: ready\n";
-const SEND: &[u8] = b"swarm-doctor: send\n";
 /// Exit codes of the script.
 const OTHER_PROCESSOR: i32 = 73;
 const NO_ROOM: i32 = 74;
@@ -31,18 +21,8 @@ const ARRIVED_DAMAGED: i32 = 75;
 const OF_REPORTS: [ExitCode; 3] = [ExitCode::Errors, ExitCode::Unknown, ExitCode::Warnings];
 /// The exit code of ssh where it did not connect.
 const NOT_CONNECTED: i32 = 255;
-/// The most that a login shell may print before the exchange begins, in bytes.
-const MOST_OF_GREETING: u64 = 64 << 10;
-/// The most that a node may send: more than the largest bundle that is read has when packed.
-const MOST_OF_BUNDLE: u64 = 128 << 20;
-/// How much of the error output is read, in bytes. The rest is discarded.
-const MOST_OF_ERRORS: usize = 8 << 10;
-/// How long the error output is read after the end of ssh; a master connection that it started may hold it open.
-const DRAIN: Duration = Duration::from_millis(200);
 /// The longest wait for a connection.
 const CONNECT: Duration = Duration::from_secs(10);
-/// The program that is sent.
-const PROGRAM: &str = "/proc/self/exe";
 
 /// How nodes are examined over ssh.
 pub(super) struct Ssh {
@@ -53,8 +33,6 @@ pub(super) struct Ssh {
     keep: bool,
     /// The command of swarm-doctor, with its arguments.
     arguments: Vec<String>,
-    /// The digest of this program, computed where a node has no installed one.
-    digest: OnceCell<String>,
     size: u64,
 }
 
@@ -67,7 +45,7 @@ impl Ssh {
     ) -> Result<Self, ExpectedError> {
         let failed = |error| ExpectedError::usage(format!("cannot read {PROGRAM}: {error}"));
         let size = std::fs::metadata(PROGRAM).map_err(failed)?.len();
-        Ok(Self { template, timeout, keep, arguments, digest: OnceCell::new(), size })
+        Ok(Self { template, timeout, keep, arguments, size })
     }
 
     /// The command as a person would type it to reach a node.
@@ -85,66 +63,72 @@ impl Ssh {
 
     /// What the command writes on a node.
     pub(super) async fn output(&self, target: &Target, stage: &Stage) -> Result<Output, Why> {
-        let exchange = self.exchange(target, stage);
+        let destination = self
+            .words(target)
+            .ok_or_else(|| Why::Undecidable { what: format!("{:?} is not a host", target.addr) })?;
+        let idle = pool::take(&destination)?;
+        let after_ms = u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX);
         // Dropping the exchange kills ssh.
-        match tokio::time::timeout(self.timeout, exchange).await {
-            Ok(output) => output,
-            Err(_) => {
-                let after_ms = u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX);
-                Err(Why::TimedOut { after_ms })
-            }
+        let exchanged = tokio::time::timeout(self.timeout, self.exchange(&destination, idle, stage)).await;
+        let (connection, ended) = exchanged
+            .unwrap_or(Err(Why::TimedOut { after_ms }))
+            .inspect_err(|why| pool::back_off(destination.clone(), why.clone()))?;
+        if !ended.is_open {
+            let why = self.failed(&ended);
+            pool::back_off(destination, why.clone());
+            return Ok(Output { bytes: ended.bytes, failure: Some(why) });
         }
+        pool::keep(destination, connection);
+        let has_report =
+            !ended.bytes.is_empty() && OF_REPORTS.iter().any(|code| ended.code == Some(code.number().into()));
+        let failure = (ended.code != Some(0) && !has_report).then(|| self.failed(&ended));
+        Ok(Output { bytes: ended.bytes, failure })
     }
 
-    async fn exchange(&self, target: &Target, stage: &Stage) -> Result<Output, Why> {
+    /// Runs the command over the open connection, or else over a new one.
+    async fn exchange(
+        &self,
+        destination: &[String],
+        idle: Option<Connection>,
+        stage: &Stage,
+    ) -> Result<(Connection, Ended), Why> {
         stage.set("connecting");
-        let mut running = start(&self.argv(target)?)?;
-        let Some((mut stdin, stdout, stderr)) = running.pipes() else {
-            return Err(Why::Undecidable { what: "ssh was started without pipes".into() });
-        };
-        let mut stdout = BufReader::new(stdout);
-        let work = async {
-            // Where the other side ends early and a write fails, its exit code tells why.
-            let mut answer = greeting(&mut stdout).await;
-            if answer == Some(Answer::Digest) {
-                let digest = self.digest.get_or_try_init(digest).await.map_err(|error| local(&error))?;
-                let _ = stdin.write_all(format!("{digest}\n").as_bytes()).await;
-                answer = greeting(&mut stdout).await;
+        let command = self.script_arguments();
+        if let Some(mut connection) = idle {
+            let ended = connection.run(&command, stage).await?;
+            // Otherwise the connection has broken since its last command, say in a reboot.
+            if ended.answered {
+                return Ok((connection, ended));
             }
-            if answer == Some(Answer::Send) {
-                stage.set("copying swarm-doctor");
-                let _ = send(&mut stdin).await;
-            }
-            drop(stdin);
-            if answer.is_some() {
-                stage.set("collecting");
-            }
-            let mut packed = Vec::new();
-            let read = (&mut stdout).take(MOST_OF_BUNDLE + 1).read_to_end(&mut packed).await;
-            read.map_err(|error| local(&error))?;
-            let status = running.wait().await.map_err(|error| local(&error))?;
-            Ok((answer.is_some(), packed, status))
-        };
-        let (ended, errors) = alongside(work, errors(stderr)).await;
-        let (answered, packed, status) = ended?;
-        if packed.len() as u64 > MOST_OF_BUNDLE {
-            let what = format!("the bundle has more than {} MiB", MOST_OF_BUNDLE >> 20);
-            return Err(Why::Malformed { line: 0, what });
         }
-        let has_report =
-            !packed.is_empty() && OF_REPORTS.iter().any(|code| status.code() == Some(code.number().into()));
-        let failure = (!status.success() && !has_report).then(|| self.failed(answered, status, &errors));
-        Ok(Output { bytes: packed, failure })
+        let mut refusals = Vec::new();
+        for account in pool::accounts(destination) {
+            let mut connection = Connection::open(&self.ssh_arguments(destination), account)?;
+            let ended = connection.run(&command, stage).await?;
+            if ended.answered || ended.code == Some(OTHER_PROCESSOR) || ended.code == Some(NO_ROOM) {
+                return Ok((connection, ended));
+            }
+            refusals.push((account, self.failed(&ended)));
+        }
+        refusals.dedup_by(|one, other| one.1 == other.1);
+        if let [(_, only)] = &refusals[..] {
+            return Err(only.clone());
+        }
+        let each =
+            refusals.iter().map(|(account, why)| format!("as {}: {}", account.name(), pool::reason(why)));
+        Err(Why::Unreachable { what: each.collect::<Vec<_>>().join("; ") })
     }
 
     /// Why the command failed, by the exit code.
-    fn failed(&self, answered: bool, status: ExitStatus, errors: &str) -> Why {
-        let last = errors.lines().rev().map(str::trim).find(|line| !line.is_empty()).unwrap_or_default();
+    fn failed(&self, ended: &Ended) -> Why {
+        let answered = ended.answered;
+        let last =
+            ended.errors.lines().rev().map(str::trim).find(|line| !line.is_empty()).unwrap_or_default();
         let last = Printable::line(last).to_string();
         let undecided = |what: String| Why::Undecidable { what };
-        match status.code() {
-            None => undecided(format!("ssh ended: {status}")),
-            Some(NOT_CONNECTED) if !answered => Why::Unreachable { what: last },
+        match ended.code {
+            None => undecided("ssh was ended by a signal".into()),
+            Some(NOT_CONNECTED) => Why::Unreachable { what: last },
             Some(OTHER_PROCESSOR) if !answered => undecided(format!(
                 "its processor is {last}, and this program is for {}; install swarm-doctor {} there",
                 std::env::consts::ARCH,
@@ -172,10 +156,7 @@ impl Ssh {
         self.template.0.iter().map(fill).collect()
     }
 
-    fn argv(&self, target: &Target) -> Result<Vec<String>, Why> {
-        let unusable = || Why::Undecidable { what: format!("{:?} is not a host", target.addr) };
-        let mut words = self.words(target).ok_or_else(unusable)?;
-        let destination = words.pop().ok_or_else(unusable)?;
+    fn ssh_arguments(&self, destination: &[String]) -> Vec<String> {
         let connect = CONNECT.min(self.timeout).as_secs().max(1);
         let options = [
             "BatchMode=yes".to_owned(),
@@ -189,20 +170,16 @@ impl Ssh {
         ];
         let mut argv = vec!["-T".to_owned(), "-x".to_owned()];
         argv.extend(options.into_iter().flat_map(|option| ["-o".to_owned(), option]));
-        argv.extend(words);
-        argv.extend(["--".to_owned(), destination, self.remote()?]);
-        Ok(argv)
+        argv.extend_from_slice(destination);
+        argv.insert(argv.len() - 1, "--".to_owned());
+        argv
     }
 
-    /// The one argument that the login shell on the other side gets.
-    fn remote(&self) -> Result<String, Why> {
-        let size = self.size.to_string();
-        let machine = std::env::consts::ARCH;
+    fn script_arguments(&self) -> Vec<String> {
         let keep = if self.keep { "keep" } else { "remove" };
-        let version = crate::version::identity();
-        let fixed = ["exec", "sh", "-c", SCRIPT, "swarm-doctor", &version, machine, &size, keep];
-        let words = fixed.into_iter().chain(self.arguments.iter().map(String::as_str));
-        shlex::try_join(words).map_err(|error| Why::Undecidable { what: error.to_string() })
+        let fixed =
+            [crate::version::identity(), std::env::consts::ARCH.into(), self.size.to_string(), keep.into()];
+        [&fixed[..], &self.arguments].concat()
     }
 }
 
@@ -218,84 +195,4 @@ impl Output {
     fn of_success(self) -> Result<Vec<u8>, Why> {
         self.failure.map_or(Ok(self.bytes), Err)
     }
-}
-
-/// What the other side asks for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Answer {
-    Digest,
-    Ready,
-    Send,
-}
-
-/// Reads until the other side asks for something; `None` where it does not.
-async fn greeting(out: &mut BufReader<ChildStdout>) -> Option<Answer> {
-    let mut out = out.take(MOST_OF_GREETING);
-    let mut line = Vec::new();
-    loop {
-        line.clear();
-        match out.read_until(b'\n', &mut line).await {
-            Ok(1..) if line == DIGEST => return Some(Answer::Digest),
-            Ok(1..) if line == READY => return Some(Answer::Ready),
-            Ok(1..) if line == SEND => return Some(Answer::Send),
-            // A login shell may print something of its own.
-            Ok(1..) => {}
-            Ok(0) | Err(_) => return None,
-        }
-    }
-}
-
-/// The digest of this program.
-async fn digest() -> io::Result<String> {
-    let read = || {
-        let (mut file, mut digest) = (std::fs::File::open(PROGRAM)?, os::sha256::start());
-        let mut piece = vec![0; 1 << 20];
-        loop {
-            match file.read(&mut piece)? {
-                0 => break,
-                length => digest.update(piece.get(..length).unwrap_or_default()),
-            }
-        }
-        Ok(os::sha256::hex(digest.finish()))
-    };
-    tokio::task::spawn_blocking(read).await.map_err(io::Error::other)?
-}
-
-/// Sends the program.
-async fn send(stdin: &mut (impl tokio::io::AsyncWrite + Unpin)) -> io::Result<()> {
-    let mut file = BufReader::with_capacity(1 << 20, tokio::fs::File::open(PROGRAM).await?);
-    tokio::io::copy_buf(&mut file, stdin).await?;
-    stdin.shutdown().await
-}
-
-/// The error output, from which only the beginning is used.
-async fn errors(mut stderr: impl AsyncRead + Unpin) -> String {
-    let mut text = Vec::new();
-    let mut piece = [0; 4096];
-    while let Ok(length @ 1..) = stderr.read(&mut piece).await {
-        let room = MOST_OF_ERRORS.saturating_sub(text.len()).min(length);
-        text.extend_from_slice(piece.get(..room).unwrap_or_default());
-    }
-    String::from_utf8_lossy(&text).into_owned()
-}
-
-/// Runs both; once the work is done, the other one has a short time to end.
-async fn alongside<T>(work: impl Future<Output = T>, errors: impl Future<Output = String>) -> (T, String) {
-    let (mut work, mut errors) = (std::pin::pin!(work), std::pin::pin!(errors));
-    tokio::select! {
-        done = &mut work => (done, tokio::time::timeout(DRAIN, errors).await.unwrap_or_default()),
-        text = &mut errors => (work.await, text),
-    }
-}
-
-fn local(error: &io::Error) -> Why {
-    Why::Undecidable { what: format!("the exchange with ssh failed: {error}") }
-}
-
-fn start(argv: &[String]) -> Result<ProcessGroup, Why> {
-    #[expect(clippy::disallowed_methods, reason = "--all-nodes names ssh as the way to the other nodes")]
-    let mut command = Command::new("ssh");
-    command.args(argv);
-    ProcessGroup::start(command)
-        .map_err(|error| Why::Unreachable { what: format!("cannot start ssh: {error}") })
 }

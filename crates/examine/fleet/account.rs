@@ -1,0 +1,81 @@
+//! The local user that ssh runs as. Under sudo, the keys, known hosts and configuration are usually those of the invoking user.
+
+use nix::unistd::{Uid, User, geteuid};
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt as _;
+use tokio::process::Command;
+
+/// The most processes between the user's shell and this one: sudo twice, a root shell, a script, the docker command.
+const MOST_ANCESTORS: usize = 8;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Account {
+    /// That of this process.
+    Own,
+    /// The user who ran sudo. ssh gives up root, because that user's configuration can start programs.
+    Invoking { uid: u32, gid: u32 },
+}
+
+impl Account {
+    /// Those to try, the more promising first.
+    pub(super) fn candidates() -> Vec<Self> {
+        let id = |name| std::env::var(name).ok()?.parse::<u32>().ok();
+        let ids = id("SUDO_UID").zip(id("SUDO_GID")).filter(|(uid, _)| *uid != 0 && geteuid().is_root());
+        match ids {
+            None => vec![Self::Own],
+            Some((uid, gid)) if has_root_login() => vec![Self::Own, Self::Invoking { uid, gid }],
+            Some((uid, gid)) => vec![Self::Invoking { uid, gid }, Self::Own],
+        }
+    }
+
+    pub(super) fn name(self) -> String {
+        let uid = match self {
+            Self::Own => geteuid().as_raw(),
+            Self::Invoking { uid, .. } => uid,
+        };
+        user(uid).map_or_else(|| format!("user {uid}"), |user| user.name)
+    }
+
+    /// Makes a command run as this user.
+    pub(super) fn apply(self, command: &mut Command) {
+        let Self::Invoking { uid, gid } = self else { return };
+        command.uid(uid).gid(gid);
+        // ssh finds its files without these, but a ProxyCommand may not.
+        if let Some(user) = user(uid) {
+            command.env("HOME", user.dir).env("USER", &user.name).env("LOGNAME", &user.name);
+        }
+        if let Some(socket) = std::env::var_os("SSH_AUTH_SOCK").or_else(agent_before_sudo) {
+            command.env("SSH_AUTH_SOCK", socket);
+        }
+    }
+}
+
+fn user(uid: u32) -> Option<User> {
+    User::from_uid(Uid::from_raw(uid)).ok().flatten()
+}
+
+/// Whether root has a key or a configuration for ssh.
+fn has_root_login() -> bool {
+    let Some(files) = user(0).and_then(|root| root.dir.join(".ssh").read_dir().ok()) else { return false };
+    files
+        .flatten()
+        .map(|file| file.file_name())
+        .any(|name| name == "config" || name.as_bytes().starts_with(b"id_"))
+}
+
+/// The socket of the invoking user's agent. sudo does not pass the variable on, but has it in its own environment.
+fn agent_before_sudo() -> Option<OsString> {
+    let parent = |pid: &u32| {
+        let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+        status.lines().find_map(|line| line.strip_prefix("PPid:")?.trim().parse().ok())
+    };
+    let is_sudo =
+        |pid: &u32| std::fs::read(format!("/proc/{pid}/comm")).is_ok_and(|name| name.starts_with(b"sudo"));
+    let sudo = std::iter::successors(Some(std::os::unix::process::parent_id()), parent)
+        .take(MOST_ANCESTORS)
+        .find(is_sudo)?;
+    let environment = std::fs::read(format!("/proc/{sudo}/environ")).ok()?;
+    let socket =
+        environment.split(|byte| *byte == 0).find_map(|variable| variable.strip_prefix(b"SSH_AUTH_SOCK="))?;
+    Some(OsStr::from_bytes(socket).to_owned())
+}

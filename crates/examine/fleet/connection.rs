@@ -1,0 +1,198 @@
+//! One running ssh program, over which commands of swarm-doctor run one after the other.
+
+use super::account::Account;
+use super::progress::Stage;
+use facts::Why;
+use os::process_group::ProcessGroup;
+use std::hash::{BuildHasher as _, RandomState};
+use std::io::{self, Read as _};
+use std::time::Duration;
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::process::{ChildStderr, ChildStdin, ChildStdout, Command};
+use tokio::sync::OnceCell;
+
+/// What runs on the other side for the whole connection, and for each command.
+const SESSION: &str = include_str!("session.sh");
+const SCRIPT: &str = include_str!("remote.sh");
+/// The lines of the script that carry the exchange.
+const DIGEST: &[u8] = b"swarm-doctor: digest\n";
+const READY: &[u8] = b"swarm-doctor: ready\n";
+const SEND: &[u8] = b"swarm-doctor: send\n";
+/// The most that a login shell may print before the exchange begins, in bytes.
+const MOST_OF_GREETING: u64 = 64 << 10;
+/// The most that a node may send: more than the largest bundle that is read has when packed.
+const MOST_OF_BUNDLE: u64 = 128 << 20;
+/// How much of the error output is read, in bytes. The rest is discarded.
+const MOST_OF_ERRORS: usize = 8 << 10;
+/// How long the error output is read after a command has failed. It stays open as long as the connection.
+const DRAIN: Duration = Duration::from_millis(200);
+/// The program that is sent.
+pub(super) const PROGRAM: &str = "/proc/self/exe";
+
+/// Its digest, computed where a node has no installed one.
+static PROGRAM_DIGEST: OnceCell<String> = OnceCell::const_new();
+
+/// ssh is killed when this is dropped, and ends by itself when this process is killed.
+pub(super) struct Connection {
+    pub(super) account: Account,
+    session: Session,
+    stderr: ChildStderr,
+}
+
+struct Session {
+    ssh: ProcessGroup,
+    stdin: ChildStdin,
+    stdout: BufReader<ChildStdout>,
+    /// Ends the output of a command. It is random, so that no text from a log can pass for it.
+    mark: String,
+}
+
+/// How a command ended.
+pub(super) struct Ended {
+    /// Whether the script on the other side began the exchange.
+    pub(super) answered: bool,
+    pub(super) bytes: Vec<u8>,
+    /// The exit code of the command or of ssh; `None` after a signal.
+    pub(super) code: Option<i32>,
+    /// Whether the connection can take another command.
+    pub(super) is_open: bool,
+    pub(super) errors: String,
+}
+
+impl Connection {
+    /// Starts ssh with these arguments, of which the last is the destination.
+    pub(super) fn open(arguments: &[String], account: Account) -> Result<Self, Why> {
+        let mark = format!("end-{:016x}", RandomState::new().hash_one(arguments));
+        #[expect(clippy::disallowed_methods, reason = "--all-nodes names ssh as the way to the other nodes")]
+        let mut command = Command::new("ssh");
+        command.args(arguments).arg(quoted(["exec", "sh", "-c", SESSION, "swarm-doctor", SCRIPT, &mark])?);
+        account.apply(&mut command);
+        let mut ssh = ProcessGroup::start(command)
+            .map_err(|error| Why::Unreachable { what: format!("cannot start ssh: {error}") })?;
+        let Some((stdin, stdout, stderr)) = ssh.pipes() else {
+            return Err(Why::Undecidable { what: "ssh was started without pipes".into() });
+        };
+        Ok(Self { account, session: Session { ssh, stdin, stdout: BufReader::new(stdout), mark }, stderr })
+    }
+
+    /// Runs the script with these arguments.
+    pub(super) async fn run(&mut self, arguments: &[String], stage: &Stage) -> Result<Ended, Why> {
+        let line = quoted(arguments.iter().map(String::as_str))?;
+        if line.contains('\n') {
+            return Err(Why::Undecidable { what: "an argument has a line break".into() });
+        }
+        let mut errors = Vec::new();
+        let mut exchange = std::pin::pin!(self.session.exchange(&line, stage));
+        let ended = tokio::select! {
+            ended = &mut exchange => ended,
+            () = read_errors(&mut self.stderr, &mut errors) => exchange.await,
+        };
+        let ended = ended
+            .map_err(|error| Why::Undecidable { what: format!("the exchange with ssh failed: {error}") })?;
+        if ended.code != Some(0) {
+            let _ = tokio::time::timeout(DRAIN, read_errors(&mut self.stderr, &mut errors)).await;
+        }
+        Ok(Ended { errors: String::from_utf8_lossy(&errors).into_owned(), ..ended })
+    }
+
+    /// Lets the other side end, and waits for that.
+    pub(super) async fn close(self) {
+        let Session { mut ssh, stdin, .. } = self.session;
+        drop(stdin);
+        drop(ssh.wait().await);
+    }
+}
+
+impl Session {
+    async fn exchange(&mut self, line: &str, stage: &Stage) -> io::Result<Ended> {
+        // Where the other side ends early and a write fails, its exit code tells why.
+        let _ = self.stdin.write_all(format!("{} {line}\n", self.mark).as_bytes()).await;
+        let mut answer = greeting(&mut self.stdout).await;
+        if answer == Some(Answer::Digest) {
+            let digest = PROGRAM_DIGEST.get_or_try_init(digest).await?;
+            let _ = self.stdin.write_all(format!("{digest}\n").as_bytes()).await;
+            answer = greeting(&mut self.stdout).await;
+        }
+        if answer == Some(Answer::Send) {
+            stage.set("copying swarm-doctor");
+            let mut program = BufReader::with_capacity(1 << 20, tokio::fs::File::open(PROGRAM).await?);
+            let _ = tokio::io::copy_buf(&mut program, &mut self.stdin).await;
+        }
+        let answered = answer.is_some();
+        if answered {
+            stage.set("collecting");
+        }
+        let mut bytes = Vec::new();
+        while self.stdout.read_buf(&mut bytes).await? > 0 {
+            if let [output @ .., digit @ b'0'..=b'9'] = &bytes[..]
+                && let Some(output) = output.strip_suffix(self.mark.as_bytes())
+            {
+                let (code, length) = (Some(i32::from(digit - b'0')), output.len());
+                bytes.truncate(length);
+                return Ok(Ended { answered, bytes, code, is_open: true, errors: String::new() });
+            }
+            if bytes.len() as u64 > MOST_OF_BUNDLE {
+                return Err(io::Error::other(format!(
+                    "the bundle has more than {} MiB",
+                    MOST_OF_BUNDLE >> 20
+                )));
+            }
+        }
+        let code = self.ssh.wait().await?.code();
+        Ok(Ended { answered, bytes, code, is_open: false, errors: String::new() })
+    }
+}
+
+fn quoted<'a>(words: impl IntoIterator<Item = &'a str>) -> Result<String, Why> {
+    shlex::try_join(words).map_err(|error| Why::Undecidable { what: error.to_string() })
+}
+
+/// What the other side asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Answer {
+    Digest,
+    Ready,
+    Send,
+}
+
+/// Reads until the other side asks for something; `None` where it does not.
+async fn greeting(out: &mut BufReader<ChildStdout>) -> Option<Answer> {
+    let mut out = out.take(MOST_OF_GREETING);
+    let mut line = Vec::new();
+    loop {
+        line.clear();
+        match out.read_until(b'\n', &mut line).await {
+            Ok(1..) if line == DIGEST => return Some(Answer::Digest),
+            Ok(1..) if line == READY => return Some(Answer::Ready),
+            Ok(1..) if line == SEND => return Some(Answer::Send),
+            // A login shell may print something of its own.
+            Ok(1..) => {}
+            Ok(0) | Err(_) => return None,
+        }
+    }
+}
+
+/// The digest of this program.
+async fn digest() -> io::Result<String> {
+    let read = || {
+        let (mut file, mut digest) = (std::fs::File::open(PROGRAM)?, os::sha256::start());
+        let mut piece = vec![0; 1 << 20];
+        loop {
+            match file.read(&mut piece)? {
+                0 => break,
+                length => digest.update(piece.get(..length).unwrap_or_default()),
+            }
+        }
+        Ok(os::sha256::hex(digest.finish()))
+    };
+    tokio::task::spawn_blocking(read).await.map_err(io::Error::other)?
+}
+
+/// Reads the error output to its end, and keeps the beginning.
+async fn read_errors(stderr: &mut ChildStderr, text: &mut Vec<u8>) {
+    let mut piece = [0; 4096];
+    while let Ok(length @ 1..) = stderr.read(&mut piece).await {
+        let room = MOST_OF_ERRORS.saturating_sub(text.len()).min(length);
+        text.extend_from_slice(piece.get(..room).unwrap_or_default());
+    }
+}

@@ -1,0 +1,100 @@
+//! The ssh connections of one command. A firewall that limits new connections would otherwise lock the operator out too.
+
+use super::account::Account;
+use super::connection::Connection;
+use facts::Why;
+use futures_util::future::join_all;
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// Each open connection takes a process and four of the usual 1,024 file descriptors.
+const MOST_OPEN: usize = 100;
+/// `ufw limit` refuses the sixth connection in 30 s.
+const FIRST_PAUSE: Duration = Duration::from_secs(20);
+const LONGEST_PAUSE: Duration = Duration::from_secs(120);
+/// How long the connections have to end by themselves.
+const CLOSING: Duration = Duration::from_millis(200);
+
+/// By the arguments of ssh that name the host.
+type Hosts = BTreeMap<Vec<String>, Host>;
+
+/// `None` outside [`sharing_connections`], where each connection ends with its command.
+static POOL: Mutex<Option<Hosts>> = Mutex::new(None);
+
+#[derive(Default)]
+struct Host {
+    idle: Option<Connection>,
+    /// The user whose login has worked.
+    account: Option<Account>,
+    failure: Option<Failure>,
+}
+
+struct Failure {
+    why: Why,
+    at: Instant,
+    pause: Duration,
+}
+
+fn pool() -> MutexGuard<'static, Option<Hosts>> {
+    POOL.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Does the work of a process with one ssh connection to each node, however often it examines them.
+pub async fn sharing_connections<T>(work: impl Future<Output = T>) -> T {
+    *pool() = Some(Hosts::new());
+    let outcome = work.await;
+    let hosts = pool().take().unwrap_or_default();
+    let closed = join_all(hosts.into_values().filter_map(|host| host.idle).map(Connection::close));
+    // Dropping the others kills them.
+    drop(tokio::time::timeout(CLOSING, closed).await);
+    outcome
+}
+
+/// The open connection to a host, if there is one. During the pause after a failure, that failure is returned.
+pub(super) fn take(destination: &[String]) -> Result<Option<Connection>, Why> {
+    let mut pool = pool();
+    let Some(host) = pool.as_mut().and_then(|hosts| hosts.get_mut(destination)) else { return Ok(None) };
+    let Some(Failure { why, pause, .. }) =
+        host.failure.as_ref().filter(|failure| failure.at.elapsed() < failure.pause)
+    else {
+        return Ok(host.idle.take());
+    };
+    Err(Why::Unreachable {
+        what: format!("{}; waiting {} s before connecting again", reason(why), pause.as_secs()),
+    })
+}
+
+/// A failure in words, to stand inside another one.
+pub(super) fn reason(why: &Why) -> String {
+    match why {
+        Why::Unreachable { what } | Why::Undecidable { what } => what.trim_end_matches('.').to_owned(),
+        other => other.to_string(),
+    }
+}
+
+/// The users to try for a new connection.
+pub(super) fn accounts(destination: &[String]) -> Vec<Account> {
+    let proven = pool().as_ref().and_then(|hosts| hosts.get(destination)?.account);
+    proven.map_or_else(Account::candidates, |account| vec![account])
+}
+
+/// Keeps a connection that works for the next command.
+pub(super) fn keep(destination: Vec<String>, connection: Connection) {
+    let mut pool = pool();
+    let Some(hosts) = pool.as_mut() else { return };
+    let has_room = hosts.values().filter(|host| host.idle.is_some()).count() < MOST_OPEN;
+    hosts.insert(
+        destination,
+        Host { account: Some(connection.account), idle: has_room.then_some(connection), failure: None },
+    );
+}
+
+/// Begins a pause, twice as long as the last one.
+pub(super) fn back_off(destination: Vec<String>, why: Why) {
+    let mut pool = pool();
+    let Some(hosts) = pool.as_mut() else { return };
+    let host = hosts.entry(destination).or_default();
+    let pause = host.failure.as_ref().map_or(FIRST_PAUSE, |last| (last.pause * 2).min(LONGEST_PAUSE));
+    host.failure = Some(Failure { why, at: Instant::now(), pause });
+}
