@@ -1,9 +1,10 @@
 //! Running more than once: until a run passes, or until it is interrupted.
 
-use diagnosis::judge::Diagnosis;
+use diagnosis::judge::{Diagnosis, Sighting};
 use diagnosis::policy::Policy;
 use facts::SmallMap;
 use model::{Finding, Severity};
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use terminal::error::ExpectedError;
 use terminal::exit::ExitCode;
@@ -63,11 +64,14 @@ pub async fn watch(
     every: Duration,
     mut report: impl FnMut(&Diagnosis, &[(MessageKind, String)]) -> Result<(), ExpectedError>,
 ) -> Result<ExitCode, ExpectedError> {
+    let mut unresolved = Unresolved::default();
+    unresolved.update(&first);
     let mut before = first;
     loop {
         sleep(every).await;
         let now = examine().await?;
-        report(&now, &changes(&before, &now))?;
+        let changes = [unresolved.update(&now), changed_gaps(&before, &now)].concat();
+        report(&now, &changes)?;
         before = now;
     }
 }
@@ -87,25 +91,41 @@ fn keyed(diagnosis: &Diagnosis) -> SmallMap<Key, &Finding> {
     keyed
 }
 
-/// The changes from one run to the next: new and resolved findings, other severities, and checks that became incomplete
-/// or complete.
-fn changes(before: &Diagnosis, now: &Diagnosis) -> Vec<(MessageKind, String)> {
-    let at = now.header.taken.strftime("%H:%M:%S");
-    let (old, new) = (keyed(before), keyed(now));
-    let mut changes = Vec::new();
-    for (key, finding) in &new {
-        let named = format!("{} · {} · {}", finding.severity.as_str(), finding.check, finding.subject);
-        match old.get(key) {
-            None => changes.push((MessageKind::Bad, format!("{at} + {named}: {}", finding.summary))),
-            Some(old) if old.severity != finding.severity => {
-                changes.push((MessageKind::Bad, format!("{at} ~ {named}, was {}", old.severity.as_str())));
+/// The findings that were printed and have not been seen to end.
+#[derive(Default)]
+struct Unresolved(BTreeMap<Key, (Severity, Sighting)>);
+
+impl Unresolved {
+    /// Returns the findings that are new, are resolved, or have another severity.
+    fn update(&mut self, now: &Diagnosis) -> Vec<(MessageKind, String)> {
+        let at = now.header.taken.strftime("%H:%M:%S");
+        let found = keyed(now);
+        let mut changes = Vec::new();
+        for (key, finding) in &found {
+            let named = format!("{} · {} · {}", finding.severity.as_str(), finding.check, finding.subject);
+            match self.0.insert(key.clone(), (finding.severity, Sighting::of(finding, now))) {
+                None => changes.push((MessageKind::Bad, format!("{at} + {named}: {}", finding.summary))),
+                Some((old, _)) if old != finding.severity => {
+                    changes.push((MessageKind::Bad, format!("{at} ~ {named}, was {}", old.as_str())));
+                }
+                Some(_) => {}
             }
-            Some(_) => {}
         }
+        self.0.retain(|key, (_, sighting)| {
+            let is_resolved = !found.contains_key(key) && sighting.is_rechecked_by(now);
+            if is_resolved {
+                changes.push((MessageKind::Good, format!("{at} - {} · {} is resolved", key.0, key.1)));
+            }
+            !is_resolved
+        });
+        changes
     }
-    for (key, finding) in old.iter().filter(|(key, _)| !new.contains_key(*key)) {
-        changes.push((MessageKind::Good, format!("{at} - {} · {} is resolved", finding.check, key.1)));
-    }
+}
+
+/// The checks that became incomplete or complete.
+fn changed_gaps(before: &Diagnosis, now: &Diagnosis) -> Vec<(MessageKind, String)> {
+    let at = now.header.taken.strftime("%H:%M:%S");
+    let mut changes = Vec::new();
     let open = |diagnosis: &Diagnosis| -> SmallMap<String, String> {
         let gaps = diagnosis.verdicts.iter().filter_map(|verdict| {
             let (_, gap) = verdict.open().next()?;

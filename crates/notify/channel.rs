@@ -32,6 +32,22 @@ pub(crate) struct Channel {
 pub(crate) struct Refusal {
     pub(crate) reason: String,
     pub(crate) retry_after: Duration,
+    pub(crate) outlook: Outlook,
+}
+
+/// Whether another try can succeed.
+pub(crate) enum Outlook {
+    Temporary,
+    /// The URL is probably wrong. But a proxy also answers 404 while the receiver behind it is down.
+    Rejected,
+    /// The webhook was deleted. Discord restricts clients that keep calling one.
+    Gone,
+}
+
+impl Refusal {
+    fn temporary(error: &dyn std::error::Error) -> Self {
+        Self { reason: error.to_string(), retry_after: Duration::ZERO, outlook: Outlook::Temporary }
+    }
 }
 
 impl Channel {
@@ -75,16 +91,24 @@ impl Channel {
             text.extend(next.char_indices().take_while(|(at, _)| *at < LONGEST).map(|(_, char)| char));
             count += 1;
         }
-        let text = text.trim_end();
+        (count, self.body(text.trim_end(), &events[..count]))
+    }
+
+    /// A message that only shows that the channel works. For a webhook it has no events.
+    pub(crate) fn test_message(&self) -> String {
+        self.body("This is a test. swarm-doctor will report problems here.", &[])
+    }
+
+    fn body(&self, text: &str, events: &[Event]) -> String {
         let body = match self.service {
-            Service::Ntfy => return (count, text.to_owned()),
+            Service::Ntfy => return text.to_owned(),
             Service::Slack => json!({"text": text, "mrkdwn": false, "parse": "none", "unfurl_links": false}),
             Service::Discord => {
                 json!({"content": format!("```\n{text}\n```"), "allowed_mentions": {"parse": []}})
             }
-            Service::Webhook => json!({"schema": "swarm-doctor.notification/v1", "events": events[..count]}),
+            Service::Webhook => json!({"schema": "swarm-doctor.notification/v1", "events": events}),
         };
-        (count, body.to_string())
+        body.to_string()
     }
 
     fn plain(&self, text: &str) -> String {
@@ -95,7 +119,13 @@ impl Channel {
         }
     }
 
-    pub(crate) async fn send(&self, body: String) -> Result<(), Refusal> {
+    /// Blocks, so it needs a thread without a runtime.
+    pub(crate) fn send(&self, body: String) -> Result<(), Refusal> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        runtime.map_err(|error| Refusal::temporary(&error))?.block_on(self.post(body))
+    }
+
+    async fn post(&self, body: String) -> Result<(), Refusal> {
         let request = self.client.post(self.url.clone()).body(body);
         let request = match self.service {
             Service::Ntfy => request.header("Title", "swarm-doctor"),
@@ -106,7 +136,7 @@ impl Channel {
         let response = request.send().await.map_err(|error| {
             let error: &dyn std::error::Error = &error.without_url();
             let root = std::iter::successors(Some(error), |cause| (*cause).source()).last().unwrap_or(error);
-            Refusal { reason: root.to_string(), retry_after: Duration::ZERO }
+            Refusal::temporary(root)
         })?;
         if response.status().is_success() {
             return Ok(());
@@ -116,7 +146,12 @@ impl Channel {
         let retry_after = seconds
             .and_then(|seconds| Duration::try_from_secs_f64(seconds.min(3600.0)).ok())
             .unwrap_or_default();
-        Err(Refusal { reason: format!("it answers {}", response.status()), retry_after })
+        let outlook = match (self.service, response.status().as_u16()) {
+            (_, 410) | (Service::Slack | Service::Discord, 401 | 404) => Outlook::Gone,
+            (_, 408 | 429 | 500..) => Outlook::Temporary,
+            _ => Outlook::Rejected,
+        };
+        Err(Refusal { reason: format!("it answers {}", response.status()), retry_after, outlook })
     }
 }
 

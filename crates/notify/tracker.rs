@@ -1,11 +1,11 @@
 //! Decides when a root cause has appeared and when it is gone, so that a brief or flapping one floods no channel.
 
-use diagnosis::judge::Diagnosis;
+use diagnosis::judge::{Diagnosis, NOT_EXAMINED, Sighting};
 use facts::IntoOrdered as _;
 use facts::Timestamp;
-use model::{Finding, Risk, Severity, shell_quote};
+use model::{Finding, Risk, Severity, Subject, shell_quote};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// For how many seconds a resolved cause is remembered, in case it returns.
 const REMEMBERED: i64 = 6 * 3600;
@@ -38,13 +38,25 @@ struct Tracked {
     is_announced: bool,
     /// How often it was announced as gone. Each time doubles how long it has to stay away.
     resolutions: u32,
+    /// Absent for a node that was not examined, and in the files of earlier releases.
+    #[serde(default)]
+    sighting: Option<Sighting>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Tracker(BTreeMap<String, Tracked>);
 
-fn key(finding: &Finding) -> String {
-    format!("{} {}", finding.check, finding.subject)
+impl Tracked {
+    fn is_rechecked_by(&self, diagnosis: &Diagnosis) -> bool {
+        match &self.sighting {
+            Some(sighting) => sighting.is_rechecked_by(diagnosis),
+            None => Sighting::named(&self.event.check, &self.event.subject).is_rechecked_by(diagnosis),
+        }
+    }
+}
+
+fn key(check: &str, subject: &impl std::fmt::Display) -> String {
+    format!("{check} {subject}")
 }
 
 impl Tracker {
@@ -52,16 +64,17 @@ impl Tracker {
         let now = diagnosis.header.taken;
         let age = |since: Timestamp| now.duration_since(since).as_secs();
         let mut events = Vec::new();
-        for cause in diagnosis.findings.iter().filter(|cause| cause.severity() >= rules.lowest) {
-            let event = event(&cause.finding, diagnosis);
+        let causes = diagnosis.findings.iter().filter(|cause| cause.severity() >= rules.lowest);
+        for event in causes.map(|cause| event(&cause.finding, diagnosis)).chain(missing_nodes(diagnosis)) {
             let new = || Tracked {
                 event: event.clone(),
                 last_seen: now,
                 absent_since: None,
                 is_announced: false,
                 resolutions: 0,
+                sighting: None,
             };
-            let tracked = self.0.entry(key(&cause.finding)).or_insert_with(new);
+            let tracked = self.0.entry(key(&event.check, &event.subject)).or_insert_with(new);
             // A crash loop is not seen in every run, so only a longer gap starts the count again.
             if tracked.absent_since.is_some_and(|since| age(since) * 2 > rules.seconds)
                 && !tracked.is_announced
@@ -74,12 +87,17 @@ impl Tracker {
             }
         }
         // What has become the consequence of another cause is not gone, and neither is what could not be checked.
-        let present: BTreeSet<String> = diagnosis.all_findings().map(key).into_set();
+        let found = diagnosis
+            .all_findings()
+            .map(|finding| (key(&finding.check, &finding.subject), finding))
+            .into_map();
+        let missing = diagnosis.not_examined().map(|(node, _)| key(NOT_EXAMINED, node)).into_set();
         for (key, tracked) in &mut self.0 {
-            if present.contains(key)
-                || tracked.is_announced
-                    && diagnosis.open().any(|verdict| verdict.check == tracked.event.check)
-            {
+            if let Some(finding) = found.get(key) {
+                tracked.sighting = Some(Sighting::of(finding, diagnosis));
+            }
+            let is_present = found.contains_key(key) || missing.contains(key);
+            if is_present || tracked.is_announced && !tracked.is_rechecked_by(diagnosis) {
                 (tracked.last_seen, tracked.absent_since) = (now, None);
                 continue;
             }
@@ -99,10 +117,38 @@ impl Tracker {
     }
 }
 
+/// A node that cannot be examined is worth a message, because its problems would get none.
+fn missing_nodes(diagnosis: &Diagnosis) -> impl Iterator<Item = Event> {
+    let host = &diagnosis.header.host;
+    let nodes = diagnosis.not_examined().filter(|(subject, _)| matches!(subject, Subject::Node(_)));
+    nodes.map(move |(node, gap)| Event {
+        resolved: false,
+        at: diagnosis.header.taken,
+        host: host.to_string(),
+        check: NOT_EXAMINED.to_owned(),
+        subject: node.to_string(),
+        summary: shortened(&format!("{node} cannot be examined ({})", gap.why)),
+        next: format!("Check that {node} is up and that {} works", gap.source.origin),
+    })
+}
+
+fn shortened(summary: &str) -> String {
+    terminal::text::cut_end(summary, 400, false).into_owned()
+}
+
+/// Describes a finding in the doctor's own fixed words.
+fn without_quotes(finding: &Finding, diagnosis: &Diagnosis) -> String {
+    let verdict = diagnosis.verdicts.iter().find(|verdict| verdict.check == finding.check);
+    let title = verdict.map_or(&finding.check, |verdict| &verdict.title);
+    let known = finding.known_error.map(|id| format!(" (known error {id})")).unwrap_or_default();
+    format!("{title}{known}. The details are left out because they may contain a mounted secret.")
+}
+
 fn event(finding: &Finding, diagnosis: &Diagnosis) -> Event {
     let host = diagnosis.header.host.to_string();
+    let may_have_secret = diagnosis.secrets.may_be_quoted_in(finding);
     // A message may be cut or read late, so the commands are left to a new run.
-    let remedy = finding.remedy.as_ref().map(|remedy| {
+    let remedy = finding.remedy.as_ref().filter(|_| !may_have_secret).map(|remedy| {
         format!(
             "{}{}. ",
             remedy.title,
@@ -115,7 +161,8 @@ fn event(finding: &Finding, diagnosis: &Diagnosis) -> Event {
         remedy.unwrap_or_default(),
         shell_quote(&host)
     );
-    let summary = terminal::text::cut_end(&finding.summary, 400, false).into_owned();
+    let summary =
+        if may_have_secret { without_quotes(finding, diagnosis) } else { shortened(&finding.summary) };
     Event {
         resolved: false,
         at: diagnosis.header.taken,

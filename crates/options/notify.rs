@@ -16,4 +16,7 @@ pub struct Notify {
     /// How long a root cause has to last before it is sent
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = values::duration, hide_short_help = true)]
     pub notify_after: Duration,
+    /// Send a test message first, and stop if it is not accepted
+    #[arg(long, hide_short_help = true)]
+    pub notify_test: bool,
 }

@@ -33,7 +33,7 @@ pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCo
         }
         _ => error,
     })?;
-    if run.watch.is_none() && !run.notify.urls.is_empty() {
+    if run.watch.is_none() && (run.notify.notify_test || !run.notify.urls.is_empty()) {
         return Err(ExpectedError::usage("--notify needs --watch, such as --watch 30s"));
     }
     if run.fleet.all_nodes {

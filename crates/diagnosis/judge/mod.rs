@@ -4,8 +4,10 @@ mod config_drift;
 mod gather;
 mod header;
 mod map;
+mod mounted_secrets;
 mod scattered;
 mod service_map;
+mod sighting;
 mod swarm;
 mod too_early;
 
@@ -25,7 +27,9 @@ pub use gather::{Member, Profile, names};
 pub use header::{Header, PeerAnswers};
 pub use map::{Link, Map, Role, Spot};
 pub use model::conditions::Cause;
+pub use mounted_secrets::MountedSecrets;
 pub use service_map::{Branch, Mapped, ServiceMap};
+pub use sighting::{Requested, Sighting};
 pub use swarm::{judge_each, judge_swarm};
 
 /// The id under which reports list the nodes that were to be examined and were not.
@@ -53,6 +57,10 @@ pub struct Diagnosis {
     /// What is to be said of the judgment itself: what was left out, which ignores have no effect, what is unusual about nodes
     /// that were judged together.
     pub notes: Vec<String>,
+    /// Which services may have written a secret into their output.
+    pub secrets: MountedSecrets,
+    /// The outcomes of the URLs in the configuration.
+    pub requested: Vec<Requested>,
     /// How long each kind of artifact took to collect.
     pub collected: BTreeMap<Need, Duration>,
     /// What to do next, where a preflight found nothing in the way.
@@ -276,6 +284,8 @@ fn concluded(
         cause.consequences.retain(asks);
     }
     findings.retain(|cause| asks(&cause.finding) || !cause.consequences.is_empty());
+    let secrets = MountedSecrets::of(view, !manifest.unprivileged);
+    notes.extend(secrets.warning_for(findings.iter().flat_map(Cause::findings)));
     let mut collected: BTreeMap<Need, Duration> = BTreeMap::new();
     let not_asked =
         |status: &ArtifactStatus| matches!(status, ArtifactStatus::Failed { why: Why::NotAsked { .. } });
@@ -293,6 +303,8 @@ fn concluded(
         verdicts,
         ignored,
         notes,
+        secrets,
+        requested: Vec::new(),
         collected,
         next: Vec::new(),
         open_steps: Vec::new(),

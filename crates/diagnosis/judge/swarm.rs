@@ -341,7 +341,7 @@ impl<'a> Whole<'a> {
 }
 
 /// Whether an artifact is about the swarm, and not about one host.
-fn of_cluster(need: Need) -> bool {
+pub(super) fn of_cluster(need: Need) -> bool {
     matches!(need, Need::Swarm | Need::Nodes | Need::Services | Need::Tasks)
 }
 

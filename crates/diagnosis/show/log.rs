@@ -17,7 +17,12 @@ impl Showing<'_> {
             .details(name)
             .filter_map(|(_, detail)| detail.output.as_ref())
             .max_by_key(|lines| lines.len());
-        self.log("Log", read.cloned().unwrap_or_else(|| self.errors_of(name)), containing, most)
+        let mut section =
+            self.log("Log", read.cloned().unwrap_or_else(|| self.errors_of(name)), containing, most);
+        section
+            .rows
+            .extend(self.examination.diagnosis.secrets.warning([name]).map(|text| row("warning", text)));
+        section
     }
 
     /// The lines that each run keeps.

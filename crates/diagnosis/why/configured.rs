@@ -1,9 +1,9 @@
 //! The outcomes of the requests that the configuration asks for, as a part of a run.
 
 use super::{Explanation, State};
-use crate::judge::{Cause, Diagnosis, Status, Verdict};
+use crate::judge::{Cause, Diagnosis, Requested, Status, Verdict};
 use checks::request_failed::META;
-use facts::connection::request::Url;
+use facts::connection::request::{Reply, Url};
 use facts::{Gap, Need, Source, Why};
 use model::{Evidence, Findings, Subject};
 
@@ -18,6 +18,7 @@ impl Diagnosis {
             artifact: "request.json".into(),
             origin: "the request that was sent".into(),
         };
+        let of_checks = Vec::from_iter(self.all_findings().cloned());
         let mut out = Findings::of(&META);
         for (url, answer) in answers.into_iter().rev() {
             let worst = answer.hops.iter().find(|hop| hop.state == answer.state());
@@ -27,7 +28,11 @@ impl Diagnosis {
                 .filter(|_| answer.reply.is_none())
                 .or(worst.map(|hop| format!("{}: {}", hop.what, hop.detail)))
                 .unwrap_or_default();
+            let digest = os::sha256::of(url.to_string());
             if answer.state() != State::Broken {
+                // A rate limit says nothing about the site behind it.
+                let is_answered = matches!(answer.reply, Some(Reply::Status(..429) | Reply::Unfinished(_)));
+                self.requested.push(Requested { digest, is_answered, findings: Vec::new() });
                 if answer.state() == State::Unknown || answer.reply.is_none() {
                     let why = Why::Undecidable { what: format!("{}: {shown}", url.authority()) };
                     out.inconclusive(Subject::Cluster, Gap { source: source.clone(), why });
@@ -39,6 +44,13 @@ impl Diagnosis {
             let failed = out
                 .report(Subject::Cluster, summary, Evidence::Value { source: source.clone(), shown })
                 .clone();
+            let own = answer.causes.iter().take(1).flat_map(Cause::findings);
+            let own = own.filter(|finding| !of_checks.iter().any(|known| known.is_same_problem(finding)));
+            let findings = Vec::from_iter(own.chain([&failed]).cloned());
+            let warning =
+                self.secrets.warning_for(findings.iter()).filter(|warning| !self.notes.contains(warning));
+            self.notes.extend(warning);
+            self.requested.push(Requested { digest, is_answered: false, findings });
             let Some(mut cause) = answer.causes.into_iter().next() else {
                 self.findings.insert(0, Cause { finding: failed, consequences: Vec::new() });
                 continue;

@@ -2,6 +2,7 @@
 
 use super::{Explanation, Hop, State, is_about};
 use crate::Examination;
+use crate::judge::Cause;
 use facts::IntoOrdered as _;
 use facts::SmallMap;
 use facts::connection::sockets;
@@ -121,7 +122,7 @@ impl Deployment {
         let is_about_worst = |finding: &Finding| {
             hops.iter().any(|hop| Some(hop.state) == worst && is_about(finding, &hop.what))
         };
-        let causes = seen
+        let causes: Vec<Cause> = seen
             .diagnosis
             .findings
             .iter()
@@ -140,6 +141,8 @@ impl Deployment {
                 "The ports of tasks on other nodes were not examined; --all-nodes does that.".to_owned(),
             );
         }
+        let warning = seen.diagnosis.secrets.warning_for(causes.iter().flat_map(Cause::findings));
+        notes.extend(warning.map(|warning| format!("The {warning}.")));
         let note = notes.into_iter().reduce(|all, next| format!("{all} {next}"));
         Explanation {
             question: self.name.clone(),

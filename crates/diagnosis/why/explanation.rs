@@ -111,6 +111,11 @@ pub fn explain(
         _ => (vec![subject.to_owned()], false),
     };
     let question = words.iter().map(|word| model::shell_quote(word)).collect::<Vec<_>>().join(" ");
+    let warning = diagnosis.secrets.warning_for(causes.iter().flat_map(Cause::findings));
+    let warning =
+        warning.or_else(|| diagnosis.secrets.warning(suspect.as_deref().filter(|_| !leads.is_empty())));
+    let sentences = note.into_iter().chain(warning.map(|warning| format!("The {warning}.")));
+    let note = sentences.reduce(|first, second| format!("{first} {second}"));
     let elsewhere = elsewhere.into_iter().collect();
     Ok(Explanation { question, is_masked, reply, hops, causes, elsewhere, suspect, leads, note }
         .with_missing_nodes(diagnosis))

@@ -1,0 +1,129 @@
+//! Whether a finding that a later run lacks is gone, or only out of sight.
+
+use super::swarm::of_cluster;
+use super::{Diagnosis, NOT_EXAMINED};
+use facts::IntoOrdered as _;
+use facts::{Gap, Need, NodeName};
+use model::{Evidence, Finding, Subject};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// The outcome of one of the `urls` in the configuration.
+#[derive(Clone, Debug)]
+pub struct Requested {
+    /// The digest of the URL.
+    pub(crate) digest: String,
+    /// Whether the site answered without an error of its own, if only to ask for a login.
+    pub(crate) is_answered: bool,
+    /// What only this request has brought up.
+    pub(crate) findings: Vec<Finding>,
+}
+
+/// What it took to see a finding. The state of notifications stores it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Sighting {
+    check: String,
+    subject: String,
+    /// The nodes whose own facts may have shown it.
+    witnesses: BTreeSet<NodeName>,
+    /// Whether it rests on the lists of a manager.
+    needs_manager: bool,
+    /// Digests of the gaps that its check had at the time. They did not hide it.
+    harmless_gaps: BTreeSet<String>,
+    /// Digests of the URLs whose failure showed it.
+    urls: BTreeSet<String>,
+}
+
+impl Sighting {
+    /// That of a finding in this diagnosis.
+    pub fn of(finding: &Finding, diagnosis: &Diagnosis) -> Self {
+        let witnesses = match &finding.vantage {
+            Some(node) => BTreeSet::from([node.clone()]),
+            None if sources(finding).all(of_cluster) => BTreeSet::new(),
+            None => examined(diagnosis).iter().cloned().into_set(),
+        };
+        let is_shown_by =
+            |requested: &&Requested| requested.findings.iter().any(|own| own.is_same_problem(finding));
+        Self {
+            check: finding.check.to_string(),
+            subject: finding.subject.to_string(),
+            witnesses,
+            needs_manager: sources(finding).any(of_cluster),
+            harmless_gaps: gaps(diagnosis, &finding.check).map(digest).into_set(),
+            urls: diagnosis
+                .requested
+                .iter()
+                .filter(is_shown_by)
+                .map(|requested| requested.digest.clone())
+                .into_set(),
+        }
+    }
+
+    /// That of a problem of which only the check and the subject are known. The subject may be a node.
+    pub fn named(check: &str, subject: &str) -> Self {
+        let witnesses = (check != NOT_EXAMINED).then(|| subject.into()).into_iter().into_set();
+        Self { check: check.to_owned(), subject: subject.to_owned(), witnesses, ..Self::default() }
+    }
+
+    /// Whether a later run would have the finding if the problem were still there.
+    pub fn is_rechecked_by(&self, later: &Diagnosis) -> bool {
+        if self.witnesses.iter().any(|node| is_out_of_sight(node, later)) {
+            return false;
+        }
+        if !self.urls.is_empty() || self.check == checks::request_failed::META.id {
+            let is_own =
+                |requested: &&Requested| self.urls.is_empty() || self.urls.contains(&requested.digest);
+            return later.requested.iter().filter(is_own).all(|requested| requested.is_answered);
+        }
+        !gaps(later, &self.check).any(|unknown| self.is_hidden_by(unknown))
+    }
+
+    fn is_hidden_by(&self, unknown: &(Subject, Gap)) -> bool {
+        let (subject, gap) = unknown;
+        // A manager that was demoted skips the checks of the swarm.
+        let lacks_manager = self.needs_manager && of_cluster(gap.source.need) && *subject == Subject::Cluster;
+        if !gap.why.leaves_open() && !lacks_manager {
+            return false;
+        }
+        let is_related = match subject {
+            Subject::Cluster => true,
+            Subject::Node(node) | Subject::Link { from: node, .. } => self.witnesses.contains(node),
+            Subject::Service(_) | Subject::Network(_) => false,
+        };
+        subject.to_string() == self.subject || is_related && !self.harmless_gaps.contains(&digest(unknown))
+    }
+}
+
+/// The kinds of facts that its evidence comes from.
+pub(super) fn sources(finding: &Finding) -> impl Iterator<Item = Need> {
+    finding.evidence.iter().map(|piece| {
+        let (Evidence::Line { source, .. }
+        | Evidence::Value { source, .. }
+        | Evidence::Absent { source, .. }) = piece;
+        source.need
+    })
+}
+
+fn examined(diagnosis: &Diagnosis) -> &[NodeName] {
+    let header = &diagnosis.header;
+    if header.members.is_empty() { std::slice::from_ref(&header.host) } else { &header.members }
+}
+
+/// A node that was removed from the swarm is not out of sight. One that ssh missed may be listed by its address alone.
+fn is_out_of_sight(node: &NodeName, diagnosis: &Diagnosis) -> bool {
+    let is_member = diagnosis.map.spots.iter().any(|spot| spot.label == node.as_str());
+    !examined(diagnosis).contains(node) && (is_member || diagnosis.not_examined().next().is_some())
+}
+
+fn gaps<'a>(diagnosis: &'a Diagnosis, check: &'a str) -> impl Iterator<Item = &'a (Subject, Gap)> {
+    diagnosis
+        .verdicts
+        .iter()
+        .filter(move |verdict| verdict.check == check)
+        .flat_map(|verdict| &verdict.unknown)
+}
+
+fn digest((subject, gap): &(Subject, Gap)) -> String {
+    format!("{:.16}", os::sha256::of(format!("{subject} {}", gap.why)))
+}
