@@ -1,6 +1,6 @@
 //! All nodes from one command, over ssh.
 
-use crate::live::doctor::{Report, install, run_as};
+use crate::live::doctor::{Report, install, parsed, run_as};
 use crate::live::needs_a_lab;
 use lab::{Lab, Node};
 use std::thread::sleep;
@@ -35,6 +35,36 @@ fn impostor(node: &Node, collect: &str) {
         .unwrap();
     node.write_file("/usr/local/bin/swarm-doctor", script).unwrap();
     node.shell("chmod 755 /usr/local/bin/swarm-doctor", &[]).unwrap();
+}
+
+/// The key is only in the user's agent, and the name to log in with only in that user's configuration.
+const WITH_AGENT: &str = r#"
+ssh-add -q /home/admin/key
+sudo -n /usr/local/bin/swarm-doctor "$@" --all-nodes --nodes 'node[12]' --node-timeout 60s -o json
+"#;
+
+fn under_sudo_one_connection_serves_the_whole_command(manager: &Node, worker: &Node) {
+    manager.add_admin().unwrap();
+    let give_to_admin = "echo 'admin ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers; mv /root/.ssh /root/ssh; cd /home/admin
+        cp /root/ssh/id_ed25519 key; cp /root/ssh/known_hosts .ssh; echo 'User root' > .ssh/config; chown -R 4000 .";
+    manager.shell(give_to_admin, &[]).unwrap();
+    manager.write_file("/srv/urls.toml", r#"urls = ["http://a.example/", "http://b.example/"]"#).unwrap();
+    let with_urls = ["run", "--config", "/srv/urls.toml"];
+    let sudo = |words: &[&str]| {
+        parsed(manager, &[&["ssh-agent", "sh", "-c", WITH_AGENT, "sh"], words].concat(), Some((4000, 4000)))
+    };
+    let connections = || worker.shell("set -- $(iptables -nvxL INPUT 1); printf $1", &[]).unwrap();
+
+    worker.shell("iptables -I INPUT -p tcp --dport 22 --syn", &[]).unwrap();
+    assert_eq!((not_examined(&sudo(&with_urls)), connections()), (vec![], "1".to_owned()));
+
+    // The user and root try once each, and then the doctor backs off.
+    worker.shell("iptables -D INPUT 1; iptables -I INPUT -p tcp --dport 22 --syn -j REJECT --reject-with tcp-reset", &[]).unwrap();
+    assert_eq!((not_examined(&sudo(&with_urls)).len(), connections()), (1, "2".to_owned()));
+    let answer = sudo(&["why", "node1"]);
+    assert!(answer.exit != 0 && answer.json.to_string().contains("Connection refused"), "{answer:?}");
+    worker.shell("iptables -D INPUT 1", &[]).unwrap();
+    manager.shell("rm -rf /root/.ssh; mv /root/ssh /root/.ssh", &[]).unwrap();
 }
 
 #[test]
@@ -108,6 +138,8 @@ fn one_command_examines_every_node_over_ssh_and_leaves_nothing() {
     for node in [node1, node3] {
         assert!(node.shell("swarm-doctor history", &[]).unwrap().contains("host/firewall-drops-swarm"));
     }
+
+    under_sudo_one_connection_serves_the_whole_command(node1, node2);
 
     // One that hangs, one that sends half.
     impostor(node2, "sleep 1000");

@@ -12,11 +12,12 @@ const SERVICE: &str = r#"
 echo planted-in-a-file > /root/private
 printf planted-in-a-secret | docker secret create key -
 printf 'port = 8080\npassword = planted-in-a-config\n' | docker config create settings -
+echo "$1" > /srv/outsider
 docker network create -d overlay app
 docker service create -d -q --no-resolve-image --name web --replicas 0 --network app --endpoint-mode dnsrr -p mode=host,published=80,target=80 \
     --stop-grace-period 1s --update-monitor 1s --secret key --config src=settings,target=/app.conf -l api_token=planted-in-a-label \
-    -e DB_PASSWORD=planted-before -e QUEUE=amqp://app:planted-in-a-url@web:80/ lab/busybox:1 \
-    sh -c 'echo "starting with $DB_PASSWORD and $(cat /run/secrets/key)"; echo hello > /var/www/index.html; httpd -f -p 80 -h /var/www' sh --token=planted-in-a-flag
+    --mount type=bind,src=/srv/outsider,dst=/outsider -e DB_PASSWORD=planted-before -e QUEUE=amqp://app:planted-in-a-url@web:80/ lab/busybox:1 \
+    sh -c 'echo "starting with $DB_PASSWORD and $(cat /run/secrets/key)"; echo "error: dial tcp $(cat /outsider):8080: connect: connection refused"; echo hello > /var/www/index.html; httpd -f -p 80 -h /var/www' sh --token=planted-in-a-flag
 docker service update -q --no-resolve-image --replicas 1 --env-add DB_PASSWORD=planted-after web"#;
 
 #[test]
@@ -26,11 +27,13 @@ fn a_conversation_shows_no_secret_and_changes_nothing() {
     let lab = Lab::builder().managers(1).nodes(1).up().unwrap();
     let (node, outsider) = (lab.node("node1"), lab.node("node2").address());
     install(node);
-    node.shell(SERVICE, &[]).unwrap();
+    node.shell(SERVICE, &[&outsider.to_string()]).unwrap();
     let calls = [
         ("run", json!({}), Ok("web")),
         ("cancel", json!({}), Ok("cancelled: True")),
-        ("why", json!({"what": format!("http://{outsider}/")}), Ok("port 80")),
+        ("why", json!({"what": format!("http://{outsider}/")}), Ok("no known address of a node")),
+        ("why", json!({"what": "http://localhost:443/"}), Ok("No request was sent")),
+        ("why", json!({"what": "web"}), Ok("web runs")),
         ("why", json!({"what": "http://shop.example/"}), Ok("HTTP 200")),
         ("why", json!({"what": "web", "target": format!("{outsider}:22")}), Err("neither in this swarm")),
         ("show", json!({"name": "web"}), Ok("port = 8080")),

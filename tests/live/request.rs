@@ -22,7 +22,15 @@ cat > www/cgi-bin/price <<'END'
 #!/bin/sh
 if [ -n "$CURRENCY" ]; then printf 'Content-Type: text/plain\r\n\r\n7\n'; else printf 'HTTP/1.0 500 Error\r\n\r\n'; fi
 END
-chmod +x www/cgi-bin/price; echo misrouted > www/cart
+cat > www/cgi-bin/purge <<'END'
+#!/bin/sh
+echo >> /site/purged
+case $PATH_INFO in
+/slow) sleep 2; printf 'Content-Type: text/plain\r\n\r\n7\n' ;;
+*) echo "error: cannot purge $REQUEST_URI" >&2; printf 'HTTP/1.0 500 Error\r\n\r\n' ;;
+esac
+END
+chmod +x www/cgi-bin/*; echo misrouted > www/cart
 cat > nginx.conf <<'END'
 user root; pid /tmp/nginx.pid; error_log stderr; daemon off; events {}
 http { access_log /site/access.log; access_log /dev/stdout; resolver 127.0.0.11 valid=1s ipv6=off; ssl_certificate_key /site/site.key;
@@ -36,7 +44,10 @@ http { access_log /site/access.log; access_log /dev/stdout; resolver 127.0.0.11 
     location /cgi-bin/ { proxy_pass http://$api:8000; }
     location /busy/ { proxy_connect_timeout 2s; proxy_pass http://$busy:8000; }
     location /old/ { proxy_pass http://$files:81; }
-    location / { proxy_pass http://$files:8000; } } }
+    location / { proxy_pass http://$files:8000; }
+    location /cgi-bin/purge/denied { deny all; proxy_pass http://$api:8000; }
+    location /cgi-bin/purge/inner { internal; proxy_pass http://$api:8000; }
+    location /cgi-bin/purge/gone { return 404; } } }
 END
 docker network create -d overlay app
 create='docker service create -d -q --no-resolve-image --stop-grace-period 1s --update-monitor 1s --endpoint-mode dnsrr --network app
@@ -142,6 +153,22 @@ fn the_answer_agrees_with_curl_and_names_the_service() {
         why(&lab, &[url], exit, says);
     }
     assert!(!access_log().contains("/redirected"));
+
+    for (path, exit, says, carried_out) in [
+        ("denied", 3, "HTTP 403", 0),
+        ("inner", 1, "HTTP 404", 0),
+        ("gone", 1, "nginx answers by itself", 0),
+        ("slow", 0, "the request to api is slow", 1),
+        ("made-up-2020?code=made-up", 1, "cannot purge /cgi-bin/purge/***", 2),
+    ] {
+        manager.write_file("/srv/site/purged", "").unwrap();
+        let answer = why(&lab, &[&format!("https://shop.example:8443/cgi-bin/purge/{path}")], exit, says)
+            .json
+            .to_string();
+        assert_eq!(manager.read_file("/srv/site/purged").unwrap().len(), carried_out, "{path}");
+        assert_eq!(answer.contains("2 GET requests were sent"), carried_out == 2, "{answer}");
+        assert!(!answer.contains("made-up"), "{answer}");
+    }
 
     let large = "https://shop.example:8443/large";
     let heals = |answer: Report| {

@@ -27,7 +27,7 @@ enum Mounted {
 impl MountedSecrets {
     pub(super) fn of(view: &View<'_>, is_root: bool) -> Self {
         let examined: BTreeSet<_> = view.snapshot.hosts.iter().filter_map(facts::Host::own_id).into_set();
-        let is_unreadable = |task: &Task| match task.state {
+        let is_unreadable = |task: &Task| match &task.state {
             TaskState::Running => !is_root || task.node.as_ref().is_none_or(|node| !examined.contains(node)),
             state => matches!(state, TaskState::Failed | TaskState::Complete),
         };
