@@ -51,7 +51,11 @@ fn under_sudo_one_connection_serves_the_whole_command(manager: &Node, worker: &N
     manager.write_file("/srv/urls.toml", r#"urls = ["http://a.example/", "http://b.example/"]"#).unwrap();
     let with_urls = ["run", "--config", "/srv/urls.toml"];
     let sudo = |words: &[&str]| {
-        parsed(manager, &[&["ssh-agent", "sh", "-c", WITH_AGENT, "sh"], words].concat(), Some((4000, 4000)))
+        parsed(
+            manager,
+            &[&["env", "HOME=/home/admin", "ssh-agent", "sh", "-c", WITH_AGENT, "sh"], words].concat(),
+            Some((4000, 4000)),
+        )
     };
     let connections = || worker.shell("set -- $(iptables -nvxL INPUT 1); printf $1", &[]).unwrap();
 
