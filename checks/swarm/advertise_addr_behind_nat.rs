@@ -2,7 +2,7 @@ use facts::Host;
 use facts::overlay::Overlay;
 use facts::swarm::{LocalState, NodeState, saved_ip};
 use model::members::local_addresses::{is_private, private_side_of};
-use model::remedies::rejoin::rejoin_worker;
+use model::remedies::rejoin::rejoin;
 use model::{Confidence, Evidence, Findings, Judged, Severity, Target, View};
 use std::net::IpAddr;
 
@@ -115,7 +115,7 @@ fn private_side(host: &Host, advertised: IpAddr, view: &View<'_>, out: &mut Find
     let summary = format!(
         "{node} advertises the private address {advertised} to a manager at the public address {manager}: other nodes cannot connect to it"
     );
-    let mut remedy = rejoin_worker(node, "PUBLIC_ADDRESS", view);
+    let mut remedy = rejoin(node, "PUBLIC_ADDRESS", view);
     remedy.title = format!("Rejoin {node} with its public address").into();
     remedy
         .steps

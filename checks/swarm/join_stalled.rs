@@ -4,7 +4,7 @@ use facts::{Gap, Host, Why};
 use model::engine::copied_log::component_error;
 use model::members::join_evidence::{add_evidence, message, progress};
 use model::members::join_failure::{is_about_raft, join_failure};
-use model::remedies::rejoin::{join_command, join_target};
+use model::remedies::rejoin::{join_command, join_target, role_name, was_manager};
 use model::remedies::retry_join::retry_join;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, View};
 
@@ -123,13 +123,14 @@ fn has_joined(host: &Host) -> bool {
 }
 
 fn remedy(host: &Host, join: &JoinProgress<'_>, view: &View<'_>) -> Remedy {
+    let role = role_name(was_manager(host));
     let first = match join.reached.map(|(step, _)| step) {
         None | Some(JoinStep::Started | JoinStep::CertificateRequested) => {
-            step!("swarm/check-port-and-token", host)
+            step!("swarm/check-port-and-token", host, role)
         }
         Some(_) => step!("swarm/check-gossip-port", host),
     };
     let join = join_command(None, join_target(&host.name, view));
     remedy!("swarm/repeat-stalled-join", host)
-        .then([first, step!("swarm/join-with-new-token", host, shell_join = join)])
+        .then([first, step!("swarm/join-with-new-token", host, role, shell_join = join)])
 }

@@ -9,8 +9,9 @@ use model::engine::copied_log::is_copy;
 use model::freshness;
 use model::members::managers::{Managers, Standing};
 use model::remedies::init_flags::init_flags;
+use model::remedies::new_cluster::{force_steps, forced_cluster};
 use model::tasks::task_slots::listed;
-use model::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Step, Subject, Target, View};
+use model::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Subject, Target, View};
 
 check! {
     /// The swarm has no leader: no majority of its managers is reachable.
@@ -27,6 +28,9 @@ check! {
     /// state, and never on two. With autolock enabled Docker refuses that command ("Swarm is encrypted") and leaves the
     /// engine in no swarm until it is started and unlocked again; only the old managers help then. After the end of a
     /// network partition, an election may take two minutes.
+    ///
+    /// Restart dockerd after that command, because the tasks on that manager lose their DNS names. A former manager that returns
+    /// rejoins by itself, as a manager. Remove its entry only if it cannot return: two removed managers start the old swarm again.
     ///
     /// ## When it is wrong
     /// During an election, which takes seconds, and up to two minutes after a network partition.
@@ -64,14 +68,14 @@ fn name_departed(finding: &mut Finding, host: &Host, view: &View<'_>) -> Option<
     let lost: Vec<String> = departed.iter().map(|(name, _)| name.to_string()).collect();
     finding.summary =
         format!("the swarm has no leader because {} left it without being demoted", listed(&lost));
-    let mut steps = vec![Step::ForceNewCluster { node: host.into(), lost, flags: init_flags(host) }];
+    let mut steps = force_steps(host.into(), lost, init_flags(host)).to_vec();
     for (name, manager) in departed {
         let source =
             Source { need: Need::Info, artifact: Info::PATH.into(), origin: format!("GET /info of {name}") };
         finding.with(Evidence::Value { source, shown: "Swarm.LocalNodeState: inactive".into() });
         steps.extend(manager.id.iter().map(|id| step!("swarm/remove-departed-manager", host, name, id)));
     }
-    finding.confidence(Confidence::High).remedy(remedy!("swarm/continue-without-managers", host).then(steps));
+    finding.confidence(Confidence::High).remedy(forced_cluster(&host.name).then(steps));
     Some(())
 }
 
@@ -194,7 +198,7 @@ fn restore(managers: &Managers, own: Option<&Host>) -> Remedy {
     let node = own.map_or(Target::RemainingManager, |host| Target::Node(host.name.clone()));
     let lost = managers.silent().map(|manager| manager.label.to_string()).collect();
     let flags = own.map(init_flags).unwrap_or_default();
-    steps.push(Step::ForceNewCluster { node, lost, flags });
+    steps.extend(force_steps(node, lost, flags));
     remedy!("swarm/restore-managers-or-force-cluster", Target::AnyManager).then(steps)
 }
 

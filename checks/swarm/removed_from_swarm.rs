@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::log::{Line, Program};
 use model::engine::copied_log::{agent_id, is_copy};
-use model::remedies::rejoin::join_target;
+use model::remedies::rejoin::{join_target, was_manager};
 use model::{Evidence, Findings, Judged, Step, View};
 
 check! {
@@ -12,7 +12,7 @@ check! {
     /// containers for a while, and every manager rejects it. The managers show nothing: the node is not in their list.
     ///
     /// ## How to fix it
-    /// Leave the swarm on this node and join again. The node gets a new ID; set its labels and its role again.
+    /// Leave the swarm on this node and join again in its old role. The node gets a new ID; set its labels again.
     ///
     /// ## When it is wrong
     /// Never, while the node has the ID that the managers name.
@@ -61,7 +61,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         Step::Join {
             node: host.name.clone().into(),
             advertise: None,
-            manager: false,
+            manager: was_manager(host),
             through: join_target(&host.name, view),
         },
     ]));

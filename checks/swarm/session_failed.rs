@@ -3,7 +3,7 @@ use facts::Host;
 use facts::join_progress::since_start;
 use facts::log::Line;
 use model::phrase::innermost;
-use model::remedies::rejoin::join_target;
+use model::remedies::rejoin::{join_target, role_name, was_manager};
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Step, Target, View};
 use std::net::SocketAddr;
 
@@ -211,7 +211,13 @@ fn manager(host: &Host, view: &View<'_>) -> Target {
 
 fn rejoin(host: &Host, view: &View<'_>) -> Remedy {
     let join = model::remedies::rejoin::join_command(None, join_target(&host.name, view));
-    remedy!("swarm/leave-earlier-swarm", host, shell_join = join, other_site = manager(host, view))
+    remedy!(
+        "swarm/leave-earlier-swarm",
+        host,
+        role = role_name(was_manager(host)),
+        shell_join = join,
+        other_site = manager(host, view)
+    )
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! who is logged in there. The next node is touched only when the swarm has no problem that it did not have before.
 
 use super::plan::note_open_steps;
+use super::unsettled::OutOfSight;
 use super::{Ended, Interrupts, Level, Plan, ensure_answerable, fix};
 use diagnosis::judge::{Diagnosis, NOT_EXAMINED, Role, Spot};
 use diagnosis::policy::Policy;
@@ -72,7 +73,10 @@ impl Rollout<'_> {
     async fn run(&self) -> Expected<Ended> {
         let mut swarm = self.examine().await?;
         let (mut tried, mut fixed, mut failure) = (BTreeSet::new(), Vec::new(), None);
-        while failure.is_none() {
+        let earlier: Vec<Finding> =
+            swarm.diagnosis.findings.iter().map(|cause| cause.finding.clone()).collect();
+        let mut out_of_sight = OutOfSight::default();
+        while failure.is_none() && !out_of_sight.has_outage() {
             let is_new = |fix: &NodeFix| tried.insert((fix.node.clone(), fix.plan.finding.check.clone()));
             let Some(next) = swarm.fixes(self.level).find(is_new) else { break };
             self.console.say(MessageKind::Plain, &format!("On {}:", next.node));
@@ -84,16 +88,24 @@ impl Rollout<'_> {
             let applied = self.start(&next, Mode::Apply).await?;
             let time = if applied { SETTLES } else { Duration::ZERO };
             let (after, problem) = self.settled(&swarm, &next.plan, time).await?;
+            out_of_sight = OutOfSight::between(&swarm.diagnosis, &after.diagnosis);
             swarm = after;
             let problem = if applied { problem } else { Some("the fix failed".to_owned()) };
             failure = problem.map(|problem| format!(" Stopped after {}: {problem}.", next.node));
             fixed.extend(failure.is_none().then_some(next.plan));
         }
-        let left = swarm.diagnosis.findings.len() + note_open_steps(&fixed, &mut swarm.diagnosis);
+        let mut lines = out_of_sight.note(&earlier, &mut swarm.diagnosis);
+        let left =
+            swarm.diagnosis.findings.len() + lines.len() + note_open_steps(&fixed, &mut swarm.diagnosis);
+        lines.push(format!(
+            "Fixed {}, {left} left for you.{}",
+            fixed.len(),
+            failure.as_deref().unwrap_or_default()
+        ));
         Ok(Ended {
             diagnosis: Some(swarm.diagnosis),
             exit: failure.is_some().then_some(ExitCode::Refused),
-            summary: format!("Fixed {}, {left} left for you.{}", fixed.len(), failure.unwrap_or_default()),
+            summary: lines.join("\n"),
         })
     }
 
@@ -160,7 +172,9 @@ impl Rollout<'_> {
                 |one: &&Finding| one.check == plan.finding.check && one.subject == plan.finding.subject;
             let found = causes.chain(after.diagnosis.all_findings().filter(is_same));
             let problem = after.problems(found).difference(&accepted).next().cloned();
-            if problem.is_none() || began.elapsed() >= time {
+            let is_settled =
+                problem.is_none() && !OutOfSight::between(&before.diagnosis, &after.diagnosis).has_outage();
+            if is_settled || began.elapsed() >= time {
                 return Ok((after, problem.map(|(check, subject)| format!("{check} is found on {subject}"))));
             }
             self.interrupts.unless_caught(tokio::time::sleep(PAUSE)).await?;

@@ -21,6 +21,8 @@ mod signals;
 pub mod system;
 pub mod trial;
 mod undo;
+mod unsettled;
+mod workload;
 
 pub use all_nodes::fix_all_nodes;
 pub use interrupted::interrupted_fixes;
@@ -42,6 +44,7 @@ use lock::State;
 use options::{Fixing, Receipts, Run, Source};
 use serde_json::Value;
 use session::Session;
+use std::collections::BTreeSet;
 use std::io::IsTerminal as _;
 use std::path::PathBuf;
 use system::real::RealSystem;
@@ -63,6 +66,8 @@ pub struct FixContext<'a> {
     lost: Vec<String>,
     compare: Vec<PathBuf>,
     advertise: Option<String>,
+    /// The services that had a task on this node before anything was changed; `None` if the engine was down.
+    ran_here: Option<BTreeSet<String>>,
 }
 
 impl<'a> FixContext<'a> {
@@ -70,7 +75,7 @@ impl<'a> FixContext<'a> {
     pub async fn new(system: &'a dyn System, here: NodeName, interrupts: Interrupts) -> Self {
         let identity = system.identity().await;
         let cluster = identity.cluster_id.clone().filter(|id| !id.is_empty());
-        Self {
+        let mut context = Self {
             system,
             here,
             cluster,
@@ -82,7 +87,12 @@ impl<'a> FixContext<'a> {
             lost: Vec::new(),
             compare: Vec::new(),
             advertise: None,
+            ran_here: None,
+        };
+        if context.identity.node_id.is_some() {
+            context.ran_here = workload::local_services(&context).await;
         }
+        context
     }
 
     /// Binds the context to the engine as it was examined just now.

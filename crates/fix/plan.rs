@@ -3,6 +3,7 @@
 use diagnosis::judge::Diagnosis;
 use facts::IntoOrdered as _;
 use facts::NodeName;
+use model::remedies::new_cluster::forced_cluster;
 use model::{Confidence, Effect, Evidence, Finding, Remedy, Risk, Step, Subject};
 use options::Level;
 use std::collections::BTreeSet;
@@ -99,13 +100,40 @@ impl Plan {
 
     pub(super) fn of(finding: &Finding, here: &NodeName) -> Self {
         let mut plan = Self::split(finding, here);
-        if plan.level() == Level::Destructive && !plan.here.is_empty() {
-            plan.too_weak = too_weak(finding);
-            if plan.too_weak.is_some() {
-                plan.rest = [std::mem::take(&mut plan.here), plan.rest].concat();
-            }
+        if plan.level() == Level::Destructive
+            && !plan.here.is_empty()
+            && let Some(why) = plan.weakness()
+        {
+            return Self { here: Vec::new(), rest: plan.steps().to_vec(), too_weak: Some(why), ..plan };
+        }
+        // The remedy is named after the better steps before the last resort.
+        if plan.lost_managers().is_some()
+            && let Some(remedy) = &mut plan.finding.remedy
+        {
+            let forced = forced_cluster(here);
+            (remedy.title, remedy.impact) = (forced.title, forced.impact);
         }
         plan
+    }
+
+    /// All steps of its remedy, in their order.
+    pub(super) fn steps(&self) -> &[Step] {
+        self.finding.remedy.as_ref().map_or(&[], |remedy| &remedy.steps)
+    }
+
+    /// The managers that it gives up, if it forces a new cluster.
+    pub(super) fn lost_managers(&self) -> Option<&[String]> {
+        match self.here.as_slice() {
+            [Step::ForceNewCluster { lost, .. }] => Some(lost),
+            _ => None,
+        }
+    }
+
+    fn weakness(&self) -> Option<&'static str> {
+        if self.lost_managers().is_some() && self.finding.confidence < Confidence::High {
+            return Some("the engine has not confirmed yet that there is no leader; try again in a minute");
+        }
+        too_weak(&self.finding)
     }
 
     fn split(finding: &Finding, here: &NodeName) -> Self {
@@ -115,6 +143,8 @@ impl Plan {
         let last_resort = |step: &Step| matches!(step, Step::ForceNewCluster { node, .. } if node.is(here));
         if let Some(at) = steps.iter().position(last_resort) {
             let step = steps.remove(at);
+            // The fix does the later steps itself, or prints them when it is done.
+            steps.truncate(at);
             return plan(vec![step], steps);
         }
         let automatic = |step: &&Step| step.target().is(here) && !step.is_manual();
@@ -189,7 +219,7 @@ impl Plan {
     /// The changes that someone still has to make after the steps here.
     pub(super) fn open_steps(&self) -> Vec<Step> {
         // A forced cluster takes the place of the other steps.
-        if matches!(self.here[..], [Step::ForceNewCluster { .. }]) {
+        if self.lost_managers().is_some() {
             return Vec::new();
         }
         self.rest

@@ -1,9 +1,9 @@
 //! Applying operations one after the other, and rolling them back. Nothing here asks a person or runs a check.
 
-use super::FixContext;
 use super::error::{FixError, Result};
 use super::journal::{Event, Outcome, Receipt, Record, RecordedStep, StepState};
-use super::ops::{Operation, Reversal, start_engine};
+use super::ops::{Operation, Reversal, items, restart_leader, start_engine};
+use super::{FixContext, Level, workload};
 use std::path::Path;
 
 /// Messages while a fix runs.
@@ -80,7 +80,25 @@ pub(super) async fn roll_back(
     if let Err(error) = journal.and(receipt.close(outcome).await) {
         progress.problem(&format!("The journal of {} is incomplete: {error}", receipt.id));
     }
+    report_outage(&record, context, progress).await;
     Ok(outcome)
+}
+
+/// Says what is still down: a rollback restores files and settings, and not the tasks that were stopped.
+async fn report_outage(record: &Record, context: &FixContext<'_>, progress: &dyn Progress) {
+    let begun =
+        || record.steps.iter().filter(|step| step.state != StepState::Reverted).map(|step| &step.operation);
+    let outage = if begun().any(Operation::cycles_engine) {
+        progress.step("wait for the tasks");
+        workload::wait(context).await
+    } else if begun().any(|operation| operation.level() > Level::Safe) {
+        workload::outage(context).await
+    } else {
+        None
+    };
+    if let Some(outage) = outage {
+        progress.problem(&format!("After the rollback, {outage}."));
+    }
 }
 
 /// Whether an operation took effect; true where that cannot be seen.
@@ -148,7 +166,12 @@ pub(super) async fn recover(
     context: &FixContext<'_>,
     progress: &dyn Progress,
 ) -> Result<Interrupted> {
-    let stopped = record.steps.iter().any(|step| step.operation.reversal() == Reversal::RevertLast);
+    let is_forcing = |step: &RecordedStep| {
+        step.state == StepState::Begun && matches!(step.operation, Operation::NewCluster(_))
+    };
+    let was_forcing = record.steps.iter().any(is_forcing);
+    let stopped =
+        was_forcing || record.steps.iter().any(|step| step.operation.reversal() == Reversal::RevertLast);
     if stopped && record.may_be_irreversible() {
         // Only the engine knows whether it took effect. If it does not start, the operation counts as applied.
         drop(start_engine(context).await);
@@ -157,10 +180,20 @@ pub(super) async fn recover(
         if stopped {
             start_engine(context).await?;
         }
+        // With a second manager the restart would cost the quorum, and the swarm has moved on.
+        if was_forcing && is_only_manager(context).await {
+            progress.step("restart dockerd");
+            restart_leader(context).await?;
+        }
         return Ok(Interrupted::ToVerify);
     }
     let mut receipt = Receipt::resume(receipts, &record.id, context.system)?;
     Ok(Interrupted::RolledBack(roll_back(&mut receipt, context, progress).await?))
+}
+
+async fn is_only_manager(context: &FixContext<'_>) -> bool {
+    let nodes = context.get("/nodes").await.unwrap_or_default();
+    items(&nodes).filter(|node| node["ManagerStatus"].is_object()).count() == 1
 }
 
 /// Closes a receipt.

@@ -6,16 +6,19 @@ use facts::engine::EngineAction;
 use model::{ServiceChange, Step, Target, shell_quote};
 use options::Level;
 use std::collections::BTreeSet;
+use terminal::text::clean;
 
-/// What the lines of the script call: dockerd is controlled by what started it, and a fix whose node has other findings left
-/// did not fail.
+/// What the lines of the script call: dockerd is controlled by what started it, and a fix whose node has other findings or
+/// incomplete checks left did not fail.
 const ENGINE: &str = r#"engine() {
-    if [ -d /run/systemd/system ]; then systemctl "$1" docker; else /etc/init.d/docker "$1"; fi
+    [ -d /run/systemd/system ] || { /etc/init.d/docker "$1"; return; }
+    [ "$1" = reload ] || systemctl reset-failed docker.service docker.socket 2> /dev/null || true
+    systemctl "$1" docker
 }
 "#;
 const FIX: &str = r#"fix() {
     command -v swarm-doctor > /dev/null || { echo "install swarm-doctor here for this: swarm-doctor fix $1" >&2; exit 1; }
-    swarm-doctor fix "$1" --level "$2" --yes || [ $? -eq 1 ]
+    swarm-doctor fix "$1" --level "$2" --yes || case $? in 1 | 3) ;; *) return 1 ;; esac
 }
 "#;
 
@@ -28,7 +31,7 @@ pub fn script(plans: &[Plan], allowed: Level, taken: &str) -> String {
     let mut nodes: SmallMap<Target, Vec<String>> = SmallMap::new();
     let mut functions = Functions::new();
     for plan in plans {
-        let steps: Vec<&Step> = plan.here.iter().chain(&plan.rest).collect();
+        let steps: Vec<&Step> = plan.steps().iter().collect();
         let mut targets: Vec<&Target> = Vec::new();
         for step in &steps {
             if !targets.contains(&step.target()) {
@@ -51,8 +54,10 @@ pub fn script(plans: &[Plan], allowed: Level, taken: &str) -> String {
     let mut elsewhere = String::new();
     for (target, lines) in nodes {
         if let Target::Node(node) = &target {
+            let name = shell_quote(node.as_str());
             // Quoted even where it need not be: a host may be called `esac`.
-            text.push_str(&format!("'{}')\n", node.as_str().replace('\'', r"'\''")));
+            let quote = if name == node.as_str() { "'" } else { "" };
+            text.push_str(&format!("{quote}{name}{quote})\n"));
             lines.iter().for_each(|line| text.push_str(&format!("    {line}\n")));
             text.push_str("    ;;\n");
         } else {
@@ -150,7 +155,7 @@ fn runnable(step: &Step, functions: &mut Functions) -> Vec<String> {
     vec![format!("engine {action}")]
 }
 
-/// The text without control characters.
+/// The text on one line, with escapes for the characters that would hide or reorder it.
 fn one_line(text: &str) -> String {
-    text.chars().map(|char| if char.is_control() { ' ' } else { char }).collect()
+    clean(&text.replace(char::is_control, " "), false).into_owned()
 }

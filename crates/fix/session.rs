@@ -5,19 +5,22 @@ use super::consent::{Consent, Permission};
 use super::error::{FixError, Result};
 use super::journal::{self, Begun, Outcome, Receipt, Record};
 use super::lock::State;
-use super::ops::{FileEdit, Operation, Planned, aftermath};
+use super::ops::{FileEdit, Operation, Planned, show_aftermath};
 use super::plan::{Verification, note_open_steps, returned, verification};
 use super::run::{self, Interrupted, Progress};
 use super::system::real::RealSystem;
-use super::{Ended, FixContext, Interrupts, Level, Plan, script, show};
+use super::unsettled::{OutOfSight, vanished};
+use super::{Ended, FixContext, Interrupts, Level, Plan, script, show, workload};
 use collect::Secret;
 use diagnosis::judge::Diagnosis;
-use diagnosis::policy::Policy;
+use diagnosis::policy::{Policy, Selection};
 use examine::examine;
 use examine::request::Asked;
 use facts::NodeName;
+use model::remedies::rejoin::{promote_again, role_name};
 use model::remedy::Relocation;
-use model::{Evidence, Step};
+use model::tasks::task_slots::listed;
+use model::{Evidence, Finding, Severity, Step, Subject};
 use options::{Fixing, Run};
 use std::collections::BTreeSet;
 use std::io::IsTerminal as _;
@@ -29,6 +32,15 @@ use terminal::{Console, MessageKind};
 
 /// How long the effects of a fix on other checks may take to settle.
 const SETTLES: Duration = Duration::from_secs(15);
+/// How long new tasks are watched for a problem that the old ones had. Checks give a young task some time.
+const WARMS_UP: Duration = Duration::from_secs(30);
+/// The checks that find a running dockerd unable to start again.
+const NEXT_START: [&str; 4] = [
+    "engine/daemon-json-malformed",
+    "engine/daemon-json-refused",
+    "engine/live-restore",
+    "engine/nftables-backend",
+];
 /// The pause between two examinations.
 const PAUSE: Duration = Duration::from_millis(700);
 
@@ -63,6 +75,10 @@ struct Tally {
     /// The findings, by check and subject, that these fixes resolved.
     resolved: BTreeSet<(String, String)>,
     failed: usize,
+    /// The root causes from before the first fix, without those that a fix resolved.
+    earlier: Vec<Finding>,
+    /// When the wait for the tasks ended, if a fix stopped or started dockerd.
+    engine_cycled: Option<Duration>,
 }
 
 /// Messages of operations at the terminal.
@@ -106,26 +122,27 @@ impl Session<'_> {
             return Ok(Ended { diagnosis: Some(diagnosis), summary: String::new(), exit: None });
         }
         let state = State::lock(&self.fixing.receipts.state_dir)?;
-        if self.recover(&state.receipts, &context).await? {
+        let mut tally = Tally::default();
+        if self.recover(&state.receipts, &context, &mut tally).await? {
             // What was rolled back may have been the membership.
             diagnosis = self.examine().await?;
             context.renew(&diagnosis).await;
         }
         let familiar: BTreeSet<_> = Plan::all(&diagnosis, &context.here).iter().map(Plan::key).collect();
-        let mut tally = Tally::default();
+        tally.earlier = diagnosis.findings.iter().map(|cause| cause.finding.clone()).collect();
         while let Some(plan) = self.next(&diagnosis, &context, &tally) {
             tally.tried.insert(plan.key());
             match self.ask(plan, &tally, &mut context).await? {
                 Answer::Apply(plan, planned) => {
                     self.apply(&plan, planned, &state.receipts, &context, &mut tally).await?;
-                    diagnosis = self.settled(&familiar, &context).await?;
+                    diagnosis = self.settled(&familiar, &tally, &context).await?;
                     context.renew(&diagnosis).await;
                 }
                 Answer::Skip => {}
                 Answer::Quit => break,
             }
         }
-        Ok(self.ended(diagnosis, &context, &tally))
+        Ok(self.ended(diagnosis, &context, &tally).await)
     }
 
     /// The move of the swarm that `--advertise-addr` asks for, with the check that offers it.
@@ -144,7 +161,7 @@ impl Session<'_> {
     }
 
     /// The last line, and the exit code where a fix failed.
-    fn ended(&self, mut diagnosis: Diagnosis, context: &FixContext<'_>, tally: &Tally) -> Ended {
+    async fn ended(&self, mut diagnosis: Diagnosis, context: &FixContext<'_>, tally: &Tally) -> Ended {
         let mut plans = Plan::all(&diagnosis, &context.here);
         plans.retain(|plan| self.wanted(plan));
         let reason = |plan: &Plan| {
@@ -155,8 +172,15 @@ impl Session<'_> {
                 plan.why_left(&context.here)
             )
         };
-        let reasons: String = plans.iter().map(reason).collect();
-        let left = plans.len() + note_open_steps(&tally.applied, &mut diagnosis);
+        let mut reasons: String = plans.iter().map(reason).collect();
+        let out_of_sight = if tally.engine_cycled.is_some() {
+            OutOfSight::now(context).await
+        } else {
+            OutOfSight::default()
+        };
+        let unsettled = out_of_sight.note(&tally.earlier, &mut diagnosis);
+        reasons.extend(unsettled.iter().flat_map(|line| [line.as_str(), "\n"]));
+        let left = plans.len() + unsettled.len() + note_open_steps(&tally.applied, &mut diagnosis);
         let failed = if tally.failed > 0 { format!(", {} failed", tally.failed) } else { String::new() };
         let undo =
             tally.undoable.as_ref().map(|id| format!(" Undo: swarm-doctor undo {id}")).unwrap_or_default();
@@ -241,7 +265,7 @@ impl Session<'_> {
         if !matches!(consent, Consent::Withheld(_)) {
             self.secrets(&plan, context).await;
         }
-        let planned = Planned::of(&plan.here, context).await;
+        let planned = self.prepare(&plan, context).await;
         let (operations, diff) = match &planned {
             Ok(planned) => (
                 planned.operations.iter().map(Operation::describe).collect(),
@@ -269,6 +293,37 @@ impl Session<'_> {
         }
     }
 
+    /// The operations of a plan, once all that they need is known to be there.
+    async fn prepare(&self, plan: &Plan, context: &FixContext<'_>) -> Result<Planned> {
+        let planned = Planned::of(&plan.here, context).await?;
+        planned.ensure_room(&self.fixing.receipts.state_dir, context)?;
+        // A fix that edits the engine's configuration has dockerd validate it.
+        if planned.operations.iter().any(Operation::cycles_engine) && planned.files().next().is_none() {
+            self.ensure_engine_would_start(plan, context).await?;
+        }
+        Ok(planned)
+    }
+
+    /// Refuses to stop a dockerd that would stay down, whichever checks the user has selected or ignored.
+    async fn ensure_engine_would_start(&self, plan: &Plan, context: &FixContext<'_>) -> Result<()> {
+        if context.system.engine_pid().is_none() || NEXT_START.contains(&&*plan.finding.check) {
+            return Ok(());
+        }
+        let catalogue = self.policy.catalogue.clone();
+        let selection =
+            Selection::of(&NEXT_START.map(str::to_owned), "the fix", &catalogue).map_err(FixError::Failed)?;
+        let (run, policy) = (Run { save: None, ..self.run.clone() }, Policy::of_checks(catalogue, selection));
+        let examined = self.interrupts.unless_caught(examine(&run, &policy, Asked::default())).await?;
+        let (_, diagnosis) = examined.map_err(|error| FixError::Failed(error.to_string()))?;
+        let is_obstacle =
+            |finding: &&Finding| finding.severity == Severity::Error && NEXT_START.contains(&&*finding.check);
+        let Some(obstacle) = diagnosis.all_findings().find(is_obstacle) else { return Ok(()) };
+        Err(FixError::Refused(format!(
+            "dockerd would not start again; first run `swarm-doctor fix {}`",
+            obstacle.check
+        )))
+    }
+
     async fn answer(
         &self,
         plan: Plan,
@@ -276,7 +331,7 @@ impl Session<'_> {
         name: Option<&str>,
         context: &FixContext<'_>,
     ) -> Expected<Answer> {
-        let question = question("Apply this fix", &context.here, name);
+        let question = question(&plan, &context.here, name);
         loop {
             let answer = self.interrupts.unless_caught(self.console.ask(&question)).await?;
             match (answer.as_deref(), name) {
@@ -313,8 +368,11 @@ impl Session<'_> {
         for step in &plan.here {
             match step {
                 Step::Unlock { .. } => context.key = self.secret("Unlock key:", self.fixing.key_stdin).await,
-                Step::Join { .. } => {
-                    context.token = self.secret("Join token:", self.fixing.token_stdin).await
+                Step::Join { manager, .. } => {
+                    let (here, role) = (&context.here, role_name(*manager));
+                    let question =
+                        format!("{here} has to join again. Token from `docker swarm join-token -q {role}`:");
+                    context.token = self.secret(&question, self.fixing.token_stdin).await
                 }
                 _ => {}
             }
@@ -350,6 +408,9 @@ impl Session<'_> {
         let begun = Begun::new(&check, &subject, &title, count, plan.is_shared(), identity, context);
         let mut receipt = Receipt::begin(receipts, begun, context.system)?;
         let applied = run::apply_all(&mut planned.operations, &mut receipt, context, &reporter).await;
+        if applied.is_ok() && planned.operations.iter().any(Operation::cycles_engine) {
+            self.wait_for_tasks(context, tally).await;
+        }
         let outcome = match applied {
             Ok(()) => self.verified(plan, &planned.operations, &tally.resolved, context).await,
             Err(error) => Err(error),
@@ -357,14 +418,21 @@ impl Session<'_> {
         let error = match outcome {
             Ok(outcome) => {
                 receipt.close(outcome).await?;
-                return self.report(plan, outcome, &receipt, context, tally).await;
+                self.report(&with_lost_role(plan, context).await, outcome, &receipt, tally)?;
+                show_aftermath(&receipt.record()?, receipts, context, self.console).await;
+                return Ok(());
             }
             Err(error) => error,
         };
         tally.failed += 1;
         self.console.say(MessageKind::Bad, &format!("Failed: {error}"));
+        let record = receipt.record()?;
+        let is_final = record.irreversible(context).await.is_some();
+        if is_final {
+            show_aftermath(&record, receipts, context, self.console).await;
+        }
         if let FixError::Interrupted(signal) = error
-            && receipt.record()?.irreversible(context).await.is_some()
+            && is_final
         {
             let what = format!(
                 "interrupted by {signal}. {} was applied and cannot be rolled back; run swarm-doctor run --fix to check it",
@@ -388,12 +456,19 @@ impl Session<'_> {
         }
     }
 
-    async fn report(
+    async fn wait_for_tasks(&self, context: &FixContext<'_>, tally: &mut Tally) {
+        self.console.say(MessageKind::Plain, "Waiting for the tasks...");
+        if let Some(outage) = workload::wait(context).await {
+            self.console.say(MessageKind::Bad, &format!("So far, {outage}."));
+        }
+        tally.engine_cycled = Some(context.system.uptime());
+    }
+
+    fn report(
         &self,
         plan: &Plan,
         outcome: Outcome,
         receipt: &Receipt<'_>,
-        context: &FixContext<'_>,
         tally: &mut Tally,
     ) -> Expected<()> {
         let id = &receipt.id;
@@ -417,9 +492,9 @@ impl Session<'_> {
         tally.applied.push(plan.clone());
         if outcome == Outcome::Fixed {
             tally.resolved.insert(plan.key());
-        }
-        if plan.here.iter().any(|step| matches!(step, Step::ForceNewCluster { .. })) {
-            self.console.lines(&aftermath(&receipt.directory, context).await?);
+            tally
+                .earlier
+                .retain(|old| old.check != plan.finding.check || old.subject != plan.finding.subject);
         }
         Ok(())
     }
@@ -474,7 +549,7 @@ impl Session<'_> {
     }
 
     /// Closes what earlier fixes left open; whether there was something.
-    async fn recover(&self, receipts: &Path, context: &FixContext<'_>) -> Expected<bool> {
+    async fn recover(&self, receipts: &Path, context: &FixContext<'_>, tally: &mut Tally) -> Expected<bool> {
         let mut open = Vec::new();
         for (_, record) in journal::records(receipts, context.system)? {
             let record = record?;
@@ -483,19 +558,32 @@ impl Session<'_> {
             }
         }
         for record in &open {
-            self.recover_one(receipts, record, context).await?;
+            self.recover_one(receipts, record, context, tally).await?;
         }
         Ok(!open.is_empty())
     }
 
-    async fn recover_one(&self, receipts: &Path, record: &Record, context: &FixContext<'_>) -> Expected<()> {
+    async fn recover_one(
+        &self,
+        receipts: &Path,
+        record: &Record,
+        context: &FixContext<'_>,
+        tally: &mut Tally,
+    ) -> Expected<()> {
         let id = &record.id;
         self.console.say(MessageKind::Bad, &format!("An earlier fix was interrupted: {id}"));
         run::ensure_same_host(record, context).await?;
         let reporter = Reporter(self.console);
+        let cycles_engine = record.steps.iter().any(|step| step.operation.cycles_engine());
         if let Interrupted::RolledBack(outcome) = run::recover(receipts, record, context, &reporter).await? {
+            if cycles_engine {
+                tally.engine_cycled = Some(context.system.uptime());
+            }
             self.console.say(MessageKind::Plain, &format!("{id}: {}", outcome.as_str()));
             return Ok(());
+        }
+        if cycles_engine {
+            self.wait_for_tasks(context, tally).await;
         }
         // The check of that fix runs, whichever checks are selected now.
         let policy = self.policy.clone().for_one();
@@ -521,13 +609,15 @@ impl Session<'_> {
         };
         run::close(receipts, record, outcome, context).await?;
         self.console.say(MessageKind::Plain, &format!("{id}: {}", outcome.as_str()));
+        show_aftermath(record, receipts, context, self.console).await;
         Ok(())
     }
 
-    /// The diagnosis once it finds nothing new, or after some time.
+    /// The diagnosis once it finds nothing new and new tasks had the time to fail like the old ones, or after some time.
     async fn settled(
         &self,
         familiar: &BTreeSet<(String, String)>,
+        tally: &Tally,
         context: &FixContext<'_>,
     ) -> Expected<Diagnosis> {
         let deadline = context.system.uptime() + SETTLES;
@@ -535,7 +625,12 @@ impl Session<'_> {
             let diagnosis = self.examine().await?;
             let plans = Plan::all(&diagnosis, &context.here);
             let known = plans.iter().all(|plan| familiar.contains(&plan.key()));
-            if known || context.system.uptime() >= deadline {
+            let now = context.system.uptime();
+            let may_return = tally.engine_cycled.is_some_and(|since| now < since + WARMS_UP)
+                && vanished(&tally.earlier, &diagnosis)
+                    .iter()
+                    .any(|old| matches!(old.subject, Subject::Service(_)));
+            if !may_return && (known || now >= deadline) {
                 return Ok(diagnosis);
             }
             self.interrupts.unless_caught(context.system.sleep(PAUSE)).await?;
@@ -543,11 +638,35 @@ impl Session<'_> {
     }
 }
 
-fn question(what: &str, here: &NodeName, name: Option<&str>) -> String {
+fn question(plan: &Plan, here: &NodeName, name: Option<&str>) -> String {
+    let what = match plan.lost_managers() {
+        None => format!("Apply this fix on {here}?"),
+        Some(lost) => {
+            let who = match lost {
+                [] => "Are the other managers".to_owned(),
+                [one] => format!("Is {one}"),
+                several => format!("Are {}", listed(several)),
+            };
+            format!("{who} gone for good? This makes {here} the only manager and restarts its tasks.")
+        }
+    };
     match name {
-        Some(name) => format!("{what} on {here}? Type {name} to confirm [n/s/q/?]"),
-        None => format!("{what} on {here}? [y/n/s/q/?]"),
+        Some(name) => format!("{what} Type {name} to confirm [n/s/q/?]"),
+        None => format!("{what} [y/n/s/q/?]"),
     }
+}
+
+/// The plan with a promotion left to do, if a manager was given the token of a worker.
+async fn with_lost_role(plan: &Plan, context: &FixContext<'_>) -> Plan {
+    let mut plan = plan.clone();
+    if plan.here.iter().any(|step| matches!(step, Step::Join { manager: true, .. }))
+        && let Ok(info) = context.get("/info").await
+        && info["Swarm"]["ControlAvailable"] == false
+        && let Some(id) = info["Swarm"]["NodeID"].as_str()
+    {
+        plan.rest.push(promote_again(&context.here, id));
+    }
+    plan
 }
 
 fn help(name: Option<&str>) -> Vec<String> {

@@ -20,6 +20,11 @@ pub fn plan(console: &Console, plan: &Plan, number: usize, operations: &[String]
         let Some(remedy) = &plan.finding.remedy else {
             return writer.flow(Indent(2, 2), &[Span::plain("No remedy is known.")]);
         };
+        let is_last_resort = plan.lost_managers().is_some();
+        if is_last_resort && !plan.rest.is_empty() {
+            writer.flow(Indent(2, 4), &[Span::plain("First try to bring the other managers back:")])?;
+            steps(writer, 0, &plan.rest)?;
+        }
         let title = [Span::new(Style::Bold, "Remedy: "), Span::plain(remedy.title.as_ref())];
         writer.flow(Indent(2, 4), &title)?;
         if !plan.here.is_empty() {
@@ -58,7 +63,7 @@ pub fn plan(console: &Console, plan: &Plan, number: usize, operations: &[String]
             };
             writer.line(6, style, line)?;
         }
-        if !plan.rest.is_empty() {
+        if !is_last_resort && !plan.rest.is_empty() {
             let lead = if plan.here.is_empty() { "By hand:" } else { "Then, by hand:" };
             writer.flow(Indent(2, 4), &[Span::plain(lead)])?;
             if plan.here.is_empty() {

@@ -89,6 +89,12 @@ pub trait System {
     /// Where it cannot be copied.
     fn copy_tree(&self, from: &Path, to: &Path, except: Option<&str>) -> Result<()>;
 
+    /// Tests whether [`Self::copy_tree`] would find room in a folder.
+    ///
+    /// # Errors
+    /// If it would not.
+    fn ensure_room_for_copy(&self, from: &Path, folder: &Path) -> Result<()>;
+
     /// Puts a copy of a directory in the place of another one.
     ///
     /// # Errors

@@ -80,6 +80,7 @@ impl<'a> Trial<'a> {
         if planned.operations.is_empty() {
             return Ok(Ending::Nothing);
         }
+        planned.ensure_room(&self.receipts, &context)?;
         let messages = Messages::default();
         let identity = context.ensure_same_engine().await?;
         let begun = Begun::new("a/b", "node1", "title", planned.operations.len(), false, identity, &context);

@@ -4,7 +4,7 @@ use facts::swarm::{Node, NodeState};
 use facts::{Gap, Host, Seen};
 use model::links::overlay_echo::probed_overlays;
 use model::links::overlay_echo::{NodeEchoes, accepted_source, by_node, data_path_addr};
-use model::remedies::rejoin::rejoin_worker;
+use model::remedies::rejoin::rejoin;
 use model::{Confidence, Evidence, Findings, Judged, Subject, View};
 use std::net::IpAddr;
 
@@ -149,7 +149,7 @@ fn other(
         .confidence(Confidence::Medium)
         .also_affects(Subject::link(host, view.name_of(peer.node)));
     if behind_nat {
-        let mut remedy = rejoin_worker(&node.name, &seen.to_string(), view);
+        let mut remedy = rejoin(&node.name, &seen.to_string(), view);
         remedy.impact =
             format!("{} NAT has to forward 7946 and {} to it.", remedy.impact, echo.port()).into();
         finding.remedy(remedy);

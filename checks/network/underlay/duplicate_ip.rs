@@ -3,7 +3,7 @@ use facts::IntoOrdered as _;
 use facts::SmallMap;
 use facts::host::Address;
 use model::members::local_addresses::{is_beside_own, is_hidden_by_bridge};
-use model::remedies::rejoin::rejoin_worker;
+use model::remedies::rejoin::rejoin;
 use model::{Evidence, Findings, Judged, Remedy, Subject, View};
 use std::net::IpAddr;
 
@@ -80,7 +80,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             true => remedy!("network/remove-duplicate-address", host, addr, prefix = address.prefix, name),
             false => Remedy {
                 title: format!("Rejoin {owner} with an address that no other machine has").into(),
-                ..rejoin_worker(&view.name_of(addr), "ADDRESS", view)
+                ..rejoin(&view.name_of(addr), "ADDRESS", view)
             },
         });
     }

@@ -5,6 +5,7 @@ use facts::swarm::{LocalState, Node};
 use model::links::blocked_port::report;
 use model::links::reachability::{Reach, by_peer, note_untested};
 use model::members::node_entries::replacement;
+use model::remedies::rejoin::was_manager;
 use model::remedies::retry_join::join_again;
 use model::{Findings, Judged, Remedy, View};
 
@@ -57,7 +58,7 @@ fn finish_join(mut remedy: Remedy, host: &Host) -> Remedy {
     let state = host.swarm_state.get().ok().and_then(|it| it.value.as_ref());
     let Some(join) = state.filter(|it| has_given_up && it.join_in_progress) else { return remedy };
     remedy.impact = format!("Leaving deletes the swarm state of the failed join on {}.", host.name).into();
-    remedy.then(join_again(host, true, join.remote_addr.parse().ok(), false))
+    remedy.then(join_again(host, true, join.remote_addr.parse().ok(), was_manager(host)))
 }
 
 /// Whether a promotion is under way, so that nothing listens on the port for a moment.

@@ -14,7 +14,7 @@ use super::consent::Consent;
 use super::error::Result;
 use super::journal::{self, Begun, Outcome, Receipt};
 use super::lock::State;
-use super::ops::{Operation, Planned};
+use super::ops::{Operation, Planned, show_aftermath};
 use super::session::{Reporter, confirmed};
 use super::system::real::RealSystem;
 use super::{FixContext, Interrupts, ensure_answerable, run};
@@ -23,7 +23,7 @@ use examine::request::{Asked, options};
 use options::Source;
 use serde_json::{Value, json};
 use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use terminal::error::ExpectedError;
 use terminal::exit::ExitCode;
 use terminal::{Console, MessageKind};
@@ -94,19 +94,20 @@ async fn recover(state: &State, context: &FixContext<'_>, console: &Console) -> 
             == run::Interrupted::ToVerify
         {
             run::close(&state.receipts, &record, Outcome::Unverified, context).await?;
+            show_aftermath(&record, &state.receipts, context, console).await;
         }
     }
     Ok(())
 }
 
-/// Applies operations through the journal, and rolls them back where one fails. Returns the directory of the receipt.
-async fn apply(
+/// Applies operations through the journal, and rolls them back where one fails.
+async fn apply<'a>(
     (command, title): (&str, &str),
     mut planned: Planned,
     state: &State,
-    context: &FixContext<'_>,
+    context: &FixContext<'a>,
     console: &Console,
-) -> Expected<PathBuf> {
+) -> Expected<Receipt<'a>> {
     let (count, identity) = (planned.operations.len(), context.system.identity().await);
     let begun = Begun::new(command, context.here.as_str(), title, count, false, identity, context);
     let mut receipt = Receipt::begin(&state.receipts, begun, context.system)?;
@@ -124,5 +125,5 @@ async fn apply(
         });
     }
     receipt.close(Outcome::Fixed).await?;
-    Ok(receipt.directory.clone())
+    Ok(receipt)
 }

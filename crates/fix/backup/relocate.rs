@@ -3,7 +3,7 @@
 use super::{Expected, agree, restore, save};
 use crate::FixContext;
 use crate::consent::Consent;
-use crate::ops::{start_engine, stop_engine};
+use crate::ops::{start_engine, stop_engine, swarm_state};
 use model::remedy::Relocation;
 use options::{Backup, Fixing, Restore, Source};
 use terminal::error::ExpectedError;
@@ -66,6 +66,9 @@ pub(crate) async fn relocate(
         source: backup.source,
         receipts: backup.receipts,
     };
+    context
+        .system
+        .ensure_room_for_copy(&swarm_state(&context.get("/info").await?), &fixing.receipts.state_dir)?;
     context.ensure_not_interrupted().await?;
     stop_engine(context)?;
     let restored = restore(&request, console).await;

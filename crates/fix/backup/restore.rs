@@ -4,9 +4,9 @@ use super::archive::Unpacked;
 use super::{Expected, agree, apply, info, is_unwritable, on_this_host, recover, show};
 use crate::consent::Permission;
 use crate::lock::State;
-use crate::ops::{Revival, rejoining, start_engine, swarm_state};
+use crate::ops::{Revival, show_aftermath, start_engine, swarm_state};
 use crate::raft::{SavedManager, node_key};
-use crate::{FixContext, Level};
+use crate::{FixContext, Level, workload};
 use collect::Secret;
 use options::Restore;
 use std::fs::File;
@@ -60,6 +60,7 @@ pub async fn restore(restore: &Restore, console: &Console) -> Expected<ExitCode>
         let plan = async || {
             let info = info(&restore.source, restore.data_root.as_deref(), &context).await?;
             let planned = context.interrupts.unless_caught(revival.plan(&info, &context)).await??;
+            planned.ensure_room(&state.receipts, &context)?;
             Expected::Ok((planned, swarm_state(&info)))
         };
         let (mut planned, place) = plan().await?;
@@ -89,14 +90,17 @@ pub async fn restore(restore: &Restore, console: &Console) -> Expected<ExitCode>
             (planned, _) = plan().await?;
         }
 
-        let former_managers = revival.prepare(&key_file)?;
+        revival.prepare(&key_file)?;
         let receipt = apply((COMMAND, &title), planned, &state, &context, console).await?;
         console.say(MessageKind::Good, &format!("Restored. {verified}"));
         console.say(
             MessageKind::Plain,
-            &format!("The previous state of this host is in {}.", receipt.display()),
+            &format!("The previous state of this host is in {}.", receipt.directory.display()),
         );
-        console.lines(&rejoining(&former_managers, &context).await?);
+        if let Some(outage) = workload::outage(&context).await {
+            console.say(MessageKind::Plain, &format!("For now, {outage}."));
+        }
+        show_aftermath(&receipt.record()?, &state.receipts, &context, console).await;
         Ok(ExitCode::Healthy)
     })
     .await

@@ -84,6 +84,7 @@ async fn save_to(
         planned
             .notes
             .extend(is_locked.then(|| "Afterwards this manager needs `docker swarm unlock`.".to_owned()));
+        planned.ensure_room(&state.receipts, context)?;
         show(STOP_TITLE, &planned, console);
         let consent = if backup.yes { Consent::Given } else { Consent::Asked { name: None } };
         agree(consent, "--yes confirms it", context, console).await?;
@@ -99,7 +100,9 @@ async fn save_to(
     }
     let unlock_key = if is_locked && doubt.is_none() { unlock_key(&info, context).await } else { None };
     let from = match stop {
-        Some(planned) => apply((COMMAND, STOP_TITLE), planned, state, context, console).await?.join(COPY),
+        Some(planned) => {
+            apply((COMMAND, STOP_TITLE), planned, state, context, console).await?.directory.join(COPY)
+        }
         None => live.clone(),
     };
     let origin = Origin {

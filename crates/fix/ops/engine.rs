@@ -35,6 +35,13 @@ pub(crate) struct EngineAction {
     argv: Vec<String>,
 }
 
+impl EngineAction {
+    /// False for a reload, and for the start of an engine that runs already.
+    pub(super) fn runs_a_command(&self) -> bool {
+        !self.argv.is_empty()
+    }
+}
+
 impl Action {
     fn verb(self) -> &'static str {
         match self {

@@ -17,6 +17,8 @@ const CONNECT: Duration = Duration::from_secs(5);
 const PROBED_AGAIN: Duration = Duration::from_secs(60);
 /// The pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(300);
+/// How many errors in a row, without a neighbour entry, show that a router is in between.
+const ROUTER_ERRORS: u32 = 3;
 /// How many workers are tried at a time.
 const AT_ONCE: usize = 256;
 
@@ -92,6 +94,7 @@ async fn sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option<Sign
     let began = context.system.uptime();
     let elapsed = || context.system.uptime().saturating_sub(began);
     let mut failed_before = false;
+    let mut errors_without_entry = 0;
     loop {
         if !context.system.has_route(addr) {
             return Some(SignOfLife::NoRoute);
@@ -107,10 +110,20 @@ async fn sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option<Sign
         // the kernel has probed it again.
         let neighbour = match context.system.neighbour(addr.ip()) {
             Ok(Some(neighbour)) => neighbour,
-            // The manager is behind a router. An error may come from any hop before it, such as a dead gateway.
-            Ok(None) => return (failure != io::ErrorKind::TimedOut).then_some(SignOfLife::NoRoute),
+            // The manager is behind a router.
+            Ok(None) if failure == io::ErrorKind::TimedOut => return None,
+            // The error comes from a hop before it, such as a dead gateway, or the kernel has just dropped a failed entry.
+            Ok(None) => {
+                errors_without_entry += 1;
+                if errors_without_entry == ROUTER_ERRORS {
+                    return Some(SignOfLife::NoRoute);
+                }
+                context.system.sleep(PAUSE).await;
+                continue;
+            }
             Err(error) => return Some(SignOfLife::Undetermined(error)),
         };
+        errors_without_entry = 0;
         if neighbour.failed {
             // Three probes within three seconds can all be lost on a busy host.
             if failed_before {

@@ -7,6 +7,7 @@ use collect::with_port;
 use facts::join::{Greeting, RootCa, Token};
 use facts::swarm::GOSSIP_PORT;
 use hyper::Method;
+use model::remedies::rejoin::role_name;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::net::{IpAddr, SocketAddr};
@@ -38,7 +39,7 @@ pub(crate) struct Unlock {}
 /// The swarm state is copied beside the journal. It holds keys, so that the copy is readable for root alone.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct StateCopy {
-    from: PathBuf,
+    pub(super) from: PathBuf,
     /// A file that is left out.
     except: Option<String>,
 }
@@ -121,6 +122,11 @@ pub(super) fn state_copy(info: &Value) -> Operation {
     Operation::StateCopy(StateCopy { from: swarm_state(info), except: None })
 }
 
+/// A copy that is made while dockerd runs.
+pub(super) fn live_state_copy(info: &Value) -> Operation {
+    Operation::StateCopy(StateCopy { from: swarm_state(info), except: Some(TASKS.into()) })
+}
+
 pub(super) fn forget(info: &Value) -> Operation {
     Operation::Forget(Forget { state: swarm_state(info) })
 }
@@ -134,8 +140,7 @@ pub(super) async fn plan_leave(planned: &mut Planned, force: bool, context: &Fix
     } else {
         // A rollback stops dockerd.
         engine::argv(engine::Action::Stop, context)?;
-        let copy = StateCopy { from: state.clone(), except: Some(TASKS.into()) };
-        planned.push(Operation::StateCopy(copy));
+        planned.push(live_state_copy(&info));
     }
     planned.notes.push(format!(
         "If dockerd still holds {GOSSIP_PORT}/tcp {} s after it has left the swarm, it is restarted.",
@@ -163,13 +168,16 @@ async fn ensure_may_leave(info: &Value, context: &FixContext<'_>) -> Result<()> 
 pub(super) async fn plan_join(
     planned: &mut Planned,
     advertise: Option<&str>,
+    as_manager: bool,
     context: &FixContext<'_>,
 ) -> Result<()> {
     let info = context.get("/info").await?;
     let token = context.token.as_ref().ok_or_else(|| {
-        let why = "there is no join token; it is read from the terminal, or from standard input with --token-stdin. A \
-                   manager prints it: docker swarm join-token worker";
-        FixError::Refused(why.into())
+        FixError::Refused(format!(
+            "there is no join token; it is read from the terminal, or from standard input with --token-stdin. A \
+             manager prints it: docker swarm join-token -q {}",
+            role_name(as_manager)
+        ))
     })?;
     let Token::Valid { root_ca, .. } = facts::parse::token(token.0.trim()) else {
         return Err(FixError::Refused("the join token is malformed".into()));

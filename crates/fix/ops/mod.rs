@@ -1,6 +1,7 @@
 //! The operations of a fix: one file each, with how it is planned, shown, applied, checked and reverted.
 
 mod address;
+mod aftermath;
 mod before_undo;
 mod daemon_json;
 mod engine;
@@ -25,11 +26,12 @@ mod sysctl;
 mod unit;
 mod unversioned;
 
+pub(super) use aftermath::show_aftermath;
 pub(super) use before_undo::{check_undo, undo_notes};
 pub(super) use engine::{start as start_engine, stop as stop_engine};
 pub(super) use file::FileEdit;
 pub(super) use membership::COPY;
-pub(super) use new_cluster::{aftermath, rejoining};
+pub(super) use new_cluster::restart_leader;
 pub(super) use revival::Revival;
 pub(super) use unversioned::Unversioned;
 
@@ -168,6 +170,17 @@ operations! {
     Unversioned(Unversioned),
 }
 
+impl Operation {
+    /// Whether it stops or starts dockerd, so that the tasks of this node have to start again.
+    pub(super) fn cycles_engine(&self) -> bool {
+        match self {
+            Self::Engine(action) => action.runs_a_command(),
+            Self::NewCluster(_) => true,
+            _ => false,
+        }
+    }
+}
+
 /// The operations of a plan, in order.
 #[derive(Default)]
 pub(super) struct Planned {
@@ -184,6 +197,16 @@ impl Planned {
             planned.step(step, context).await?;
         }
         Ok(planned)
+    }
+
+    /// Refuses if a copy of the swarm state would not fit among the receipts.
+    pub(super) fn ensure_room(&self, receipts: &Path, context: &FixContext<'_>) -> Result<()> {
+        for operation in &self.operations {
+            if let Operation::StateCopy(copy) = operation {
+                context.system.ensure_room_for_copy(&copy.from, receipts)?;
+            }
+        }
+        Ok(())
     }
 
     /// The changes of files among them.
@@ -232,7 +255,9 @@ impl Planned {
             Step::DemoteManager { id: Some(id), .. } => nodes::plan_demote(self, id, context).await,
             Step::Unlock { .. } => membership::plan_unlock(self, context),
             Step::Leave { force, .. } => membership::plan_leave(self, *force, context).await,
-            Step::Join { advertise, .. } => membership::plan_join(self, advertise.as_deref(), context).await,
+            Step::Join { advertise, manager, .. } => {
+                membership::plan_join(self, advertise.as_deref(), *manager, context).await
+            }
             Step::Init { advertise, .. } => membership::plan_init(self, advertise, context).await,
             Step::ForceNewCluster { .. } => new_cluster::plan(self, context).await,
             Step::RenewCertificate { .. } => new_cluster::plan_renewal(self, context).await,
@@ -263,11 +288,11 @@ fn path_segment(id: &str) -> Result<&str> {
 }
 
 /// A string of an answer; empty where it is none.
-fn text(value: &Value) -> &str {
+pub(super) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
 /// The items of an answer; none where it is no list.
-fn items(value: &Value) -> impl Iterator<Item = &Value> {
+pub(super) fn items(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }

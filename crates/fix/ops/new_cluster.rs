@@ -1,14 +1,14 @@
 //! Re-creating a cluster from the raft log of one manager (`--force-new-cluster`): when it is allowed, and how.
 
 use super::lost_managers::ensure_all_lost;
-use super::membership::{COPY, Init, Unlock, forget, known_managers, plan_backup, recorded};
-use super::revival::{Managers, remembered_managers};
-use super::{Change, Operation, Planned, Reversal, engine, gossip, items, raft_compare, swarm_state, text};
+use super::membership::{
+    self, Init, Unlock, ensure_advertisable, forget, known_managers, live_state_copy, plan_backup, recorded,
+};
+use super::{Change, Operation, Planned, Reversal, engine, gossip, raft_compare, swarm_state};
 use crate::error::{FixError, Result};
 use crate::raft::node_key;
 use crate::{FixContext, Level};
 use hyper::Method;
-use model::shell_quote;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::net::SocketAddr;
@@ -41,10 +41,13 @@ pub(super) async fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Res
     }
     planned.notes.push(raft_compare::ensure_newest(&info, context).await?);
     planned.notes.extend(root_ca_warning(&info, context));
-    plan_backup(planned, &info, None, context)?;
-    planned.notes.push(
-        "If gossip or the overlay networks do not work in the new cluster, dockerd is restarted.".into(),
-    );
+    init_request(&info, context)?;
+    if let Some(advertise) = &context.advertise {
+        ensure_advertisable(advertise, context)?;
+    }
+    engine::argv(engine::Action::Restart, context)?;
+    // Without a leader no task would start again, so dockerd keeps running until the new cluster exists.
+    planned.push(live_state_copy(&info));
     planned.push(Operation::NewCluster(NewCluster {}));
     Ok(())
 }
@@ -113,8 +116,7 @@ fn init_request(info: &Value, context: &FixContext<'_>) -> Result<Value> {
 
 impl Change for NewCluster {
     fn describe(&self) -> String {
-        "docker swarm init --force-new-cluster: re-create the cluster from the raft log of this manager"
-            .into()
+        "docker swarm init --force-new-cluster, then restart dockerd".into()
     }
 
     fn describe_revert(&self) -> String {
@@ -147,17 +149,25 @@ impl Change for NewCluster {
         if let Some(advertise) = &context.advertise {
             body["AdvertiseAddr"] = advertise.as_str().into();
         }
-        context.change(Method::POST, "/swarm/init", &body).await?;
-        settle(context).await
+        context.ensure_not_interrupted().await?;
+        // The request can fail or time out after the manager has started.
+        if let Err(error) = context.change(Method::POST, "/swarm/init", &body).await
+            && !self.is_applied(context).await?
+        {
+            return Err(error);
+        }
+        wait_for_leader(context).await?;
+        restart_leader(context).await
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
+        context.system.ping().await?;
         Ok(context.get("/nodes").await.is_ok())
     }
 
-    async fn revert(&self, _saved: &Path, _context: &FixContext<'_>) -> Result<()> {
-        // It is called only where it did not take effect.
-        Ok(())
+    /// It is called only if there is no new cluster. A failed request can leave the engine outside its swarm.
+    async fn revert(&self, saved: &Path, context: &FixContext<'_>) -> Result<()> {
+        membership::restore(&swarm_state(&context.get("/info").await?), saved, context).await
     }
 }
 
@@ -167,9 +177,16 @@ pub(super) async fn settle(context: &FixContext<'_>) -> Result<()> {
     if gossip::wait(context).await.is_ok() {
         return Ok(());
     }
+    restart_leader(context).await
+}
+
+/// Restarts the only manager of a new cluster. Tasks that outlive `--force-new-cluster` have lost their names and their load
+/// balancers (libnetwork, `EventNodeLeave`), and gossip can be dead.
+pub(crate) async fn restart_leader(context: &FixContext<'_>) -> Result<()> {
     // The cluster exists by now, so no error from here on may count as a refusal.
-    let failed =
-        |error| FixError::Failed(format!("the new cluster exists, and dockerd had to be restarted: {error}"));
+    let failed = |error| {
+        FixError::Failed(format!("the new cluster exists, but the restart of dockerd failed: {error}"))
+    };
     engine::restart(context).await.map_err(failed)?;
     // A restored manager with autolock starts locked.
     if context.key.is_some() && !(Unlock {}).is_applied(context).await.map_err(failed)? {
@@ -190,89 +207,4 @@ async fn wait_for_leader(context: &FixContext<'_>) -> Result<()> {
             Err(_) => context.system.sleep(PAUSE).await,
         }
     }
-}
-
-/// What is left to do after the cluster was re-created, node by node; `saved` is the directory of the receipt.
-pub(crate) async fn aftermath(saved: &Path, context: &FixContext<'_>) -> Result<Vec<String>> {
-    let (saved, info, here) = (saved.join(COPY), context.get("/info").await?, &context.here);
-    let mut lines = rejoining(&remembered_managers(&saved, context), context).await?;
-    lines.push("As long as no node has joined, this restores the previous state:".into());
-    let commands = restore_commands(&swarm_state(&info), &saved, context)?;
-    lines.extend(commands.into_iter().map(|command| format!("on {here}: {command}")));
-    Ok(lines)
-}
-
-/// How the other nodes come back into a new cluster, given the managers of the old one.
-pub(crate) async fn rejoining(managers: &Managers, context: &FixContext<'_>) -> Result<Vec<String>> {
-    let (info, nodes) = (context.get("/info").await?, context.get("/nodes").await?);
-    let services = terminal::text::count(items(&context.get("/services").await?).count(), "service");
-    let own = text(&info["Swarm"]["NodeID"]);
-    let advertised = text(&info["Swarm"]["NodeAddr"]);
-    let here = &context.here;
-    let raft = items(&nodes).find(|node| node["ID"] == own).map(|node| text(&node["ManagerStatus"]["Addr"]));
-    let raft = raft.unwrap_or_default();
-    let reachable = raft.parse::<SocketAddr>().is_ok_and(|addr| context.system.holds(addr.ip()));
-    let mut lines = vec![format!("The new cluster has one manager, {here} at {advertised}, and {services}.")];
-    // Raft keeps the old address permanently, and tells each node to dial it.
-    if !reachable {
-        lines.push(format!(
-            "Raft still lists this manager at {raft}. Unless that address leads to this host, workers have no overlay \
-             network and a second manager breaks the quorum: add the address before any node joins."
-        ));
-    }
-    let (former, workers): (Vec<&Value>, Vec<&Value>) = items(&nodes)
-        .filter(|node| node["ID"] != own)
-        .partition(|node| managers.contains_key(text(&node["ID"])));
-    if former.len() > 1 {
-        lines.push(
-            "Switch the former managers on one at a time, and let each leave before the next: two of them together form the \
-             old cluster."
-                .into(),
-        );
-    }
-    let join_addr = if reachable { raft.to_owned() } else { format!("{advertised}:2377") };
-    let workers_know_addr = managers.values().any(|addr| addr.to_string() == join_addr);
-    let name = |node: &Value| shell_quote(text(&node["Description"]["Hostname"]));
-    for node in former {
-        let (name, id) = (name(node), text(&node["ID"]));
-        lines.push(format!("on {name}: docker swarm leave --force"));
-        lines.push(format!("on {here}: docker node rm --force {id}"));
-        if reachable {
-            lines.push(format!("on {here}: docker swarm join-token -q manager"));
-            lines.push(format!("on {name}: docker swarm join --token TOKEN {raft}"));
-        }
-    }
-    for node in workers {
-        let name = name(node);
-        lines.push(match workers_know_addr {
-            true => format!(
-                "{name} is a worker and reconnects by itself. If it does not, it leaves and joins again:"
-            ),
-            false => {
-                format!("The worker {name} does not know the new address, so it has to leave and join again:")
-            }
-        });
-        lines.push(format!("on {name}: docker swarm leave"));
-        lines.push(format!("on {here}: docker swarm join-token -q worker"));
-        lines.push(format!("on {name}: docker swarm join --token TOKEN {join_addr}"));
-        // It joins with a new ID, and its old entry would stay Down.
-        lines.extend(
-            (!workers_know_addr).then(|| format!("on {here}: docker node rm --force {}", text(&node["ID"]))),
-        );
-    }
-    Ok(lines)
-}
-
-/// The commands that replace the state by a copy of it.
-fn restore_commands(place: &Path, saved: &Path, context: &FixContext<'_>) -> Result<[String; 5]> {
-    let (place, saved) = (shell_quote(&place.to_string_lossy()), shell_quote(&saved.to_string_lossy()));
-    let line = |action| engine::argv(action, context).map(|argv| argv.join(" "));
-    Ok([
-        line(engine::Action::Stop)?,
-        // The folder itself stays, because it may be a mount point.
-        format!("cp -a {place}/. {place}.new"),
-        format!("find {place}/ -mindepth 1 -delete"),
-        format!("cp -a {saved}/. {place}"),
-        line(engine::Action::Start)?,
-    ])
 }

@@ -25,6 +25,9 @@ pub(crate) struct Revive {
     /// None in receipts of releases that did not verify a restore.
     #[serde(default)]
     pub(super) expected: Option<RestoredSwarm>,
+    /// The manager gets an address at which the other nodes do not look for one.
+    #[serde(default)]
+    pub(super) moved: bool,
 }
 
 impl Planned {

@@ -21,10 +21,10 @@ const MANAGER_PORT: u16 = 2377;
 const MANAGERS: &str = "state.json";
 
 /// The address of each manager, by its node ID.
-pub(super) type Managers = BTreeMap<String, SocketAddr>;
+type Managers = BTreeMap<String, SocketAddr>;
 
 /// The managers that a swarm state remembers.
-pub(super) fn remembered_managers(state: &Path, context: &FixContext<'_>) -> Managers {
+fn remembered_managers(state: &Path, context: &FixContext<'_>) -> Managers {
     let parse =
         |manager: &Value| Some((text(&manager["node_id"]).to_owned(), text(&manager["addr"]).parse().ok()?));
     items(&json_file(&state.join(MANAGERS), context)).filter_map(parse).into_map()
@@ -104,7 +104,8 @@ impl Revival {
         planned.operations.extend(context.system.is_directory(&place).then(|| state_copy(info)));
         planned.push(Operation::StateInstall(StateInstall { from: self.from.clone(), place }));
         engine::plan_start_after_stop(&mut planned, context)?;
-        planned.push(Operation::Revive(Revive { request: self.request.clone(), expected }));
+        let moved = self.moves_to.is_some_and(|addr| self.managers.values().all(|known| *known != addr));
+        planned.push(Operation::Revive(Revive { request: self.request.clone(), expected, moved }));
         if let Some(addr) = self.moves_to {
             planned.notes.push(format!("The manager moves to {addr}. Workers that do not know this address have to leave and join again."));
         }
@@ -119,10 +120,9 @@ impl Revival {
         Ok(planned)
     }
 
-    /// Makes the unpacked state ready to be installed; returns the managers that it had.
-    pub(crate) fn prepare(mut self, key_file: &[u8]) -> Result<Managers> {
-        self.rewrite(key_file).map_err(FixError::io("prepare the backup in", &self.from))?;
-        Ok(self.managers)
+    /// Makes the unpacked state ready to be installed.
+    pub(crate) fn prepare(mut self, key_file: &[u8]) -> Result<()> {
+        self.rewrite(key_file).map_err(FixError::io("prepare the backup in", &self.from))
     }
 
     fn rewrite(&mut self, key_file: &[u8]) -> io::Result<()> {

@@ -11,6 +11,8 @@ use std::path::{Path, PathBuf};
 const MEMBERSHIP: &str = "docker-state.json";
 /// The folder of fsck at the top of a file system.
 const LOST_AND_FOUND: &str = "lost+found";
+/// How often a file is copied. A running manager without a leader writes to its log at each election.
+const TRIES: u32 = 5;
 
 /// Copies a directory with all its regular files `except` one, and compares what was written with what was read.
 pub(super) fn copy(from: &Path, to: &Path, except: Option<&str>) -> Result<()> {
@@ -25,8 +27,7 @@ pub(super) fn copy(from: &Path, to: &Path, except: Option<&str>) -> Result<()> {
     let mut files = files(from).map_err(failed)?;
     files.retain(|path| except.is_none_or(|except| *path != from.join(except)));
     let parent = to.parent().unwrap_or(Path::new("/"));
-    // As much again is left for the new state of the engine, should both be on one disk.
-    ensure_room(from, size(&files).saturating_mul(2), parent)?;
+    ensure_room_for(from, parent)?;
     directory(&partial).map_err(failed)?;
     for path in &files {
         let place = partial.join(path.strip_prefix(from).unwrap_or(path));
@@ -35,6 +36,12 @@ pub(super) fn copy(from: &Path, to: &Path, except: Option<&str>) -> Result<()> {
     }
     sync(&partial).and_then(|()| fs::rename(&partial, to)).map_err(FixError::io("write", to))?;
     File::open(parent).and_then(|parent| parent.sync_all()).map_err(FixError::io("write", parent))
+}
+
+/// Refuses unless a copy fits twice: as much again is left for the new state of the engine, should both be on one disk.
+pub(super) fn ensure_room_for(from: &Path, folder: &Path) -> Result<()> {
+    let files = files(from).map_err(FixError::io("read", from))?;
+    ensure_room(from, size(&files).saturating_mul(2), folder)
 }
 
 /// Replaces the contents of a swarm state with those of a copy. The directory itself stays, because it may be a mount point.
@@ -97,7 +104,9 @@ fn ensure_room(from: &Path, needed: u64, folder: &Path) -> Result<()> {
     if free < needed {
         let (from, folder) = (from.display(), folder.display());
         return Err(FixError::Refused(format!(
-            "the copy of {from} needs {needed} bytes and {folder} has {free} free"
+            "the copy of {from} needs {} MiB, but {folder} has only {} MiB free",
+            needed.div_ceil(1 << 20),
+            free >> 20
         )));
     }
     Ok(())
@@ -115,15 +124,17 @@ fn sync(directory: &Path) -> io::Result<()> {
 }
 
 fn one(from: &Path, to: &Path) -> io::Result<()> {
-    let mut old = File::open(from)?;
-    let mode = old.metadata()?.mode() & 0o700;
-    let mut new = OpenOptions::new().write(true).create_new(true).mode(mode | 0o600).open(to)?;
-    io::copy(&mut old, &mut new)?;
-    new.sync_all()?;
-    if fs::read(from)? != fs::read(to)? {
-        return Err(io::Error::other(format!("{} changed while it was copied", from.display())));
+    for _ in 0..TRIES {
+        let mut old = File::open(from)?;
+        let mode = old.metadata()?.mode() & 0o700;
+        let mut new = OpenOptions::new().write(true).create_new(true).mode(mode | 0o600).open(to)?;
+        io::copy(&mut old, &mut new)?;
+        if fs::read(from)? == fs::read(to)? {
+            return new.sync_all();
+        }
+        fs::remove_file(to)?;
     }
-    Ok(())
+    Err(io::Error::other(format!("{} changed while it was copied", from.display())))
 }
 
 fn directory(path: &Path) -> io::Result<()> {

@@ -155,6 +155,10 @@ impl System for RealSystem {
         copy::copy(from, to, except)
     }
 
+    fn ensure_room_for_copy(&self, from: &Path, folder: &Path) -> Result<()> {
+        copy::ensure_room_for(from, folder)
+    }
+
     fn install_tree(&self, copy: &Path, place: &Path) -> Result<()> {
         copy::install(copy, place)
     }

@@ -13,6 +13,7 @@ pub mod init_flags;
 pub mod join_token;
 pub mod larger_subnet;
 pub mod leave_swarm;
+pub mod new_cluster;
 pub mod rejoin;
 pub mod remove_network;
 pub mod remove_node;

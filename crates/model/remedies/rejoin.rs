@@ -8,6 +8,31 @@ use facts::Order as _;
 use facts::{Host, NodeId, NodeName};
 use std::net::{IpAddr, SocketAddr};
 
+/// The role as `docker swarm join-token` takes it.
+pub fn role_name(is_manager: bool) -> &'static str {
+    if is_manager { "manager" } else { "worker" }
+}
+
+/// Whether a host has to join as a manager to get its old role. Only a remedy depends on it, so it is no need of a check.
+pub fn was_manager(host: &Host) -> bool {
+    let certificate = host.certificate.peek().and_then(Option::as_ref);
+    certificate.is_some_and(|certificate| certificate.unit == "swarm-manager")
+        || host.info.peek().is_some_and(|info| info.swarm.control_available)
+}
+
+/// Gives its role back to a manager that has joined as a worker, with this new ID.
+pub fn promote_again(name: &NodeName, id: &str) -> Step {
+    step!("shared/promote-again", Target::AnyManager, name, id)
+}
+
+/// The remedy for a node of either role that needs another address.
+pub fn rejoin(node: &NodeName, new: &str, view: &View<'_>) -> Remedy {
+    let mut listed = view.snapshot.nodes.peek().into_iter().flatten();
+    let is_manager = listed.any(|other| other.name == *node && other.wants_manager)
+        || view.snapshot.hosts.iter().any(|host| host.name == *node && was_manager(host));
+    if is_manager { rejoin_manager(node, new, view) } else { rejoin_worker(node, new, view) }
+}
+
 /// The remedy for a worker whose address changed.
 pub fn rejoin_worker(node: &NodeName, new: &str, view: &View<'_>) -> Remedy {
     remedy!("shared/rejoin-worker", node, new).then(leave_and_join(node, new, false, view))

@@ -1,6 +1,6 @@
 //! The next attempt after a failed join.
 
-use super::rejoin::join_command;
+use super::rejoin::{join_command, role_name};
 use crate::KnownRemedy as _;
 use crate::links::open_port::{Frontend, allow, node_ports};
 use crate::members::join_failure::JoinFailure;
@@ -51,7 +51,7 @@ pub fn retry_join(
 
 /// Joins once more. A host that `leaves` first still has the state of its failed join.
 pub fn join_again(host: &Host, leaves: bool, through: Option<SocketAddr>, as_manager: bool) -> Vec<Step> {
-    let role = if as_manager { "manager" } else { "worker" };
+    let role = role_name(as_manager);
     let join = step!("join/with-printed-token", host, role).running([join_command(None, through)]);
     leaves.then(|| step!("shared/end-failed-join", host)).into_iter().chain([join]).collect()
 }

@@ -10,7 +10,7 @@ pub use instruction::Instruction;
 pub use known_error::KnownRemedy;
 
 use crate::remedies::BACKUP;
-use crate::remedies::rejoin::join_command;
+use crate::remedies::rejoin::{join_command, role_name};
 use crate::remedies::remove_network::create_again;
 use crate::service_change::update_command;
 use crate::{FirewallChange, JsonRepair, ServiceChange, Target, port_option};
@@ -398,8 +398,7 @@ impl Step {
                         .to_owned()
                 };
                 format!(
-                    "only if {lost} permanently lost: back up the swarm state, then re-create the \
-                     cluster on this manager alone. A lost manager that returns forms a second swarm with the same tasks"
+                    "only if {lost} permanently lost: back up the swarm state, then make this node the only manager"
                 )
             }
             Self::RenewCertificate { .. } => {
@@ -410,7 +409,7 @@ impl Step {
             Self::DemoteManager { name, .. } => format!("demote {name} to worker"),
             Self::Leave { .. } => "leave the swarm".to_owned(),
             Self::Join { manager, .. } => {
-                let role = if *manager { "manager" } else { "worker" };
+                let role = role_name(*manager);
                 format!(
                     "join the swarm with the token that `docker swarm join-token -q {role}` prints on a manager"
                 )

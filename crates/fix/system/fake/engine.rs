@@ -11,6 +11,7 @@ impl State {
     pub(super) fn read_api(&self, path: &str) -> std::result::Result<Value, Why> {
         let absent = || Why::Refused { status: 404, what: format!("{path} not found") };
         let list = |all: &BTreeMap<String, Value>| Value::from(all.values().cloned().collect::<Vec<_>>());
+        let path = path.split('?').next().unwrap_or_default();
         let segments: Vec<&str> = path.split('/').skip(1).collect();
         if self.no_leader && path != "/info" {
             return Err(Why::Refused { status: 500, what: "the swarm does not have a leader".into() });
@@ -37,6 +38,7 @@ impl State {
                     },
                 }))
             }
+            ["tasks"] | ["containers", _] => Ok(json!([])),
             ["nodes"] => Ok(list(&self.nodes)),
             ["nodes", id] => self.nodes.get(*id).cloned().ok_or_else(absent),
             ["services"] => Ok(list(&self.services)),

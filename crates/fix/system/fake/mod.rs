@@ -90,6 +90,11 @@ pub struct FakeSystem {
     crashed: Cell<bool>,
     /// Until when an engine outside a swarm holds its ports.
     ports_held: Cell<Duration>,
+    /// systemd is at its start limit, unless this was set since the last start.
+    may_start: Cell<bool>,
+    disk_full: Cell<bool>,
+    /// The next looks at the neighbour table, the last one first. Until they are used up, other hosts are unreachable.
+    neighbours: RefCell<Vec<Option<NeighbourStatus>>>,
     interrupts: RefCell<Interrupts>,
 }
 
@@ -129,6 +134,9 @@ impl FakeSystem {
             failure: Cell::default(),
             crashed: Cell::default(),
             ports_held: Cell::default(),
+            may_start: Cell::default(),
+            disk_full: Cell::default(),
+            neighbours: RefCell::default(),
             interrupts: RefCell::default(),
         }
     }
@@ -199,6 +207,16 @@ impl FakeSystem {
     /// The engine keeps its ports for so long, or until it is restarted.
     pub fn hold_ports_after_leave(&self, time: Duration) {
         self.ports_held.set(time);
+    }
+
+    /// Leaves no room for a copy of the swarm state.
+    pub fn fill_disk(&self) {
+        self.disk_full.set(true);
+    }
+
+    /// The next connections fail as unreachable, and the neighbour table then has these entries.
+    pub fn answer_with_neighbours(&self, entries: &[Option<NeighbourStatus>]) {
+        self.neighbours.replace(entries.iter().rev().copied().collect());
     }
 
     /// Damages a file.
@@ -372,6 +390,10 @@ impl System for FakeSystem {
         })
     }
 
+    fn ensure_room_for_copy(&self, _from: &Path, _folder: &Path) -> Result<()> {
+        if self.disk_full.get() { Err(FixError::Refused("the disk is full".into())) } else { Ok(()) }
+    }
+
     fn install_tree(&self, copy: &Path, place: &Path) -> Result<()> {
         self.act("a directory", |state| {
             state.copy(copy, place, None);
@@ -395,6 +417,9 @@ impl System for FakeSystem {
     }
 
     fn run(&self, argv: &[String], _limit: Duration) -> Result<String> {
+        if argv.iter().any(|word| word == "start" || word == "restart") && !self.may_start.take() {
+            return Err(program_failed(argv, 1));
+        }
         if argv.iter().any(|word| word == "restart") {
             self.ports_held.take();
         }
@@ -419,7 +444,7 @@ impl System for FakeSystem {
     }
 
     fn neighbour(&self, _addr: IpAddr) -> io::Result<Option<NeighbourStatus>> {
-        Ok(None)
+        Ok(self.neighbours.borrow_mut().pop().flatten())
     }
 
     fn can_bind(&self, _port: u16) -> io::Result<()> {
@@ -434,7 +459,9 @@ impl System for FakeSystem {
         Some(ServiceManager::Systemd { unit: "docker.service".into(), has_socket: true })
     }
 
-    fn reset_start_limit(&self) {}
+    fn reset_start_limit(&self) {
+        self.may_start.set(true);
+    }
 
     fn reload_engine(&self, _pid: u32) -> Result<()> {
         self.act("dockerd", |_| Ok(()))
@@ -477,7 +504,12 @@ impl System for FakeSystem {
     }
 
     fn connect(&self, _addr: SocketAddr, _limit: Duration) -> Answer<'_, io::Result<()>> {
-        Box::pin(std::future::ready(Err(ErrorKind::TimedOut.into())))
+        let kind = if self.neighbours.borrow().is_empty() {
+            ErrorKind::TimedOut
+        } else {
+            ErrorKind::HostUnreachable
+        };
+        Box::pin(std::future::ready(Err(kind.into())))
     }
 
     fn greet(&self, _addr: SocketAddr, _limit: Duration) -> Answer<'_, Greeting> {

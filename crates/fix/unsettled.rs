@@ -1,0 +1,131 @@
+//! What a fix cannot vouch for: tasks that are not back, and earlier findings whose subject went out of sight.
+
+use crate::FixContext;
+use crate::workload::{self, Outage};
+use diagnosis::judge::{Diagnosis, Status, Verdict};
+use facts::{Gap, Need, Source, Why};
+use model::{Finding, Severity, Subject};
+use std::time::Duration;
+
+/// The id under which the report of a fix lists the tasks that it waited for.
+const TASKS_NOT_BACK: &str = "change/tasks-not-running";
+
+/// What the checks cannot see after dockerd was stopped or started.
+#[derive(Default)]
+pub(crate) struct OutOfSight {
+    outage: Option<Outage>,
+    /// The services that had a task on this node, and have none now.
+    departed: Vec<String>,
+}
+
+/// The problems of an earlier diagnosis that this one does not have.
+pub(crate) fn vanished<'a>(earlier: &'a [Finding], now: &Diagnosis) -> Vec<&'a Finding> {
+    let is_found =
+        |old: &Finding| now.all_findings().any(|new| new.check == old.check && new.subject == old.subject);
+    earlier.iter().filter(|old| old.severity > Severity::Info && !is_found(old)).collect()
+}
+
+impl OutOfSight {
+    /// The services that ran in full before, and lack tasks now.
+    pub(crate) fn between(before: &Diagnosis, after: &Diagnosis) -> Self {
+        let short = |diagnosis: &Diagnosis| -> Vec<String> {
+            let services = diagnosis.services.iter().flat_map(|map| &map.services);
+            services
+                .filter(|service| service.tasks.len() < service.wanted)
+                .map(|service| service.name.clone())
+                .collect()
+        };
+        let (known, mut down) = (short(before), short(after));
+        down.retain(|name| !known.contains(name));
+        Self { outage: (!down.is_empty()).then_some(Outage::Services(down)), departed: Vec::new() }
+    }
+
+    pub(crate) fn has_outage(&self) -> bool {
+        self.outage.is_some()
+    }
+
+    pub(crate) async fn now(context: &FixContext<'_>) -> Self {
+        let local = workload::local_services(context).await.unwrap_or_default();
+        let departed =
+            context.ran_here.iter().flat_map(|before| before.difference(&local)).cloned().collect();
+        Self { outage: workload::outage(context).await, departed }
+    }
+
+    /// Marks the diagnosis as incomplete where it proves nothing yet. Returns a line for each open point.
+    pub(crate) fn note(&self, earlier: &[Finding], diagnosis: &mut Diagnosis) -> Vec<String> {
+        let mut lines = Vec::new();
+        for finding in vanished(earlier, diagnosis) {
+            let Some(why) = self.hides(finding, diagnosis) else { continue };
+            lines.push(format!(
+                "Still open: {} ({}). It could not be checked again: {why}.",
+                finding.summary, finding.check
+            ));
+            leave_open(finding, why, diagnosis);
+        }
+        if let Some(outage) = &self.outage {
+            lines.push(format!("Not finished: {outage}."));
+            diagnosis.verdicts.push(Verdict {
+                check: TASKS_NOT_BACK.into(),
+                title: "tasks have not started again after a fix".into(),
+                healthy: "".into(),
+                status: Status::Unknown,
+                unknown: vec![(Subject::Cluster, gap(outage.to_string()))],
+                took: Duration::ZERO,
+            });
+        }
+        lines
+    }
+
+    /// Why the check of a finding cannot see its subject.
+    fn hides(&self, finding: &Finding, diagnosis: &Diagnosis) -> Option<String> {
+        let verdict = diagnosis.verdicts.iter().find(|verdict| verdict.check == finding.check)?;
+        if let Some((_, gap)) = verdict.open().find(|(subject, _)| subject.overlaps(&finding.subject)) {
+            return Some(gap.why.to_string());
+        }
+        match (&finding.subject, &self.outage) {
+            (Subject::Service(_) | Subject::Network(_), Some(outage)) => Some(outage.to_string()),
+            (Subject::Service(name), None) if self.departed.contains(name) => {
+                Some(format!("the tasks of {name} have moved to other nodes"))
+            }
+            _ => None,
+        }
+    }
+}
+
+fn leave_open(finding: &Finding, what: String, diagnosis: &mut Diagnosis) {
+    let verdict = diagnosis.verdicts.iter_mut().find(|verdict| verdict.check == finding.check);
+    let Some(verdict) = verdict.filter(|verdict| !verdict.is_open()) else { return };
+    verdict.unknown.push((finding.subject.clone(), gap(what)));
+    verdict.status = verdict.status.max(Status::Unknown);
+}
+
+fn gap(what: String) -> Gap {
+    let source =
+        Source { need: Need::Tasks, artifact: String::new(), origin: "the tasks after the fix".into() };
+    Gap { source, why: Why::Undecidable { what } }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use terminal::exit::{ExitCode, FailOn};
+
+    #[test]
+    fn a_finding_stays_open_while_its_tasks_are_down_or_elsewhere() {
+        let outcome = |out_of_sight: OutOfSight| {
+            let mut diagnosis = diagnosis::demo::diagnosis().unwrap();
+            let mut earlier = std::mem::take(&mut diagnosis.findings).remove(0).finding;
+            earlier.subject = Subject::Service("web".into());
+            diagnosis.verdicts.iter_mut().for_each(|verdict| verdict.unknown.clear());
+            let lines = out_of_sight.note(&[earlier], &mut diagnosis);
+            (lines.len(), diagnosis.exit_code(FailOn::Error, false))
+        };
+        let web = || vec!["web".to_owned()];
+        assert_eq!(outcome(OutOfSight::default()), (0, ExitCode::Healthy));
+        assert_eq!(outcome(OutOfSight { outage: None, departed: web() }), (1, ExitCode::Unknown));
+        assert_eq!(
+            outcome(OutOfSight { outage: Some(Outage::Services(web())), departed: web() }),
+            (2, ExitCode::Unknown)
+        );
+    }
+}
