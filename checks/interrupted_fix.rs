@@ -1,7 +1,7 @@
 //! A fix or an undo that ended between two of its operations. Its receipt is in no bundle, so only a run on that node finds it.
 
-use facts::{Need, Source};
-use model::{Check, Evidence, Findings, Meta, Role, Severity, View};
+use facts::{Need, NodeName, Source};
+use model::{Evidence, Findings, Meta, Role, Severity, Subject};
 use std::borrow::Cow;
 
 /// What is known of the check before it runs.
@@ -39,13 +39,10 @@ pub struct OpenReceipt {
     pub operations: Vec<String>,
 }
 
-impl Check for InterruptedFixes {
-    fn meta(&self) -> &Meta {
-        &META
-    }
-
-    fn judge(&self, view: &View<'_>, out: &mut Findings<'_>) {
-        let Some(host) = view.snapshot.hosts.first() else { return };
+impl InterruptedFixes {
+    /// One finding for each receipt of this host.
+    pub fn findings(&self, host: &NodeName) -> Findings<'static> {
+        let mut out = Findings::of(&META);
         for OpenReceipt { id, is_undo, operations } in &self.receipts {
             let source =
                 Source { need: Need::Info, artifact: String::new(), origin: format!("receipt {id}") };
@@ -56,8 +53,11 @@ impl Check for InterruptedFixes {
             let what = if *is_undo { "the undo of" } else { "the fix" };
             let summary = format!("{what} {id} was interrupted and may be only half done");
             // A receipt without such an operation has left nothing behind.
-            let Some(finding) = out.report_all(host, summary, evidence) else { continue };
+            let Some(finding) = out.report_all(Subject::Node(host.clone()), summary, evidence) else {
+                continue;
+            };
             finding.remedy(remedy!("shared/finish-interrupted-fix", host, state_dir = self.state_dir));
         }
+        out
     }
 }

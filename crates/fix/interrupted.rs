@@ -4,15 +4,23 @@ use super::journal::{self, Record, StepState};
 use super::lock;
 use super::system::real::RealSystem;
 use checks::interrupted_fix::{InterruptedFixes, OpenReceipt};
+use examine::fleet::Login;
+use model::Findings;
+use options::Source;
 use std::path::Path;
 
-/// The check that reports them; `None` if there are none, or if a fix is still at work.
-pub fn interrupted_fixes(state_dir: &Path) -> Option<InterruptedFixes> {
+/// The findings about them; `None` if there are none, if a fix is still at work, or if another host is examined.
+pub fn interrupted_fixes(source: &Source, state_dir: &Path) -> Option<Findings<'static>> {
+    if source.root != Path::new("/") || !matches!(Login::of(source), Ok(None)) {
+        return None;
+    }
+    let system = RealSystem::of_files();
     let _no_fix_runs = lock::for_reading(state_dir)?;
-    let records = journal::records(&state_dir.join("receipts"), &RealSystem::of_files()).ok()?;
+    let records = journal::records(&state_dir.join("receipts"), &system).ok()?;
     let readable = records.into_iter().filter_map(|(_, record)| record.ok());
     let receipts: Vec<_> = readable.filter(|record| record.outcome.is_none()).map(open_receipt).collect();
-    (!receipts.is_empty()).then(|| InterruptedFixes { state_dir: state_dir.display().to_string(), receipts })
+    let open = InterruptedFixes { state_dir: state_dir.display().to_string(), receipts };
+    Some(open.findings(&system.hostname())).filter(|findings| !findings.found.is_empty())
 }
 
 fn open_receipt(record: Record) -> OpenReceipt {

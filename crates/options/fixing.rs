@@ -19,6 +19,16 @@ pub enum Level {
     Destructive,
 }
 
+impl Receipts {
+    const DEFAULT: &str = "/var/lib/swarm-doctor";
+    const VARIABLE: &str = "SWARM_DOCTOR_STATE_DIR";
+
+    /// For a command without `--state-dir`.
+    pub fn from_environment() -> Self {
+        Self { state_dir: std::env::var_os(Self::VARIABLE).unwrap_or_else(|| Self::DEFAULT.into()).into() }
+    }
+}
+
 impl Level {
     /// The word for it.
     pub fn as_str(self) -> &'static str {
@@ -144,8 +154,8 @@ pub struct Receipts {
     #[arg(
         long,
         value_name = "PATH",
-        default_value = "/var/lib/swarm-doctor",
-        env = "SWARM_DOCTOR_STATE_DIR",
+        default_value = Receipts::DEFAULT,
+        env = Receipts::VARIABLE,
         hide_env = true,
         hide_short_help = true
     )]

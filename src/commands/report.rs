@@ -66,13 +66,14 @@ async fn examine_and_report(run: &Run, policy: &Policy, began: Instant) -> Resul
         // Of several nodes each one has its progress.
         let one = run.output.wants_progress() && !run.fleet.all_nodes;
         let progress = Progress::start(one, "examining the swarm");
-        let state_dir = examine::is_live(run).then_some(run.fixing.receipts.state_dir.as_path());
-        let examined = match state_dir.and_then(fixes::interrupted_fixes) {
-            Some(check) => examine::this_host(run, policy, Asked::default(), Some(&check)).await,
-            None => examine::examine(run, policy, Asked::default()).await,
-        };
+        let examined = examine::examine(run, policy, Asked::default()).await;
         drop(progress);
-        let (snapshot, diagnosis) = examined?;
+        let (snapshot, mut diagnosis) = examined?;
+        if run.bundle.is_empty()
+            && let Some(findings) = fixes::interrupted_fixes(&run.source, &run.fixing.receipts.state_dir)
+        {
+            diagnosis.add_first(findings, policy);
+        }
         notifier.iter().for_each(|notifier| notifier.observe(&diagnosis));
         // The report does not wait while the facts of thousands of nodes are freed.
         drop(std::thread::Builder::new().spawn(move || drop(snapshot)));

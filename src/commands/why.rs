@@ -1,9 +1,11 @@
 //! The command `why`.
 
 use super::{interruptible, print};
-use crate::cli::{Layout, Why};
+use crate::cli::{Layout, Receipts, Why};
 use crate::report::{self, Format as _, Human, Json, Page};
-use terminal::error::ExpectedError;
+use diagnosis::policy::Policy;
+use model::Findings;
+use terminal::error::{ExpectedError, notice};
 use terminal::exit::{ExitCode, FailOn};
 use terminal::{Console, Stream, Terminal};
 
@@ -21,15 +23,28 @@ pub(super) fn why(question: &Why) -> Result<ExitCode, ExpectedError> {
             Layout::Json => report::why_json(&answer, out),
             Layout::Table => report::why(&answer, terminal, out),
         })?;
+        for finding in interrupted_fixes(question).iter().flat_map(|findings| &findings.found) {
+            notice(&format!("{}; `swarm-doctor run --fix` completes it or rolls it back", finding.summary));
+        }
         Ok(answer.exit_code())
     })
 }
 
 async fn what_is_broken(question: &Why, terminal: Terminal) -> Result<ExitCode, ExpectedError> {
-    let diagnosis = examine::examination(&question.scope, question.save.as_deref()).await?.diagnosis;
+    let mut diagnosis = examine::examination(&question.scope, question.save.as_deref()).await?.diagnosis;
+    if let Some(findings) = interrupted_fixes(question) {
+        diagnosis.add_first(findings, &Policy::default());
+    }
     print(|out| match question.output.format {
         Layout::Json => Json.render(&diagnosis, out),
         Layout::Table => Human { page: Page { terminal, ..Page::PLAIN } }.render(&diagnosis, out),
     })?;
     Ok(diagnosis.exit_code(FailOn::Error, false))
+}
+
+fn interrupted_fixes(question: &Why) -> Option<Findings<'static>> {
+    if !question.scope.bundle.is_empty() {
+        return None;
+    }
+    fix::interrupted_fixes(&question.scope.source, &Receipts::from_environment().state_dir)
 }

@@ -84,6 +84,9 @@ async fn diagnose(serve: &Serve, policy: &Policy) -> Result<Diagnosis, ExpectedE
         diagnosis::judged(&member.snapshot, &member.manifest, policy)
     };
     examine::request_listed(&serve.source, &serve.fleet, policy, &mut diagnosis).await?;
+    if let Some(findings) = fix::interrupted_fixes(&serve.source, &serve.receipts.state_dir) {
+        diagnosis.add_first(findings, policy);
+    }
     Ok(diagnosis)
 }
 

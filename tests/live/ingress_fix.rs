@@ -32,6 +32,14 @@ fn the_ingress_fix_returns_each_port_after_a_kill_and_after_an_update() {
     assert!(!said.contains("change/fix-interrupted"), "a fix that still runs is no finding: {said}");
     let said = shell("swarm-doctor run -o json");
     assert!(said.contains("change/fix-interrupted") && said.contains("stop publishing 8001:80"), "{said}");
+    let serve = r#"swarm-doctor serve --address 127.0.0.1:9787 & trap "kill $!" EXIT
+        until bash -c 'exec 3<>/dev/tcp/127.0.0.1/9787 && printf "GET /metrics HTTP/1.0\r\n\r\n" >&3 && cat <&3'; do sleep 0.2; done"#;
+    for view in ["swarm-doctor run '!host/ipvs-missing'", "swarm-doctor why :8001", serve] {
+        let said = shell(view);
+        assert!(said.contains("interrupted"), "{view}: {said}");
+    }
+    let said = shell("swarm-doctor run '!change/fix-interrupted' -o json");
+    assert!(said.contains("findings") && !said.contains("change/fix-interrupted"), "{said}");
     let said = shell("swarm-doctor fix network/subnet-overlap --yes");
     assert!(spec().contains(r#""PublishedPort":8001"#), "{said}");
 

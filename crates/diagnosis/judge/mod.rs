@@ -1,5 +1,6 @@
 //! Judging: every check over one snapshot, and their findings in the order in which a person should read them.
 
+mod added;
 mod config_drift;
 mod gather;
 mod header;

@@ -24,6 +24,8 @@ struct Chosen {
     asked: BTreeSet<&'static str>,
     /// Their possible causes, directly and indirectly. They run, too, and are shown where they explain a finding.
     behind: BTreeSet<&'static str>,
+    /// The checks that were excluded with `!`.
+    refused: BTreeSet<&'static str>,
     /// The kinds of artifacts that they read.
     needs: BTreeSet<Need>,
     /// How many checks there are.
@@ -76,7 +78,7 @@ impl Selection {
         let runs = |meta: &&'static Meta| asked.contains(id(meta)) || behind.contains(id(meta));
         let needs = catalogue.metas().filter(runs).flat_map(|meta| meta.needs.iter().copied()).into_set();
         let all = catalogue.metas().count();
-        Ok(Self(Some(Chosen { asked, behind, needs, all, by: by.to_owned(), notices })))
+        Ok(Self(Some(Chosen { asked, behind, refused, needs, all, by: by.to_owned(), notices })))
     }
 
     /// The notices on checks that were named by an old id.
@@ -91,6 +93,11 @@ impl Selection {
             Some(chosen) => chosen.asked.contains(check.id.as_ref()),
             None => !check.id.starts_with(ON_REQUEST),
         }
+    }
+
+    /// Whether this check was excluded with `!`.
+    pub fn excludes(&self, check: &Meta) -> bool {
+        self.0.as_ref().is_some_and(|chosen| chosen.refused.contains(check.id.as_ref()))
     }
 
     /// Whether this check runs: it was requested, or may be the cause of one that was.
@@ -125,8 +132,8 @@ fn category(meta: &'static Meta) -> &'static str {
 
 /// The ids that a word selects.
 fn named(word: &str, catalogue: &Catalogue) -> Result<Vec<&'static str>, String> {
-    let found: Vec<_> =
-        catalogue.metas().filter(|meta| id(meta) == word || category(meta) == word).map(id).collect();
+    let all = catalogue.metas().chain([&checks::interrupted_fix::META]);
+    let found: Vec<_> = all.filter(|meta| id(meta) == word || category(meta) == word).map(id).collect();
     if found.is_empty() {
         let known: BTreeSet<_> = catalogue.metas().flat_map(|meta| [category(meta), id(meta)]).into_set();
         return Err(format!("there is no check or category {word:?}{}", hint(word, known.into_iter())));

@@ -1,0 +1,27 @@
+//! Findings that come from outside the facts, such as from the receipts of this host.
+
+use super::{Cause, Diagnosis, Ignored, verdict};
+use crate::policy::Policy;
+use model::Findings;
+use std::time::Duration;
+
+impl Diagnosis {
+    /// Puts these findings first, unless the policy excludes their check by name or ignores them.
+    pub fn add_first(&mut self, mut out: Findings<'_>, policy: &Policy) {
+        if out.found.is_empty() || policy.selection.excludes(out.meta) {
+            return;
+        }
+        if let Some(severity) = policy.severities.get(out.meta.id.as_ref()) {
+            out.found.iter_mut().for_each(|finding| finding.severity = *severity);
+        }
+        let (excuses, _) = policy.excuses(&out.found, self.header.taken, |_| false);
+        let counting: Vec<bool> = excuses.iter().map(Option::is_none).collect();
+        self.verdicts.push(verdict(&out, out.found.iter().zip(&counting), Duration::ZERO));
+        for (finding, excuse) in out.found.into_iter().zip(excuses).rev() {
+            match excuse {
+                Some(excuse) => self.ignored.push(Ignored { finding, excuse }),
+                None => self.findings.insert(0, Cause { finding, consequences: Vec::new() }),
+            }
+        }
+    }
+}
