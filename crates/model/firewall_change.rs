@@ -5,7 +5,7 @@ use crate::remedy::shell_quote;
 /// One change of firewall rules. Each is one program with its arguments, run without a shell.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FirewallChange {
-    /// Open a port in firewalld.
+    /// Open a port to everyone in firewalld. No built-in remedy does that.
     FirewalldPort {
         /// `None` is the default zone.
         zone: Option<String>,
@@ -22,6 +22,22 @@ pub enum FirewallChange {
         rule: String,
         /// Permanent configuration (`--permanent`) instead of runtime.
         permanent: bool,
+    },
+    /// Add a rich rule to firewalld that accepts packets from a source.
+    FirewalldAccept {
+        /// `None` is the default zone.
+        zone: Option<String>,
+        /// The rule.
+        rule: String,
+        /// Permanent configuration (`--permanent`) instead of runtime.
+        permanent: bool,
+    },
+    /// Allow packets from a source in ufw.
+    UfwAllowFrom {
+        /// The arguments that select the packets, beginning with `from`.
+        packets: Vec<String>,
+        /// Insert it before all other rules.
+        first: bool,
     },
     /// Add an interface to a zone of firewalld.
     FirewalldInterface {
@@ -134,8 +150,10 @@ impl FirewallChange {
                 argv.push(format!("--{verb}-port={port}"));
                 argv.extend(permanent.then(|| "--permanent".to_owned()));
             }
-            Self::FirewalldRichRule { zone, rule, permanent } => {
-                let verb = if revert { "add" } else { "remove" };
+            Self::FirewalldRichRule { zone, rule, permanent }
+            | Self::FirewalldAccept { zone, rule, permanent } => {
+                let adds = matches!(self, Self::FirewalldAccept { .. });
+                let verb = if adds == revert { "remove" } else { "add" };
                 put(&["firewall-cmd"]);
                 argv.extend(zone.iter().map(|zone| format!("--zone={zone}")));
                 argv.extend(permanent.then(|| "--permanent".to_owned()));
@@ -164,6 +182,14 @@ impl FirewallChange {
                     put(&["out"]);
                 }
                 put(&[port]);
+            }
+            Self::UfwAllowFrom { packets, first } => {
+                match (revert, first) {
+                    (true, _) => put(&["ufw", "delete", "allow"]),
+                    (false, true) => put(&["ufw", "prepend", "allow"]),
+                    (false, false) => put(&["ufw", "allow"]),
+                }
+                argv.extend(packets.iter().cloned());
             }
             Self::UfwDelete { verb, port, out } => {
                 put(&["ufw", if revert { "prepend" } else { "delete" }, verb]);

@@ -365,7 +365,10 @@ mod tests {
     fn the_demo_is_a_closed_port_with_its_rule_on_one_screen() {
         let shown = shown(PLAIN, &diagnosis::demo::diagnosis().unwrap());
         assert!(shown.lines().count() <= SCREEN, "{shown}");
-        assert!(shown.contains("iptables -D INPUT -p udp --dport 7946 -j DROP\n"), "{shown}");
+        assert!(
+            shown.contains("iptables -I INPUT -s 192.0.2.0/24 -p udp --dport 7946 -j ACCEPT\n"),
+            "{shown}"
+        );
     }
 
     #[test]

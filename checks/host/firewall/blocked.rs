@@ -83,6 +83,7 @@ pub(in crate::host) fn report_blocked(
         let lost = lost.filter(|lost| !blocked.lost.contains(lost));
         blocked.lost.extend(lost);
         blocked.flows.entry((flow.kind, flow.port)).or_default().insert(&flow.peer);
+        let inbound = (flow.kind == FlowKind::InboundRequest).then_some((flow.port, flow.sender));
         let same = |one: &&mut BlockingRule<'_>| {
             one.location.chain == location.chain && one.location.rule == location.rule
         };
@@ -90,11 +91,13 @@ pub(in crate::host) fn report_blocked(
             Some(one) => {
                 one.flows.insert((flow.kind, flow.port));
                 one.peers.insert(flow.peer.addr);
+                one.inbound.extend(inbound);
             }
             None => blocked.rules.push(BlockingRule {
                 location,
                 flows: BTreeSet::from([(flow.kind, flow.port)]),
                 peers: BTreeSet::from([flow.peer.addr]),
+                inbound: inbound.into_iter().into_set(),
             }),
         }
     }
@@ -243,7 +246,7 @@ fn on_other_nodes(host: &Host, owner: &RuleOwner, blocked: &Blocked<'_>) -> Opti
             .iter()
             .all(|it| it.protocol != Protocol::Tcp || reach.tcp(it.number) != Some(&link::Outcome::Open))
     };
-    let commands = ports.iter().map(|port| allow(Flow { protocol: port.protocol, port: port.number }, host));
+    let commands = ports.iter().flat_map(|port| allow(port.flow(), host));
     by_peer(probes)
         .iter()
         .any(may_be_closed)

@@ -4,8 +4,9 @@ use super::required_flow::{FlowKind, Port};
 use super::rule_owner::{BanProgram, RuleOwner};
 use facts::IntoOrdered as _;
 use facts::NodeName;
-use facts::firewall::{Condition, Direction, Field, Location, Rule, Ruleset, conditions};
+use facts::firewall::{Condition, Field, Location, Rule, Ruleset, conditions};
 use facts::host::Protocol;
+use model::links::senders::{Sender, iptables_accept};
 use model::remedy::shell_quote;
 use model::{Effect, FirewallChange, Step};
 use std::collections::BTreeSet;
@@ -17,6 +18,8 @@ pub(in crate::host) struct BlockingRule<'a> {
     pub(in crate::host) flows: BTreeSet<(FlowKind, Port)>,
     /// The addresses of the other nodes.
     pub(in crate::host) peers: BTreeSet<IpAddr>,
+    /// The ports that it closes here, each with who has to reach it.
+    pub(in crate::host) inbound: BTreeSet<(Port, Sender)>,
 }
 
 /// The changes to the firewall, with the explanation of the step.
@@ -31,6 +34,13 @@ enum Change {
     Automatic(FirewallChange),
     /// A command that an operator has to review first.
     Manual(String),
+}
+
+impl Change {
+    /// A change that accepts packets from a sender, whose address a person may have to fill in.
+    fn accepting(sender: Sender, change: FirewallChange) -> Self {
+        if sender == Sender::Unknown { Self::Manual(change.command()) } else { Self::Automatic(change) }
+    }
 }
 
 impl FirewallRemedy {
@@ -57,23 +67,34 @@ pub(in crate::host) fn firewall_remedy(
     blocking: &[BlockingRule<'_>],
     ruleset: &Ruleset,
 ) -> FirewallRemedy {
-    match owner {
-        RuleOwner::Firewalld { panic: true, .. } => FirewallRemedy {
+    let mut remedy = match owner {
+        RuleOwner::Firewalld { panic: true, .. } => return FirewallRemedy {
             text: "firewalld is in panic mode and drops all packets: switch panic mode off".into(),
             changes: vec![Change::Manual("firewall-cmd --panic-off".into())],
         },
         RuleOwner::Firewalld { zone, .. } => firewalld(zone.as_deref(), blocking),
         RuleOwner::Ufw => ufw(blocking),
-        RuleOwner::Tailscale => FirewallRemedy {
+        RuleOwner::Tailscale => return FirewallRemedy {
             text: "tailscaled drops packets from 100.64.0.0/10 that do not come through its tunnel: let the nodes advertise their \
                    Tailscale addresses, or leave the firewall to the host"
                 .into(),
             changes: vec![Change::Manual("tailscale set --netfilter-mode=off".into())],
         },
-        RuleOwner::Ban(program) => unban(*program, blocking),
+        RuleOwner::Ban(program) => return unban(*program, blocking),
         RuleOwner::Iptables { .. } => iptables(owner.program(ruleset), blocking),
         RuleOwner::Nft => nft(blocking),
+    };
+    // Several rules can block the same packets.
+    for change in std::mem::take(&mut remedy.changes) {
+        if !remedy.changes.contains(&change) {
+            remedy.changes.push(change);
+        }
     }
+    let kept = blocking.iter().filter(|one| !is_specific(one));
+    if kept.flat_map(|one| &one.inbound).any(|(_, sender)| !sender.is_subnet()) {
+        remedy.text.push_str(". Each further node needs the same rules for its address");
+    }
+    remedy
 }
 
 /// The program that banned a node has to lift the ban, and to leave the nodes alone from now on.
@@ -94,58 +115,36 @@ fn unban(program: BanProgram, blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
     FirewallRemedy { text: text.into(), changes }
 }
 
-fn ports(blocking: &[BlockingRule<'_>], direction: Direction) -> BTreeSet<Port> {
-    let all = blocking.iter().flat_map(|one| &one.flows);
-    all.filter(|(kind, _)| kind.direction() == direction && kind.is_request())
-        .map(|(_, port)| *port)
-        .into_set()
-}
-
 /// Each change is made twice, permanent and at run time, so that no reload is needed: on engines before 25.0.13 a reload
 /// of firewalld removes Docker's rules.
 fn firewalld(zone: Option<&str>, blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
-    let mut text = "open the port in firewalld, permanently and at run time".to_owned();
+    let mut text = "open the port to the nodes in firewalld, permanently and at run time".to_owned();
     let mut changes = Vec::new();
-    let in_zone = zone.map(|zone| format!("--zone={} ", shell_quote(zone))).unwrap_or_default();
-    let zone_name = || zone.map(str::to_owned);
-    // Rich rules that drop or reject come before open ports and have to be removed.
-    let is_rich_rule = |one: &&BlockingRule<'_>| {
-        let chain = one.location.chain.name.as_str();
-        ["_deny", "_pre", "_post"].iter().any(|end| chain.ends_with(end))
-    };
-    for one in blocking.iter().filter(is_rich_rule) {
-        text = "remove the rich rule that blocks the port, and open the port".to_owned();
-        match rich_rule(&one.location) {
-            Some(rule) => changes.extend([true, false].map(|permanent| {
-                Change::Automatic(FirewallChange::FirewalldRichRule {
-                    zone: zone_name(),
-                    rule: rule.clone(),
+    let zone = || zone.map(str::to_owned);
+    for one in blocking {
+        // Rich rules that drop or reject come before those that accept, unless these have a priority.
+        let is_denied = ["_deny", "_pre"].iter().any(|end| one.location.chain.name.ends_with(end));
+        let removed = rich_rule(&one.location)
+            .filter(|_| one.location.chain.name.ends_with("_deny") && is_specific(one));
+        for permanent in [true, false] {
+            if let Some(rule) = removed.clone() {
+                text = "remove the rich rule that blocks the port, and open the port to the nodes".to_owned();
+                changes.push(Change::Automatic(FirewallChange::FirewalldRichRule {
+                    zone: zone(),
+                    rule,
                     permanent,
-                })
-            })),
-            None => {
-                changes.push(Change::Manual(format!("firewall-cmd {in_zone}--list-rich-rules")));
+                }));
+            }
+            for &(port, sender) in &one.inbound {
+                let rule = sender.rich_rule(port.flow(), is_denied && removed.is_none());
+                changes.push(Change::accepting(
+                    sender,
+                    FirewallChange::FirewalldAccept { zone: zone(), rule, permanent },
+                ));
             }
         }
     }
-    let inbound = ports(blocking, Direction::In);
-    for permanent in [true, false] {
-        changes.extend(inbound.iter().filter(|port| has_number(port)).map(|port| {
-            Change::Automatic(FirewallChange::FirewalldPort {
-                zone: zone_name(),
-                port: port.to_string(),
-                permanent,
-            })
-        }));
-    }
-    if inbound.iter().any(|port| !has_number(port)) {
-        changes.extend(
-            ["--permanent ", ""].map(|permanent| {
-                Change::Manual(format!("firewall-cmd {permanent}{in_zone}--add-protocol=esp"))
-            }),
-        );
-    }
-    if inbound.is_empty() {
+    if changes.is_empty() {
         text = "find the policy or direct rule of firewalld that blocks outgoing packets, and remove it"
             .to_owned();
         changes.push(Change::Manual("firewall-cmd --list-all-policies".to_owned()));
@@ -183,36 +182,45 @@ fn one_value(condition: &Condition) -> Option<&str> {
 
 fn ufw(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
     let mut changes = Vec::new();
-    let mut text = "allow the port in ufw; the rule persists across restarts".to_owned();
-    for (direction, out) in [(Direction::In, false), (Direction::Out, true)] {
-        for port in ports(blocking, direction) {
-            if !has_number(&port) {
-                let out = if out { "out " } else { "" };
-                changes.push(Change::Manual(format!("ufw allow {out}proto esp from any to any")));
+    let mut text = "allow the port for the nodes in ufw; the rule persists across restarts".to_owned();
+    for one in blocking {
+        let location = &one.location;
+        // ufw appends a new rule behind the one that denies, and ignores it if both match the same packets.
+        let deny = location.rule.filter(|_| location.chain.name.contains("user"));
+        let (matches, actions) = deny.map(|(_, rule)| conditions(location.table, rule)).unwrap_or_default();
+        let denied =
+            |field: Field| matches.iter().find(|condition| condition.field == field).and_then(one_value);
+        let verb = if actions.iter().any(|action| action == "drop") { "deny" } else { "reject" };
+        let first = deny.is_some();
+        for &(port, sender) in &one.inbound {
+            let packets = sender.ufw_match(port.flow());
+            if denied(Field::Source) == Some(sender.to_string().as_str())
+                && denied(Field::DestinationPort).is_some()
+            {
+                changes.push(Change::Manual(format!("ufw delete {verb} {packets}")));
+            }
+            changes.push(Change::accepting(
+                sender,
+                FirewallChange::UfwAllowFrom { packets: arguments(&packets), first },
+            ));
+        }
+        for (_, port) in one.flows.iter().filter(|(kind, _)| *kind == FlowKind::OutboundRequest) {
+            if !has_number(port) {
+                changes.push(Change::Manual("ufw allow out proto esp from any to any".to_owned()));
                 continue;
             }
-            let denies = |one: &&BlockingRule<'_>| {
-                one.location.rule.is_some() && one.location.chain.name.contains("user") && {
-                    one.flows.iter().any(|(kind, other)| *other == port && kind.direction() == direction)
-                }
-            };
-            // ufw appends a new rule behind the one that denies, and ignores it if both match the same port.
-            let deny =
-                blocking.iter().find(denies).and_then(|one| Some((one.location.table, one.location.rule?.1)));
-            if let Some((table, rule)) = deny {
-                text = "delete the ufw rule that denies the port (`ufw status numbered`), and insert one at the top that \
-                        allows it"
-                    .to_owned();
-                let drops = conditions(table, rule).1.iter().any(|action| action == "drop");
-                let verb = if drops { "deny" } else { "reject" };
+            if first {
                 changes.push(Change::Automatic(FirewallChange::UfwDelete {
                     verb,
                     port: port.to_string(),
-                    out,
+                    out: true,
                 }));
             }
-            let first = deny.is_some();
-            changes.push(Change::Automatic(FirewallChange::UfwAllow { port: port.to_string(), out, first }));
+            changes.push(Change::Automatic(FirewallChange::UfwAllow {
+                port: port.to_string(),
+                out: true,
+                first,
+            }));
         }
     }
     if changes.is_empty() {
@@ -232,19 +240,22 @@ fn iptables(program: &'static str, blocking: &[BlockingRule<'_>]) -> FirewallRem
             );
             continue;
         }
+        let chain = location.path.first().copied().unwrap_or("INPUT");
+        let insert = |rule: &str| iptables_insert(program, location, chain, rule);
+        for &(port, sender) in &one.inbound {
+            changes.push(Change::accepting(
+                sender,
+                insert(&format!("-s {sender} {}", iptables_accept(port.flow()))),
+            ));
+        }
         for (kind, port) in &one.flows {
-            let accept = if !kind.is_request() {
-                "-m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT".to_owned()
-            } else if has_number(port) {
-                format!("-p {} --dport {} -j ACCEPT", port.protocol, port.number)
-            } else {
-                format!("-p {} -j ACCEPT", port.protocol)
-            };
-            let chain = location.path.first().copied().unwrap_or("INPUT");
-            let change = Change::Automatic(iptables_insert(program, location, chain, &accept));
-            if !changes.contains(&change) {
-                changes.push(change);
-            }
+            changes.push(Change::Automatic(match kind {
+                FlowKind::InboundRequest => continue,
+                FlowKind::OutboundRequest => insert(&iptables_accept(port.flow())),
+                FlowKind::InboundReply | FlowKind::OutboundReply => {
+                    insert("-m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT")
+                }
+            }));
         }
     }
     let text = "change the rule now, and in the file that the rules are loaded from at boot (`netfilter-persistent save` \
@@ -304,23 +315,35 @@ fn nft(blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
             changes.push(Change::Automatic(FirewallChange::NftDelete { chain, handle: rule.handle }));
             continue;
         }
+        let insert = |rule: &str| nft_insert(&one.location, rule);
+        for (port, sender) in &one.inbound {
+            let family = if sender.is_ipv6() { "ip6" } else { "ip" };
+            changes.push(Change::accepting(
+                *sender,
+                insert(&format!("{family} saddr {sender} {}", nft_accept(port))),
+            ));
+        }
         for (kind, port) in &one.flows {
-            let accept = if !kind.is_request() {
-                "ct state established,related accept".to_owned()
-            } else if has_number(port) {
-                format!("{} dport {} accept", port.protocol, port.number)
-            } else {
-                format!("meta l4proto {} accept", port.protocol)
-            };
-            let change = Change::Automatic(nft_insert(&one.location, &accept));
-            if !changes.contains(&change) {
-                changes.push(change);
-            }
+            changes.push(Change::Automatic(match kind {
+                FlowKind::InboundRequest => continue,
+                FlowKind::OutboundRequest => insert(&nft_accept(port)),
+                FlowKind::InboundReply | FlowKind::OutboundReply => {
+                    insert("ct state established,related accept")
+                }
+            }));
         }
     }
     let text = "change the rule now, and in the file that it is loaded from at boot (/etc/nftables.conf, \
                 /etc/sysconfig/nftables.conf)";
     FirewallRemedy { text: text.into(), changes }
+}
+
+fn nft_accept(port: &Port) -> String {
+    if has_number(port) {
+        format!("{} dport {} accept", port.protocol, port.number)
+    } else {
+        format!("meta l4proto {} accept", port.protocol)
+    }
 }
 
 /// ESP has no ports.
@@ -333,11 +356,17 @@ fn arguments(text: &str) -> Vec<String> {
 }
 
 /// Whether a rule matches nothing but what it must not block, so that it can be deleted: only ports of the swarm, or only
-/// one other node.
+/// one other node. A rule that also keeps strangers out stays.
 fn is_specific(one: &BlockingRule<'_>) -> bool {
     let Some((_, rule)) = one.location.rule else { return false };
     let (matches, actions) = conditions(one.location.table, rule);
     if actions.iter().any(|action| action.starts_with("jump") || action.starts_with("goto")) {
+        return false;
+    }
+    let is_peer = |addr: &String| addr.parse().is_ok_and(|addr: IpAddr| one.peers.contains(&addr));
+    let names_only_peers =
+        |c: &Condition| c.field == Field::Source && !c.negated && c.values.iter().all(is_peer);
+    if !one.inbound.is_empty() && !matches.iter().any(names_only_peers) {
         return false;
     }
     let swarm: Vec<String> = one.flows.iter().map(|(_, port)| port.number.to_string()).collect();

@@ -7,6 +7,7 @@ use facts::link::Peer;
 use facts::overlay::{DataPlane, Overlay};
 use facts::swarm::{GOSSIP_PORT, LocalState, MANAGER_PORT, SwarmState, saved_ip};
 use facts::{Gap, Host, Snapshot, peers_of};
+use model::links::senders::Sender;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
@@ -16,6 +17,12 @@ use std::net::IpAddr;
 pub(in crate::host) struct Port {
     pub(in crate::host) number: u16,
     pub(in crate::host) protocol: Protocol,
+}
+
+impl Port {
+    pub(in crate::host) fn flow(self) -> model::Flow {
+        model::Flow { protocol: self.protocol, port: self.number }
+    }
 }
 
 impl fmt::Display for Port {
@@ -72,6 +79,8 @@ pub(in crate::host) struct RequiredFlow {
     pub(in crate::host) kind: FlowKind,
     pub(in crate::host) port: Port,
     pub(in crate::host) peer: Peer,
+    /// The source of a rule that accepts packets from the peer.
+    pub(in crate::host) sender: Sender,
     pub(in crate::host) packet: Packet,
 }
 
@@ -183,7 +192,11 @@ pub(in crate::host) fn joining_flows(snapshot: &Snapshot, host: &Host) -> Result
         (host.data_path_port(), Protocol::Udp),
     ];
     let flow = |(number, protocol)| {
-        here.required_flow(FlowKind::InboundRequest, Flow::New, Port { number, protocol }, &peer)
+        let flow =
+            here.required_flow(FlowKind::InboundRequest, Flow::New, Port { number, protocol }, &peer)?;
+        // Outside a private subnet, the next address belongs to a stranger.
+        let sender = if flow.sender.is_subnet() { flow.sender } else { Sender::Unknown };
+        Some(RequiredFlow { sender, ..flow })
     };
     Ok(ports.into_iter().filter_map(flow).collect())
 }
@@ -257,7 +270,13 @@ impl<'a> LocalEnd<'a> {
         let (addr, link) = self.towards(peer.addr)?;
         let mut packet = packet(kind, flow, port, addr, link, peer);
         packet.source_mac = self.mac_towards(peer.addr).filter(|_| packet.direction == Direction::In);
-        Some(RequiredFlow { kind, port, packet, peer: peer.clone() })
+        Some(RequiredFlow {
+            kind,
+            port,
+            packet,
+            peer: peer.clone(),
+            sender: Sender::of(peer.addr, self.interfaces),
+        })
     }
 
     /// The MAC address from which packets of another node arrive: its own, or that of the gateway.

@@ -192,8 +192,8 @@ fn remedy(to: NodeName, addr: IpAddr, reason: Kind, host: &Host) -> Remedy {
         Kind::OtherKeys => remedy!("network/restore-gossip-keys", &to, port)
             .then([run_on_peer(to.clone()), step!("network/restart-for-keys", to)]),
         _ => {
-            let check = step!("network/check-gossip-peer", &to, addr, port = GOSSIP_PORT)
-                .running([allow(port, host)]);
+            let check =
+                step!("network/check-gossip-peer", &to, addr, port = GOSSIP_PORT).running(allow(port, host));
             remedy!("network/restore-gossip", &to, port).then([run_on_peer(to), check])
         }
     }

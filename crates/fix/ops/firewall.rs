@@ -150,6 +150,10 @@ impl FirewallEdit {
                 let query = Query::EndsWithNo(replaced("--remove-rich-rule=", "--query-rich-rule="));
                 (Some(query), back, RuleStore::of_zone(*permanent, zone.as_deref(), context)?)
             }
+            FirewallChange::FirewalldAccept { zone, permanent, .. } => {
+                let query = Query::Succeeds(replaced("--add-rich-rule=", "--query-rich-rule="));
+                (Some(query), back, RuleStore::of_zone(*permanent, zone.as_deref(), context)?)
+            }
             FirewallChange::FirewalldInterface { zone, interface, permanent } => {
                 let query = Query::Succeeds(replaced("--change-interface=", "--query-interface="));
                 let back = zone_of(interface, *permanent, context).map_or(back, |before| {
@@ -160,12 +164,17 @@ impl FirewallEdit {
                 });
                 (Some(query), back, RuleStore::of_zone(*permanent, Some(zone), context)?)
             }
-            FirewallChange::UfwAllow { first: true, .. } if ufw_lists(&ufw_rule(&argv), context)? => {
+            FirewallChange::UfwAllow { first: true, .. }
+            | FirewallChange::UfwAllowFrom { first: true, .. }
+                if ufw_lists(&ufw_rule(&argv), context)? =>
+            {
                 let why =
                     "ufw already has this rule after the rule that denies it; see `ufw status numbered`";
                 return Err(FixError::Refused(why.into()));
             }
-            FirewallChange::UfwRoute { .. } | FirewallChange::UfwAllow { .. } => {
+            FirewallChange::UfwRoute { .. }
+            | FirewallChange::UfwAllow { .. }
+            | FirewallChange::UfwAllowFrom { .. } => {
                 let query = Query::Ufw { rule: ufw_rule(&argv), listed: true };
                 (Some(query), back, Some(RuleStore::of_ufw(context)?))
             }
@@ -351,7 +360,7 @@ fn ufw_list() -> Vec<String> {
 
 /// The rule that a command of ufw adds or deletes, as ufw lists it.
 fn ufw_rule(argv: &[String]) -> String {
-    let of_rule = |word: &&String| !["delete", "insert", "1"].contains(&word.as_str());
+    let of_rule = |word: &&String| !["delete", "insert", "1", "prepend"].contains(&word.as_str());
     argv.iter().filter(of_rule).cloned().collect::<Vec<_>>().join(" ")
 }
 

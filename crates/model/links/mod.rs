@@ -8,6 +8,7 @@ pub mod open_port;
 pub mod overlay_echo;
 pub mod path_tests;
 pub mod reachability;
+pub mod senders;
 pub mod swarm_ports;
 pub mod table;
 pub mod tested;

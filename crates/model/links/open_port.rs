@@ -1,8 +1,12 @@
 //! How a port between nodes is opened where no rule that blocks it was seen.
 
+use super::senders::{Sender, iptables_accept};
 use crate::{Flow, Remedy, Step, Target};
 use facts::swarm::GOSSIP_PORT;
 use facts::{Host, NodeName};
+
+/// With more senders than this, a command has a placeholder.
+const MOST_SENDERS: usize = 12;
 
 /// The direction in which a port has to be opened, and on which node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +26,7 @@ pub fn open_port(node: NodeName, port: Flow, direction: Direction, seen: &Host) 
         let is_gossip = port == Flow::tcp(GOSSIP_PORT);
         let ports = if is_gossip { node_ports(seen.data_path_port()).to_vec() } else { vec![port] };
         step!("shared/open-in-firewall-and-cloud", &node)
-            .running(ports.into_iter().map(|port| allow(port, seen)))
+            .running(ports.into_iter().flat_map(|port| allow(port, seen)))
     };
     let steps = match direction {
         Direction::Out => vec![step!("shared/allow-outgoing-packets", node.clone())],
@@ -54,16 +58,26 @@ impl Frontend {
     }
 }
 
-/// The command for the firewall that a host has. The nodes of one swarm usually have the same.
-pub fn allow(port: Flow, like: &Host) -> String {
-    match Frontend::of(like) {
+/// The commands that open a port to the nodes, for the firewall that a host has. The nodes of one swarm usually have the same.
+pub fn allow(port: Flow, like: &Host) -> Vec<String> {
+    let frontend = Frontend::of(like);
+    let commands = |sender: Sender| match frontend {
         // Without a reload, which deletes Docker's rules on engines before 25.0.13.
         Some(Frontend::Firewalld) => {
-            format!("firewall-cmd --add-port={port} && firewall-cmd --permanent --add-port={port}")
+            let rule = sender.rich_rule(port, false);
+            ["", " --permanent"].map(|when| format!("firewall-cmd{when} --add-rich-rule='{rule}'")).to_vec()
         }
-        Some(Frontend::Ufw) => format!("ufw allow {port}"),
-        None => format!("iptables -I INPUT -p {} --dport {} -j ACCEPT", port.protocol, port.port),
+        Some(Frontend::Ufw) => vec![format!("ufw allow {}", sender.ufw_match(port))],
+        None => {
+            let program = if sender.is_ipv6() { "ip6tables" } else { "iptables" };
+            vec![format!("{program} -I INPUT -s {sender} {}", iptables_accept(port))]
+        }
+    };
+    let senders = Sender::known_to(like);
+    if senders.len() > MOST_SENDERS {
+        return commands(Sender::Unknown);
     }
+    senders.into_iter().flat_map(commands).collect()
 }
 
 /// Opens a port where packets leave this node and none returns from any other: on the other nodes, or between them.

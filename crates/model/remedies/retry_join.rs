@@ -26,10 +26,10 @@ pub fn retry_join(
     };
     let port = manager.and_then(|addr| addr.rsplit_once(':')).and_then(|(_, port)| port.parse().ok());
     // A firewall that lacks the port of the managers usually lacks the others, too: the node would join, and reach no task.
-    let others = || node_ports(DATA_PATH_PORT).map(|port| allow(port, host));
+    let others = || node_ports(DATA_PATH_PORT).into_iter().flat_map(|port| allow(port, host));
     let is_blocked = failure.error.is(Kind::BlockedPort);
     let first = if is_blocked {
-        let commands = [allow(Flow::tcp(port.unwrap_or(2377)), host)].into_iter().chain(others());
+        let commands = allow(Flow::tcp(port.unwrap_or(2377)), host).into_iter().chain(others());
         Step::manual(on, Effect::Configures, failure.error.remedy(), commands)
     } else {
         failure.error.step_on(on)
