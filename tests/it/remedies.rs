@@ -8,6 +8,8 @@
 )]
 
 mod meanwhile;
+mod recovery;
+mod senders;
 mod unversioned;
 
 use crate::support::scenarios;

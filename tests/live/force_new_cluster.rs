@@ -1,5 +1,5 @@
 //! Re-creating a cluster with `--force-new-cluster`: refused on a manager with an older raft log than another one, the
-//! printed commands restore the previous swarm, and gossip works afterwards.
+//! script in the receipt restores the previous swarm, and gossip works afterwards.
 
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
@@ -23,7 +23,7 @@ fn flat(output: &str) -> String {
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
-fn an_older_raft_log_is_refused_and_the_printed_commands_restore_the_previous_swarm() {
+fn an_older_raft_log_is_refused_and_the_receipt_restores_the_previous_swarm() {
     needs_a_lab!();
     let lab = Lab::builder().managers(3).up().unwrap();
     let (node, other) = (lab.node("node1"), lab.node("node2"));
@@ -54,17 +54,10 @@ fn an_older_raft_log_is_refused_and_the_printed_commands_restore_the_previous_sw
     let flatly = flat(&said);
     assert!(flatly.contains("It cannot be undone") && !flatly.contains("swarm-doctor undo"), "{said}");
     assert!(flatly.contains("cannot be seen from here"), "{said}");
-    assert!(flatly.contains("The new cluster has one manager, node1 at 192.0.2.1, and 1 service."), "{said}");
+    assert!(flatly.contains("The new cluster is led by node1 at 192.0.2.1 and has 1 service."), "{said}");
     assert_eq!(node.docker(&["service", "ls", "--format", "{{.Name}}"]).unwrap(), "early");
 
-    // Run the printed commands unchanged.
-    let (_, restore) = said.split_once("restores the previous state:").unwrap();
-    let commands: Vec<&str> =
-        restore.lines().filter_map(|line| line.trim().strip_prefix("on node1: ")).collect();
-    assert!(commands.len() > 3, "{restore}");
-    for command in commands {
-        node.shell(command, &[]).unwrap();
-    }
+    node.shell("sh /var/lib/swarm-doctor/receipts/*/restore-old-state.sh", &[]).unwrap();
     for former in [other, lab.node("node3")] {
         former.power_on().unwrap();
         former.start_engine(&[]).unwrap();
@@ -81,11 +74,10 @@ fn an_older_raft_log_is_refused_and_the_printed_commands_restore_the_previous_sw
     .unwrap();
 }
 
-/// Holds 7946/tcp until the swarm has a leader and its engine has failed to take the port.
+/// Holds 7946/tcp until the swarm has a leader, so that its engine has failed to take the port.
 const HOLD_GOSSIP_PORT: &str = r#"
     openssl s_server -nocert -quiet -accept 7946 &
-    until docker node ls; do sleep 1; done
-    sleep 8
+    until docker node ls; do sleep 0.2; done
     kill $!
 "#;
 
@@ -113,10 +105,9 @@ fn an_engine_whose_gossip_is_dead_in_the_new_cluster_is_restarted_and_the_root_c
     let before = starts();
 
     let said = fix(node, &[]);
-    assert!(flat(&said).contains("The new cluster has one manager"), "{said}");
+    assert!(flat(&said).contains("The new cluster is led by"), "{said}");
     assert_eq!(root_ca(), rotated);
-    // One start follows the copy of the state, and one the dead gossip.
-    assert_eq!(starts() - before, 2, "{said}");
+    assert_eq!(starts() - before, 1, "{said}");
     assert!(listener().unwrap().contains("dockerd"), "{said}");
     node.docker(&["network", "create", "--driver", "overlay", "--attachable", "app"]).unwrap();
     node.docker(&["run", "--rm", "--network", "app", lab::IMAGE, "true"]).unwrap();

@@ -42,16 +42,13 @@ fn wait_for_managers(lab: &Lab, wanted: &[&str]) {
 }
 
 /// Runs the printed commands (`on NODE: COMMAND`) in order. TOKEN is the output of the last `join-token` command.
-pub(super) fn run_printed(lab: &Lab, said: &str, wanted: &dyn Fn(&str) -> bool) {
+pub(super) fn run_printed(lab: &Lab, said: &str) {
     let mut token = String::new();
     for line in said.lines() {
         let Some((name, command)) = line.trim().strip_prefix("on ").and_then(|line| line.split_once(": "))
         else {
             continue;
         };
-        if !wanted(line) {
-            continue;
-        }
         let command = command.replace("TOKEN", &token);
         println!("on {name}: {}", command.split(" --token").next().unwrap_or_default());
         // A started engine would keep the script's output open.
@@ -67,7 +64,7 @@ pub(super) fn run_printed(lab: &Lab, said: &str, wanted: &dyn Fn(&str) -> bool) 
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
-fn a_forced_new_cluster_keeps_its_services_and_the_managers_rejoin_with_the_printed_commands() {
+fn a_forced_new_cluster_keeps_its_services_and_the_managers_rejoin_by_themselves() {
     needs_a_lab!();
     let lab = Lab::builder().managers(3).workers(1).up().unwrap();
     let node = lab.node("node1");
@@ -80,38 +77,31 @@ fn a_forced_new_cluster_keeps_its_services_and_the_managers_rejoin_with_the_prin
     for name in ["node2", "node3"] {
         lab.node(name).power_off().unwrap();
     }
-    let lost = || Ok(!node.exec(&["docker", "node", "ls"])?.success());
+    let lost = || Ok(node.exec(&["docker", "node", "ls"])?.stderr.contains("leader"));
     lab.wait("a swarm without a leader", LIMIT, lost).unwrap();
+    let tasks = node.docker(&["ps", "-q"]).unwrap();
+    node.shell("mkdir -p $1; mount -t tmpfs -o size=200k,mode=700 small $1", &["/var/lib/swarm-doctor"])
+        .unwrap();
+    let said = flat(&fix(node, "swarm/lost-quorum", ""));
+    assert!(said.contains("Not applied: the copy of"), "{said}");
+    assert_eq!(node.docker(&["ps", "-q"]).unwrap(), tasks);
+    node.shell("umount /var/lib/swarm-doctor", &[]).unwrap();
+
     let said = fix(node, "swarm/lost-quorum", "");
     assert!(said.contains("Fixed 1"), "{said}");
     let services = node.docker(&["service", "ls", "-q"]).unwrap();
     assert_eq!(services.lines().count(), 2, "{services}");
 
-    // The printed commands restore the old state, and the cluster can be re-created again.
-    run_printed(&lab, &said, &|line| {
-        line.contains("/swarm.new")
-            || line.contains("cp -a")
-            || line.ends_with("stop")
-            || line.ends_with("start")
-    });
-    let known = || {
-        Ok(node.shell("docker info --format '{{len .Swarm.RemoteManagers}}'", &[]).is_ok_and(|n| n == "3"))
-    };
-    lab.wait("the managers that were known before", LIMIT, known).unwrap();
-    assert!(lost().unwrap());
-    node.remove_file("/var/lib/docker/swarm.new").unwrap();
-    let said = fix(node, "swarm/lost-quorum", "");
-    assert!(said.contains("Fixed 1"), "{said}");
+    assert!(flat(&said).contains("at any time") && !said.contains("leave --force"), "{said}");
+    assert!(!node.docker(&["ps", "-q"]).unwrap().is_empty(), "the fix waits for the tasks: {said}");
 
-    for name in ["node2", "node3"] {
-        lab.node(name).power_on().unwrap();
-        lab.node(name).start_engine(&[]).unwrap();
-        let own = format!("on {name}: ");
-        let id = said.lines().skip_while(|line| !line.contains(&own)).nth(1).unwrap_or_default().to_owned();
-        run_printed(&lab, &said, &|line| {
-            line.contains(&own) || line == id || line.contains("join-token -q manager")
-        });
-    }
+    // Together they are a majority of the old cluster.
+    std::thread::scope(|scope| {
+        for former in ["node2", "node3"].map(|name| lab.node(name)) {
+            former.power_on().unwrap();
+            scope.spawn(move || former.start_engine(&[]).unwrap());
+        }
+    });
     wait_for_managers(&lab, &["node1", "node2", "node3"]);
     let replicas = || Ok(node.docker(&["service", "ls", "--format", "{{.Replicas}}"])? == "2/2\n2/2");
     lab.wait("all replicas", LIMIT, replicas).unwrap();

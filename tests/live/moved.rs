@@ -154,7 +154,7 @@ fn the_only_manager_moves_when_its_old_address_is_gone() {
             Way::Typed(_) => type_steps(lab, &cause, true),
             Way::Fixed(_) => run_script(lab.node("node1"), &fix),
         };
-        run_printed(lab, &said, &|_| true);
+        run_printed(lab, &said);
         &lab.nodes()[..2]
     });
 }

@@ -24,8 +24,9 @@ pub const FAULTS: [Fault; 2] = [
     },
     Fault {
         check: "host/firewall-drops-swarm",
-        make: "iptables -I INPUT -p udp --dport 4789 -j DROP",
-        present: "iptables -C INPUT -p udp --dport 4789 -j DROP",
+        make: "iptables -I OUTPUT -p udp --dport 4789 -j DROP",
+        // The sets of older releases have the rule in INPUT, where a fix no longer deletes it.
+        present: "iptables -S | grep -e '--dport 4789 -j DROP'",
     },
 ];
 

@@ -17,6 +17,7 @@ mod live;
 mod new_check;
 mod package;
 mod record_release;
+mod recoveries;
 mod sites;
 mod skips;
 mod steady;
@@ -110,6 +111,8 @@ enum Xtask {
     Faults(faults::Faults),
     /// Back up random swarms, lose all their managers, and restore them
     Drills(drills::Drills),
+    /// Recover swarms from a lost quorum, while former managers return at random times
+    Recoveries(recoveries::Recoveries),
     /// Manage swarms of real engines on this host
     #[command(subcommand)]
     Lab(lab::Command),
@@ -135,6 +138,7 @@ fn main() -> ExitCode {
         Xtask::Fuzz { target, seconds } => fuzz::fuzz(target.as_deref(), seconds).map(|()| ExitCode::SUCCESS),
         Xtask::Faults(faults) => faults.run(),
         Xtask::Drills(drills) => drills.run(),
+        Xtask::Recoveries(recoveries) => recoveries.run(),
         Xtask::Lab(command) => command.run(),
     };
     done.unwrap_or_else(|error| {

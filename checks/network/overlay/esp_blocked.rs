@@ -3,7 +3,7 @@ use facts::log::{Line, Log};
 use facts::overlay::EchoPath;
 use facts::{Host, NodeName};
 use model::links::extent::{ends, grouped};
-use model::links::open_port::{open_on_the_way, run_on_peer};
+use model::links::open_port::{self, open_on_the_way, run_on_peer};
 use model::links::overlay_echo::{
     Joins, NodeEchoes, OverlayEcho, SETTLE_SECONDS, by_node, is_up, probed_overlays,
 };
@@ -31,7 +31,7 @@ check! {
     /// moby#45635, moby#51798.
     "network/esp-blocked": Error, "packets of an encrypted overlay do not pass between nodes";
     healthy "packets of encrypted overlays pass between nodes";
-    needs Overlays, Probes, Nodes, EngineLog;
+    needs Overlays, Probes, Nodes, EngineLog, Firewall;
     shows Encryption;
     for each Host: run
 }
@@ -80,7 +80,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .with_all(group[1..].iter().flat_map(|(node, _)| &node.echoes).map(shown))
             .about(Flow::esp())
             .confidence(if no_keys { Confidence::High } else { Confidence::Medium })
-            .remedy(remedy(here, (!all).then_some(&to), path, no_keys));
+            .remedy(remedy(host, (!all).then_some(&to), path, no_keys));
     }
     // Without the log the finding is true but lacks the reason.
     if cut.is_empty() { Ok(()) } else { log.map(drop) }
@@ -110,12 +110,14 @@ fn reason(here: &NodeName, path: Option<EchoPath>, no_keys: bool) -> String {
 }
 
 /// Without `to` no other node is reached.
-fn remedy(here: &NodeName, to: Option<&NodeName>, path: Option<EchoPath>, no_keys: bool) -> Remedy {
+fn remedy(host: &Host, to: Option<&NodeName>, path: Option<EchoPath>, no_keys: bool) -> Remedy {
+    let here = &host.name;
     if no_keys {
         let steps = std::iter::once(here).chain(to).map(|node| step!("network/load-esp-modules", node));
         return remedy!("network/load-esp", here).then(steps);
     }
-    let allow = |node: &NodeName| step!("network/allow-esp", node);
+    let esp = model::Flow { protocol: facts::host::Protocol::Esp, port: 0 };
+    let allow = |node: &NodeName| step!("network/allow-esp", node).running(open_port::allow(esp, host));
     // Packets are captured before the rules for incoming ones: where none arrives, this node drops nothing.
     let own = (path != Some(EchoPath::Lost)).then(|| allow(here));
     match (to, own) {

@@ -6,6 +6,7 @@ mod grade;
 mod oracle;
 mod parts;
 mod reboots;
+pub mod recoveries;
 pub mod restores;
 pub mod site;
 mod workloads;

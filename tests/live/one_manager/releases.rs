@@ -43,7 +43,7 @@ pub(super) fn receipts_block_no_fix_and_are_undone(node: &Node) {
         copy(&set.join("host").join(RECEIPTS), &format!("/{RECEIPTS}"), node);
         let (_, output) = doctor(&["fix", FAULTS[0].check, "--yes"]);
         assert!(output.contains("Fixed 1,"), "{}: {output}", set.display());
-        node.shell("iptables -F INPUT; rm -r /var/lib/swarm-doctor", &[]).unwrap();
+        node.shell("iptables -F INPUT; iptables -F OUTPUT; rm -r /var/lib/swarm-doctor", &[]).unwrap();
     }
 }
 
