@@ -9,9 +9,9 @@ use model::engine::copied_log::is_copy;
 use model::freshness;
 use model::members::managers::{Managers, Standing};
 use model::remedies::init_flags::init_flags;
-use model::remedies::new_cluster::{force_steps, forced_cluster};
+use model::remedies::new_cluster::forced_cluster;
 use model::tasks::task_slots::listed;
-use model::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Subject, Target, View};
+use model::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Step, Subject, Target, View};
 
 check! {
     /// The swarm has no leader: no majority of its managers is reachable.
@@ -29,7 +29,7 @@ check! {
     /// engine in no swarm until it is started and unlocked again; only the old managers help then. After the end of a
     /// network partition, an election may take two minutes.
     ///
-    /// Restart dockerd after that command, because the tasks on that manager lose their DNS names. A former manager that returns
+    /// That command restarts the tasks on its manager. A former manager that returns
     /// rejoins by itself, as a manager. Remove its entry only if it cannot return: two removed managers start the old swarm again.
     ///
     /// ## When it is wrong
@@ -68,7 +68,7 @@ fn name_departed(finding: &mut Finding, host: &Host, view: &View<'_>) -> Option<
     let lost: Vec<String> = departed.iter().map(|(name, _)| name.to_string()).collect();
     finding.summary =
         format!("the swarm has no leader because {} left it without being demoted", listed(&lost));
-    let mut steps = force_steps(host.into(), lost, init_flags(host)).to_vec();
+    let mut steps = vec![Step::ForceNewCluster { node: host.into(), lost, flags: init_flags(host) }];
     for (name, manager) in departed {
         let source =
             Source { need: Need::Info, artifact: Info::PATH.into(), origin: format!("GET /info of {name}") };
@@ -198,7 +198,7 @@ fn restore(managers: &Managers, own: Option<&Host>) -> Remedy {
     let node = own.map_or(Target::RemainingManager, |host| Target::Node(host.name.clone()));
     let lost = managers.silent().map(|manager| manager.label.to_string()).collect();
     let flags = own.map(init_flags).unwrap_or_default();
-    steps.extend(force_steps(node, lost, flags));
+    steps.push(Step::ForceNewCluster { node, lost, flags });
     remedy!("swarm/restore-managers-or-force-cluster", Target::AnyManager).then(steps)
 }
 

@@ -143,7 +143,7 @@ impl Plan {
         let last_resort = |step: &Step| matches!(step, Step::ForceNewCluster { node, .. } if node.is(here));
         if let Some(at) = steps.iter().position(last_resort) {
             let step = steps.remove(at);
-            // The fix does the later steps itself, or prints them when it is done.
+            // The fix prints the later steps when it is done.
             steps.truncate(at);
             return plan(vec![step], steps);
         }

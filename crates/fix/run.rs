@@ -2,7 +2,7 @@
 
 use super::error::{FixError, Result};
 use super::journal::{Event, Outcome, Receipt, Record, RecordedStep, StepState};
-use super::ops::{Operation, Reversal, items, restart_leader, start_engine};
+use super::ops::{Operation, Reversal, settle_new_cluster, start_engine};
 use super::{FixContext, Level, workload};
 use std::path::Path;
 
@@ -180,20 +180,13 @@ pub(super) async fn recover(
         if stopped {
             start_engine(context).await?;
         }
-        // With a second manager the restart would cost the quorum, and the swarm has moved on.
-        if was_forcing && is_only_manager(context).await {
-            progress.step("restart dockerd");
-            restart_leader(context).await?;
+        if was_forcing && let Err(error) = settle_new_cluster(context).await {
+            progress.problem(&error.to_string());
         }
         return Ok(Interrupted::ToVerify);
     }
     let mut receipt = Receipt::resume(receipts, &record.id, context.system)?;
     Ok(Interrupted::RolledBack(roll_back(&mut receipt, context, progress).await?))
-}
-
-async fn is_only_manager(context: &FixContext<'_>) -> bool {
-    let nodes = context.get("/nodes").await.unwrap_or_default();
-    items(&nodes).filter(|node| node["ManagerStatus"].is_object()).count() == 1
 }
 
 /// Closes a receipt.

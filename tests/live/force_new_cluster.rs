@@ -74,10 +74,11 @@ fn an_older_raft_log_is_refused_and_the_receipt_restores_the_previous_swarm() {
     .unwrap();
 }
 
-/// Holds 7946/tcp until the swarm has a leader, so that its engine has failed to take the port.
+/// Holds 7946/tcp until the swarm has a leader and its engine has failed to take the port.
 const HOLD_GOSSIP_PORT: &str = r#"
     openssl s_server -nocert -quiet -accept 7946 &
-    until docker node ls; do sleep 0.2; done
+    until docker node ls; do sleep 1; done
+    sleep 8
     kill $!
 "#;
 

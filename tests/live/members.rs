@@ -69,10 +69,11 @@ fn a_forced_new_cluster_keeps_its_services_and_the_managers_rejoin_by_themselves
     let lab = Lab::builder().managers(3).workers(1).up().unwrap();
     let node = lab.node("node1");
     install(node);
-    for name in ["web", "api"] {
-        let service = ["service", "create", "--detach", "--no-resolve-image", "--name", name];
-        node.docker(&[&service[..], &["--replicas", "2", "lab/busybox:1", "sleep", "1000000"]].concat())
-            .unwrap();
+    // The engine waits only 15 s for the tasks of `api` when it forces a new cluster.
+    for flags in ["-d --name web", "-q --name api --constraint node.hostname==node1 --stop-grace-period 20s"]
+    {
+        let create = "docker service create --no-resolve-image --replicas 2 $1 $2 sleep 1000000";
+        node.shell(create, &[flags, lab::IMAGE]).unwrap();
     }
     for name in ["node2", "node3"] {
         lab.node(name).power_off().unwrap();

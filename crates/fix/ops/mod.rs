@@ -31,7 +31,7 @@ pub(super) use before_undo::{check_undo, undo_notes};
 pub(super) use engine::{start as start_engine, stop as stop_engine};
 pub(super) use file::FileEdit;
 pub(super) use membership::COPY;
-pub(super) use new_cluster::restart_leader;
+pub(super) use new_cluster::settle as settle_new_cluster;
 pub(super) use revival::Revival;
 pub(super) use unversioned::Unversioned;
 
@@ -171,7 +171,7 @@ operations! {
 }
 
 impl Operation {
-    /// Whether it stops or starts dockerd, so that the tasks of this node have to start again.
+    /// Whether it stops or starts dockerd or its swarm component, so that the tasks of this node have to start again.
     pub(super) fn cycles_engine(&self) -> bool {
         match self {
             Self::Engine(action) => action.runs_a_command(),

@@ -46,8 +46,12 @@ pub(super) async fn plan(planned: &mut Planned, context: &FixContext<'_>) -> Res
         ensure_advertisable(advertise, context)?;
     }
     engine::argv(engine::Action::Restart, context)?;
-    // Without a leader no task would start again, so dockerd keeps running until the new cluster exists.
+    // Without a leader no task would start again, so dockerd keeps running during the copy.
     planned.push(live_state_copy(&info));
+    planned.notes.push(
+        "dockerd is restarted if the command fails, or if the overlay networks do not work afterwards."
+            .into(),
+    );
     planned.push(Operation::NewCluster(NewCluster {}));
     Ok(())
 }
@@ -114,9 +118,19 @@ fn init_request(info: &Value, context: &FixContext<'_>) -> Result<Value> {
     Ok(body)
 }
 
+impl NewCluster {
+    async fn request(&self, body: &Value, context: &FixContext<'_>) -> Result<()> {
+        match context.change(Method::POST, "/swarm/init", body).await {
+            // It can fail or time out after the manager has started.
+            Err(_) if self.is_applied(context).await? => Ok(()),
+            result => result,
+        }
+    }
+}
+
 impl Change for NewCluster {
     fn describe(&self) -> String {
-        "docker swarm init --force-new-cluster, then restart dockerd".into()
+        "docker swarm init --force-new-cluster, which stops the tasks here until there is a leader".into()
     }
 
     fn describe_revert(&self) -> String {
@@ -150,14 +164,16 @@ impl Change for NewCluster {
             body["AdvertiseAddr"] = advertise.as_str().into();
         }
         context.ensure_not_interrupted().await?;
-        // The request can fail or time out after the manager has started.
-        if let Err(error) = context.change(Method::POST, "/swarm/init", &body).await
-            && !self.is_applied(context).await?
-        {
-            return Err(error);
+        if self.request(&body, context).await.is_err() {
+            // The engine gives up if its tasks take over 15 s to stop. After a restart it has none (moby `noderunner.go`).
+            engine::restart(context).await?;
+            // The tasks are down by now, so this is no refusal that changed nothing.
+            ensure_no_live_manager(&info, context)
+                .await
+                .map_err(|error| FixError::Failed(error.to_string()))?;
+            self.request(&body, context).await?;
         }
-        wait_for_leader(context).await?;
-        restart_leader(context).await
+        settle(context).await
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
@@ -172,21 +188,14 @@ impl Change for NewCluster {
 }
 
 /// Waits until a new cluster has a leader and its networks.
-pub(super) async fn settle(context: &FixContext<'_>) -> Result<()> {
+pub(crate) async fn settle(context: &FixContext<'_>) -> Result<()> {
     wait_for_leader(context).await?;
     if gossip::wait(context).await.is_ok() {
         return Ok(());
     }
-    restart_leader(context).await
-}
-
-/// Restarts the only manager of a new cluster. Tasks that outlive `--force-new-cluster` have lost their names and their load
-/// balancers (libnetwork, `EventNodeLeave`), and gossip can be dead.
-pub(crate) async fn restart_leader(context: &FixContext<'_>) -> Result<()> {
     // The cluster exists by now, so no error from here on may count as a refusal.
-    let failed = |error| {
-        FixError::Failed(format!("the new cluster exists, but the restart of dockerd failed: {error}"))
-    };
+    let failed =
+        |error| FixError::Failed(format!("the new cluster exists, and dockerd had to be restarted: {error}"));
     engine::restart(context).await.map_err(failed)?;
     // A restored manager with autolock starts locked.
     if context.key.is_some() && !(Unlock {}).is_applied(context).await.map_err(failed)? {

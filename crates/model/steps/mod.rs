@@ -398,7 +398,8 @@ impl Step {
                         .to_owned()
                 };
                 format!(
-                    "only if {lost} permanently lost: back up the swarm state, then make this node the only manager"
+                    "only if {lost} permanently lost: back up the swarm state, then make this node the only manager. If the \
+                     command times out, restart dockerd and repeat it"
                 )
             }
             Self::RenewCertificate { .. } => {
