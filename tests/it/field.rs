@@ -43,7 +43,7 @@ fn the_true_cause_comes_first() {
         ("join-rejected", "firewall-drops-swarm.*-j REJECT.*--dport 2377 -j ACCEPT"),
         (
             "join-rejected-on-worker",
-            r"join-failed.*its firewall rejects.*2377/tcp(.*4789/udp){2}.*swarm join",
+            r"join-failed.*its firewall rejects.*port=2377(.*port=4789){4}.*swarm join",
         ),
         ("local-image-removed", "image-unavailable.*docker image ls img-platform--mydb"),
         ("loopback-on-other-node", r"only on 127\.0\.0\.1.*LISTEN_ADDRESS=0\.0\.0\.0:7050"),

@@ -13,7 +13,7 @@ mod senders;
 mod unversioned;
 
 use crate::support::scenarios;
-use model::{Step, Target};
+use model::{FirewallChange, Step, Target};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::ErrorKind;
@@ -111,11 +111,25 @@ fn extra() -> impl Iterator<Item = Case> {
             }],
         )],
     };
+    let deletions = vec![
+        FirewallChange::NftDelete { chain: ["inet", "site", "input"].map(Into::into), handle: 2 },
+        FirewallChange::IptablesDelete {
+            program: "iptables",
+            table: "filter".into(),
+            chain: "INPUT".into(),
+            rule: ["-s", "192.0.2.2", "-j", "DROP"].map(Into::into).to_vec(),
+            number: 1,
+        },
+    ];
     let restart = Step::restart_engine(node());
     let demote = Step::DemoteManager { node: node(), name: "node2".into(), id: Some("id2".into()) };
     [
         ("leave and join", vec![Step::Leave { node: node(), force: true }, join(Some("192.0.2.9"))]),
         ("recreate the ingress network", vec![ingress]),
+        (
+            "delete rules",
+            vec![Step::ChangeFirewall { node: node(), text: String::new(), changes: deletions }],
+        ),
         ("demote", vec![demote]),
         ("create the ingress network", vec![Step::CreateIngress { node: node() }]),
         ("restart", vec![restart]),
