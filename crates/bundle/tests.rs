@@ -189,7 +189,7 @@ fn fuzz_bundles() {
     let mut packed = Vec::new();
     super::write_to(&bundle(), &mut packed).unwrap();
     let seeds = [zstd::decode_all(&packed[..]).unwrap(), packed];
-    fuzz::fuzz("bundles", &seeds, |bytes| {
+    fuzz::fuzz("bundles", 2_000, &seeds, |bytes| {
         drop(read_from(bytes));
         drop(read_from(&zstd::encode_all(bytes, 1).unwrap()[..]));
     });

@@ -62,7 +62,7 @@ fn fuzz_journald() {
     });
     let mut dice = Mutator::new(42);
     let seeds: Vec<Vec<u8>> = (0..50).map(|_| (0..60).map(|_| dice.below(256) as u8).collect()).collect();
-    fuzz("journald", &seeds, |input| {
+    fuzz("journald", 500, &seeds, |input| {
         let (whole, places, file) = &journals[input.len() % 2];
         let changes = input.as_chunks::<4>().0.iter().take(100);
         let changes: Vec<_> = changes

@@ -941,21 +941,8 @@ mod tests {
             "10:1:\n",
             " ",
         ];
-        const TIMES: usize = 16;
         for shape in shapes {
-            // The same amount of text, once in pieces and once as a whole. The fastest of some runs tells least of other programs.
-            let of = |bytes: usize, times: usize| {
-                let text = shape.repeat(bytes / shape.len());
-                let run = || {
-                    let began = std::time::Instant::now();
-                    (0..times).for_each(|_| drop(std::hint::black_box(redact(&text))));
-                    began.elapsed().as_secs_f64()
-                };
-                (0..3).map(|_| run()).fold(f64::MAX, f64::min)
-            };
-            let ratio = of(TIMES << 11, 1) / of(1 << 11, TIMES);
-            // 1 where the time is linear, 16 where it is not.
-            assert!(ratio < 6.0, "{shape:?}: {ratio:.1} times the time for the same text in one piece");
+            fuzz::assert_linear(shape, |text| drop(std::hint::black_box(redact(text))));
         }
     }
 

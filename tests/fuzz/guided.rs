@@ -1,11 +1,13 @@
 //! Inputs from libFuzzer, which keeps those that reach new code. `cargo xtask fuzz` instruments the code and links the library.
 
-use super::{MOST, SLOW, folder};
+use super::{MOST, SECONDS, folder};
 use std::ffi::{CString, c_char, c_int};
 use std::sync::OnceLock;
 use std::sync::mpsc::{self, SyncSender};
-use std::time::Duration;
 use std::{fs, thread};
+
+/// How many seconds a reader may take for one input.
+const TIMEOUT: u32 = 20;
 
 /// Each input is followed by `None`, which is received when the target is done with the input.
 static INPUTS: OnceLock<SyncSender<Option<Vec<u8>>>> = OnceLock::new();
@@ -33,8 +35,9 @@ extern "C" fn hand_over(data: *const u8, size: usize) -> c_int {
 pub(super) fn inputs<S: AsRef<[u8]>>(
     target: &str,
     seeds: &[S],
-    time: Duration,
+    _count: usize,
 ) -> impl Iterator<Item = Vec<u8>> {
+    let seconds: u64 = std::env::var(SECONDS).ok().and_then(|text| text.parse().ok()).unwrap_or(1);
     let corpus = folder().join("corpus").join(target);
     let write = |(at, seed): (usize, &S)| fs::write(corpus.join(format!("seed-{at}")), seed);
     let written = fs::create_dir_all(&corpus).and_then(|()| seeds.iter().enumerate().try_for_each(write));
@@ -43,9 +46,9 @@ pub(super) fn inputs<S: AsRef<[u8]>>(
     assert!(INPUTS.set(sender).is_ok(), "a process runs one target");
     let words = [
         target.to_owned(),
-        format!("-max_total_time={}", time.as_secs().max(1)),
+        format!("-max_total_time={}", seconds.max(1)),
         format!("-max_len={MOST}"),
-        format!("-timeout={}", SLOW.as_secs()),
+        format!("-timeout={TIMEOUT}"),
         format!("-artifact_prefix={}-", folder().join(target).display()),
         "-verbosity=0".to_owned(),
         "-print_funcs=0".to_owned(),

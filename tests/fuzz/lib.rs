@@ -6,64 +6,46 @@
 #[cfg(fuzzing)]
 #[expect(unsafe_code, reason = "libFuzzer has a C interface")]
 mod guided;
+mod linear;
 
 #[cfg(fuzzing)]
 use guided::inputs;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
-/// Sets how long each target runs, in seconds.
+pub use linear::assert_linear;
+
+/// Sets how long libFuzzer runs each target, in seconds.
 pub const SECONDS: &str = "SWARM_DOCTOR_FUZZ_SECONDS";
-
-/// How long a target runs with the other tests.
-const SHORT: Duration = Duration::from_secs(2);
 
 /// The largest input.
 const MOST: usize = 200_000;
 
-/// What a reader may take for any input, on a host where much else runs.
-const SLOW: Duration = Duration::from_secs(20);
-
 /// The most memory that the whole program may ever have.
 const MOST_MEMORY: u64 = 3 << 30;
 
-/// Gives damaged forms of the seeds to a reader until the time is over.
+/// Gives `count` damaged forms of the seeds to a reader. Choose a count that takes a second or two.
 ///
 /// # Panics
-/// If the reader panics, takes very long or very much memory. The input is saved in `target/fuzz`.
-#[expect(clippy::print_stdout, reason = "figures for whoever runs it")]
+/// If the reader panics or takes too much memory. The input is saved in `target/fuzz`.
 #[expect(clippy::panic, reason = "this is how a test fails")]
-pub fn fuzz<S: AsRef<[u8]>>(target: &str, seeds: &[S], read: impl Fn(&[u8])) {
-    let seconds = std::env::var(SECONDS).ok().and_then(|seconds| seconds.parse().ok());
-    let time = seconds.map_or(SHORT, Duration::from_secs);
-    let mut runs = 0_u64;
-    for input in inputs(target, seeds, time) {
-        let began = Instant::now();
-        let result = catch_unwind(AssertUnwindSafe(|| read(&input)));
-        let took = began.elapsed();
-        let memory = if took > Duration::from_millis(50) { most_memory() } else { 0 };
-        let flaw = match result {
+pub fn fuzz<S: AsRef<[u8]>>(target: &str, count: usize, seeds: &[S], read: impl Fn(&[u8])) {
+    for (runs, input) in inputs(target, seeds, count).enumerate() {
+        let flaw = match catch_unwind(AssertUnwindSafe(|| read(&input))).map(|()| most_memory()) {
             Err(_) => "it panicked".to_owned(),
-            Ok(()) if took > SLOW => format!("it took {} s", took.as_secs()),
-            Ok(()) if memory > MOST_MEMORY => format!("it took {} MiB of memory", memory >> 20),
-            Ok(()) => {
-                runs += 1;
-                continue;
-            }
+            Ok(memory) if memory > MOST_MEMORY => format!("it took {} MiB of memory", memory >> 20),
+            Ok(_) => continue,
         };
         panic!("{target}: {flaw} after {runs} runs; its input is in {}", save(target, &input).display());
     }
-    println!("{target}: {runs} runs");
 }
 
-/// Damaged forms of the seeds, for so long.
+/// Damaged forms of the seeds.
 #[cfg(not(fuzzing))]
-fn inputs<S: AsRef<[u8]>>(_target: &str, seeds: &[S], time: Duration) -> impl Iterator<Item = Vec<u8>> {
-    let end = Instant::now() + time;
+fn inputs<S: AsRef<[u8]>>(_target: &str, seeds: &[S], count: usize) -> impl Iterator<Item = Vec<u8>> {
     let mut mutator = Mutator::new(0x5eed);
     let mut last = Vec::new();
-    seeds.iter().cycle().take_while(move |_| Instant::now() < end).map(move |seed| {
+    seeds.iter().cycle().take(count).map(move |seed| {
         // Damage adds up in half of the runs.
         let from = if last.is_empty() || mutator.below(2) == 0 { seed.as_ref() } else { &last };
         last = mutator.grown(from);

@@ -360,7 +360,7 @@ fn fuzz_netlink() {
         seeds.push(expression("target", &data));
     }
     let packet = packet(Direction::In, Protocol::Udp, 7946);
-    fuzz::fuzz("netlink", &seeds, |bytes| {
+    fuzz::fuzz("netlink", 10_000, &seeds, |bytes| {
         for v6 in [false, true] {
             let exprs = expressions::expressions(attributes::Attributes(bytes), v6);
             let base = Base { hook: Hook::Input, priority: 0, nat: false, drops: false, devices: Vec::new() };

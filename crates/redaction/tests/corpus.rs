@@ -73,7 +73,7 @@ fn leaves_every_harmless_text_of_the_corpus() {
 #[test]
 fn fuzz_redaction() {
     let seeds: Vec<_> = samples(SECRETS).chain(samples(HARMLESS)).collect();
-    fuzz("redaction", &seeds, |bytes| {
+    fuzz("redaction", 5_000, &seeds, |bytes| {
         let clean = redact(&String::from_utf8_lossy(bytes)).into_owned();
         assert_eq!(redact(&clean), clean, "twice is as once");
     });

@@ -74,7 +74,7 @@ fn output_loses_the_words_that_were_withheld() {
 #[test]
 fn fuzz_withholding() {
     let seeds: Vec<_> = samples(VALUES).chain(samples(NEEDED)).collect();
-    fuzz("withholding", &seeds, |bytes| {
+    fuzz("withholding", 2_000, &seeds, |bytes| {
         let text = String::from_utf8_lossy(bytes);
         harmless().entry(&text);
         harmless().command(&text);
