@@ -52,6 +52,8 @@ struct Context {
     named: Option<Kind>,
     /// The next word is a program or a directive.
     is_first: bool,
+    /// How many bytes at the end of the line cannot be part of a value.
+    tail_bytes: usize,
     syntax: Syntax,
 }
 
@@ -141,7 +143,8 @@ impl Harmless {
 
     fn text(&mut self, outer: Kind, text: &str, syntax: Syntax) -> String {
         let (text, atoms) = self.without_atoms(outer, text);
-        let mut context = Context { outer, named: None, is_first: syntax == Syntax::Command, syntax };
+        let mut context =
+            Context { outer, named: None, is_first: syntax == Syntax::Command, tail_bytes: 0, syntax };
         let mut kept = String::with_capacity(text.len());
         for line in text.split_inclusive('\n') {
             if syntax == Syntax::File {
@@ -149,6 +152,9 @@ impl Harmless {
                 context.is_first = words.next().is_some_and(|it| it.starts_with(char::is_alphabetic))
                     && words.next().is_some();
             }
+            let values = line.trim_end_matches(|char: char| !char.is_ascii_alphanumeric() && char != ATOM);
+            context.tail_bytes = line.len() - values.len();
+            let is_location = syntax == Syntax::File && line.trim_start().starts_with("location ");
             let mut rest = line;
             while let Some(start) = rest.find(|char: char| !char.is_whitespace()) {
                 let end = rest[start..].find(char::is_whitespace).map_or(rest.len(), |length| start + length);
@@ -159,8 +165,7 @@ impl Harmless {
                     kept.push_str(&chunk);
                 }
                 // A block of nginx on one line: `location / { proxy_pass http://api; }`.
-                context.is_first |=
-                    syntax == Syntax::File && chunk == "{" && line.trim_start().starts_with("location ");
+                context.is_first |= is_location && chunk == "{";
                 rest = &rest[end..];
             }
             kept.push_str(rest);
@@ -182,6 +187,7 @@ impl Harmless {
         let start = chunk.len() - chunk.trim_start_matches(is_delimiter).len();
         let (mut kept, mut rest) = (String::new(), &chunk[start..]);
         let (mut has_value, mut has_marks, mut has_meaning) = (false, false, false);
+        let has_login = chunk.contains('@');
         while rest.len() > chunk.len() - start - inner.len() {
             let (word, behind) = rest.split_at(rest.find(is_delimiter).unwrap_or(rest.len()));
             let next = behind.trim_start_matches(is_delimiter);
@@ -191,7 +197,7 @@ impl Harmless {
                 None => {
                     let kind = context.kind();
                     // The other members of `gcomm://db1,db2`.
-                    if word.contains("://") && behind.starts_with(',') && !chunk.contains('@') {
+                    if word.contains("://") && behind.starts_with(',') && !has_login {
                         context.named = Some(Kind::Host);
                     }
                     has_value |= runs(word).next().is_some() || word.contains(ATOM);
@@ -237,6 +243,10 @@ impl Harmless {
         {
             return None;
         }
+        if context.syntax == Syntax::File && word == "user" && begins_with_system_account(follows) {
+            context.named = None;
+            return Some(word.to_owned());
+        }
         if let Some(flag) = self.flag(word, is_assigned) {
             let name = word.trim_start_matches('-');
             let name = name.strip_prefix(['D', 'E']).filter(|name| name.contains('.')).unwrap_or(name);
@@ -244,10 +254,8 @@ impl Harmless {
             return Some(flag);
         }
         let name = word.strip_suffix(':').unwrap_or(word);
-        let has_value = || {
-            runs(behind).chain(runs(after)).next().is_some() || behind.contains(ATOM) || after.contains(ATOM)
-        };
-        let is_key = is_assigned && (has_value() || is_variable(name))
+        let has_value = behind.len() + after.len() > context.tail_bytes;
+        let is_key = is_assigned && (has_value || is_variable(name))
             || !behind.is_empty() && follows.starts_with(':')
             || name.len() < word.len() && behind.is_empty()
             || behind.starts_with('(') && name.starts_with(char::is_uppercase)
@@ -330,6 +338,13 @@ impl Context {
     fn kind(&self) -> Kind {
         self.named.filter(|_| self.outer != Kind::Secret).unwrap_or(self.outer)
     }
+}
+
+/// Whether the first word is an account under which a server runs. Nobody logs in with it.
+fn begins_with_system_account(text: &str) -> bool {
+    let mut rests =
+        ["nginx", "nobody", "www-data"].into_iter().filter_map(|account| text.strip_prefix(account));
+    rests.any(|rest| rest.starts_with([' ', ';', '\n']))
 }
 
 fn is_flag(word: &str) -> bool {

@@ -72,6 +72,25 @@ fn output_loses_the_words_that_were_withheld() {
 }
 
 #[test]
+fn the_work_grows_with_the_length_of_a_value() {
+    for shape in ["\u{fffd}=", "- = ", "a=", "a://b,", "{ ", "${A:-", "a/", "a:", "user="] {
+        fuzz::assert_linear(shape, |text| {
+            harmless().value("X", text);
+            harmless().file(text);
+        });
+    }
+}
+
+#[test]
+fn the_account_of_a_server_stays_and_a_login_does_not() {
+    for line in ["daemon off; user nobody nogroup; pid /tmp/nginx.pid;", "user  nginx;", "user www-data;"] {
+        assert_eq!(harmless().file(&redact(line)), line);
+    }
+    assert_eq!(harmless().file("user alice;"), "user ****;");
+    assert_eq!(harmless().file("user nobody hunter2;"), "user nobody ****;");
+}
+
+#[test]
 fn fuzz_withholding() {
     let seeds: Vec<_> = samples(VALUES).chain(samples(NEEDED)).collect();
     fuzz("withholding", 2_000, &seeds, |bytes| {
