@@ -28,6 +28,7 @@ check! {
 
 fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let clients = host.clients.get()?;
+    super::unread_files::of_node(clients, out);
     for client in clients.iter().filter(|client| !client.service.is_empty()) {
         let Some(AnonymousVolume { path, source, inside }) = &client.anonymous_volume else { continue };
         let service = &client.service;

@@ -39,7 +39,7 @@ check! {
 const STARTED: (i64, i64) = (8, 30);
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let callers = callers(view, |node, gap| out.inconclusive(Subject::Node(node.clone()), gap));
+    let callers = callers(view, |subject, gap| out.inconclusive(subject, gap));
     // A worker has neither list, and judges by service discovery.
     let lists = [view.snapshot.services.get().map(drop), view.snapshot.tasks.get().map(drop)];
     if let Some(gap) = lists.into_iter().filter_map(Result::err).find(|gap| gap.why.leaves_open()) {

@@ -34,7 +34,7 @@ check! {
 }
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let callers = callers(view, |node, gap| out.inconclusive(Subject::Node(node.clone()), gap));
+    let callers = callers(view, |subject, gap| out.inconclusive(subject, gap));
     let tasks = callers.iter().filter_map(|it| Some((it, it.read?.0))).filter(|(it, _)| !it.is_plain());
     let mut tasks: Vec<_> =
         tasks.filter(|(_, it)| !it.repeated.is_empty() || !it.errors.is_empty()).collect();

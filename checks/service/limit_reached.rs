@@ -1,6 +1,6 @@
 use super::serving::{describe_gauge, raise, state};
-use facts::Host;
 use facts::usage::Resource;
+use facts::{Gap, Host};
 use model::{Evidence, Findings, Judged, Role, Severity, Subject, View};
 use std::collections::BTreeSet;
 
@@ -30,6 +30,9 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let mut reported = BTreeSet::new();
     for usage in all.iter() {
         let name = &usage.service;
+        if let Some(why) = usage.unread.clone() {
+            out.inconclusive(Subject::Service(name.clone()), Gap { source: all.source.clone(), why });
+        }
         for gauge in usage
             .gauges
             .iter()

@@ -39,6 +39,7 @@ mod traefik_route;
 mod traefik_tasks;
 mod unallocated;
 mod unbalanced;
+mod unread_files;
 mod unschedulable;
 mod update_conflict;
 mod update_paused;

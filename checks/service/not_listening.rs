@@ -31,7 +31,7 @@ check! {
 }
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let mut callers = callers(view, |node, gap| out.inconclusive(Subject::Node(node.clone()), gap));
+    let mut callers = callers(view, |subject, gap| out.inconclusive(subject, gap));
     callers.retain(|it| !it.is_plain() && it.fails_to_listen(view));
     callers.order_by_key(|it| it.name);
     callers.dedup_by_key(|it| it.name);

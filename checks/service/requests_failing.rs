@@ -35,7 +35,7 @@ const RECENT: i64 = 30;
 const STARTING: i64 = 10;
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let callers = callers(view, |node, gap| out.inconclusive(Subject::Node(node.clone()), gap));
+    let callers = callers(view, |subject, gap| out.inconclusive(subject, gap));
     let mut reported = BTreeSet::new();
     for logger in callers.iter().filter(|caller| !caller.is_plain()) {
         for requests in logger

@@ -25,6 +25,7 @@ check! {
 
 fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let clients = host.clients.get()?;
+    super::unread_files::of_node(clients, out);
     for client in clients.iter().filter(|client| !client.service.is_empty()) {
         let (name, node) = (&client.service, &host.name);
         let (summary, shown, advice) = match (&client.replaced_image, client.replaced_mounts.first()) {

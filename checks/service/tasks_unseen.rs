@@ -42,6 +42,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         match base_name(&service.image) {
             "prometheus" => {
                 static_targets(service, view, out);
+                super::unread_files::of_service(&service.name, view, out);
                 let gaps = view.snapshot.hosts.iter().filter_map(|host| host.clients.get().err());
                 gaps.for_each(|gap| out.inconclusive(Subject::Service(service.name.clone()), gap));
             }

@@ -47,6 +47,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let all: Vec<Traefik<'_>> = services.iter().filter_map(|service| Traefik::of(service, view)).collect();
     for proxy in &all {
         let service = proxy.service;
+        super::unread_files::of_service(&service.name, view, out);
         if let Some(wrong) = proxy.wrong_option().filter(|_| service.replicas != Some(0)) {
             report_option(proxy, &wrong, services, view, out);
         }

@@ -5,7 +5,7 @@ use facts::bundle::ArtifactStatus;
 use facts::host::OsRelease;
 use facts::{Timestamp, Why, artifact};
 use jiff::tz::TimeZone;
-use nix::fcntl::{OFlag, OpenHow, ResolveFlag, open, openat2};
+use nix::fcntl::{OFlag, open};
 use nix::sys::stat::Mode;
 use std::fs::File;
 use std::io::Read as _;
@@ -253,13 +253,8 @@ fn read_in(root: &Path, path: &Path) -> Result<Option<Read>, Why> {
         Ok(directory) => directory,
         Err(error) => return Err(why(&error, &format!("open {}", root.display()))),
     };
-    let how = OpenHow::new().flags(flags()).resolve(ResolveFlag::RESOLVE_IN_ROOT);
-    match openat2(&directory, path, how) {
+    match crate::in_root::open(&directory, path, flags()) {
         Ok(file) => content(file.into(), &doing).map(Some),
-        // Kernels before 5.6 do not have openat2, and some sandboxes forbid it.
-        Err(nix::Error::ENOSYS | nix::Error::EPERM) => {
-            read(&root.join(path.strip_prefix("/").unwrap_or(path)))
-        }
         Err(error) => opened(error, &doing),
     }
 }
@@ -304,7 +299,9 @@ fn content(file: File, doing: &str) -> Result<Read, Why> {
     // The reported size is not used: files in /proc report none, and others may grow.
     file.take(SIZE_LIMIT + 1).read_to_end(&mut content).map_err(|error| why(&error, doing))?;
     if content.len() as u64 > SIZE_LIMIT {
-        return Err(irregular("it is larger than 1 MiB"));
+        return Err(Why::Undecidable {
+            what: "the file is larger than the 1 MiB that swarm-doctor reads".into(),
+        });
     }
     let modified = metadata.modified().ok().and_then(|time| Timestamp::try_from(time).ok());
     let changed = Timestamp::new(metadata.ctime(), i32::try_from(metadata.ctime_nsec()).unwrap_or(0)).ok();
@@ -447,7 +444,7 @@ mod tests {
         let _listener = UnixListener::bind(path("socket")).unwrap();
         assert_eq!(what("socket"), "it is a socket, not a file");
         File::create(path("large")).unwrap().set_len(SIZE_LIMIT + 1).unwrap();
-        assert_eq!(what("large"), "it is larger than 1 MiB");
+        assert!(matches!(read(&path("large")), Err(Why::Undecidable { .. })));
         symlink("/dev/zero", path("endless")).unwrap();
         assert_eq!(what("endless"), "it is a device, not a file");
         File::create(path("full")).unwrap().set_len(SIZE_LIMIT).unwrap();

@@ -79,7 +79,11 @@ async fn networks(session: &Session) -> Vec<Network> {
 
 /// Whether this thread is in the namespace now. It may be gone, or be only the file of one that was removed.
 fn enter(path: &Path) -> Result<bool, Why> {
-    let Ok(namespace) = File::open(path) else { return Ok(false) };
+    let namespace = match File::open(path) {
+        Ok(namespace) => namespace,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(false),
+        Err(error) => return Err(why(&error, &format!("open the network namespace {}", path.display()))),
+    };
     match setns(namespace, CloneFlags::CLONE_NEWNET) {
         Ok(()) => Ok(true),
         Err(nix::Error::EINVAL) => Ok(false),
@@ -126,7 +130,8 @@ fn read(name: String, firewall: Reader, networks: &[Network]) -> Result<Sandbox,
         connects: Vec::new(),
     };
     if let Some(ingress) = networks.iter().find(|network| network.ingress && sandbox.serves(network)) {
-        sandbox.connects = connect_all(published(&sandbox, ingress)).unwrap_or_default();
+        sandbox.connects = connect_all(published(&sandbox, ingress))
+            .map_err(|error| why(&error, "probe the published ports"))?;
     }
     Ok(sandbox)
 }

@@ -172,6 +172,15 @@ impl Why {
     pub fn leaves_open(&self) -> bool {
         !matches!(self, Self::NotAsked { .. } | Self::NotApplicable { .. })
     }
+
+    /// The same reason where it keeps the log of this service or container from being read.
+    pub fn for_log_of(&self, name: &str) -> Self {
+        let reason = match self {
+            Self::Undecidable { what } => what.clone(),
+            other => other.to_string(),
+        };
+        Self::Undecidable { what: format!("what {name} logs ({reason})") }
+    }
 }
 
 /// Declares the kinds of artifacts, in the order they are collected and shown, each with its name in a report.

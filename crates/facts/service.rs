@@ -9,6 +9,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 
+/// Whether these options of a log driver turn off the copy that `docker logs` reads.
+pub fn disables_log_cache(options: &BTreeMap<String, String>) -> bool {
+    // The engine accepts what Go does: 1, t and true.
+    options.get("cache-disabled").is_some_and(|value| value.starts_with(['1', 't', 'T']))
+}
+
 /// When swarm replaces a task that ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -78,6 +84,8 @@ pub struct Service {
     pub mounts: Vec<Mount>,
     /// The log driver, where one is set.
     pub log_driver: Option<String>,
+    /// Whether the options of that driver keep the engine from storing a copy of the output.
+    pub log_cache_disabled: bool,
     /// The kernel settings in its containers by dotted name.
     pub sysctls: BTreeMap<String, String>,
     /// The capabilities that its containers have besides the default ones, such as `CAP_NET_ADMIN`.

@@ -1,6 +1,6 @@
 //! What the tasks of a node use, beside their limits.
 
-use crate::ContainerId;
+use crate::{ContainerId, Why};
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
@@ -23,6 +23,9 @@ pub struct Usage {
     pub processes: Vec<Processes>,
     /// Its open TCP connections, on the same terms.
     pub connections: Vec<Connections>,
+    /// Why some of its limits could not be read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unread: Option<Why>,
 }
 
 /// A limit, and how close a task is to it.

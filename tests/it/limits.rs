@@ -113,6 +113,14 @@ fn a_daemon_json_with_too_many_keys_is_unknown() {
 }
 
 #[test]
+fn a_daemon_json_that_is_too_large_for_the_doctor_is_unknown() {
+    let root = Root::new();
+    root.write("etc/docker/daemon.json", format!("{{{}}}", " ".repeat(2 << 20)));
+    let check = "engine/daemon-json-malformed";
+    assert_unknown(&verdict(&root.run(&["run", check]), check), "1 MiB");
+}
+
+#[test]
 fn a_stack_that_grows_past_its_limits_is_malformed() {
     let level = |at: usize| format!("x-{at}: &a{at} [{}]\n", vec![format!("*a{}", at - 1); 9].join(","));
     let aliases = format!("x-0: &a0 {}\n{}", "x".repeat(100_000), (1..6).map(level).collect::<String>());

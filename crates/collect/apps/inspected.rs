@@ -1,5 +1,6 @@
 //! Containers as the engine inspects them: those that run a known program, and those that exited.
 
+use crate::log_driver::{LogConfig, is_removed};
 use crate::{Session, filters};
 use facts::Order as _;
 use facts::app::{App, Exited, LABEL, Program, Settings, setting_names};
@@ -81,12 +82,6 @@ struct HostConfig {
     log_config: LogConfig,
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-struct LogConfig {
-    r#type: String,
-}
-
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Mount {
@@ -155,11 +150,13 @@ pub(super) async fn exited(session: &Session) -> Result<Vec<Inspected>, Why> {
     listed.retain(|it| services.insert(it.labels.get("com.docker.swarm.service.id").cloned()));
     let mut ended = Vec::new();
     for Listed { id, .. } in listed.into_iter().take(MOST_ENDED) {
-        // A container that was removed meanwhile is left out.
-        let inspected: Option<Inspected> = session.inspect_as(&id).await.ok();
-        ended.extend(
-            inspected.filter(|it| it.seconds_since_exit(session.taken).is_some_and(|it| it < EXITED_SECONDS)),
-        );
+        let inspected: Inspected = match session.inspect_as(&id).await {
+            Err(why) if is_removed(&why) => continue,
+            inspected => inspected?,
+        };
+        if inspected.seconds_since_exit(session.taken).is_some_and(|age| age < EXITED_SECONDS) {
+            ended.push(inspected);
+        }
     }
     Ok(ended)
 }
@@ -263,9 +260,8 @@ impl Inspected {
         self.mounts.iter().flatten().any(|mount| mount.destination == path)
     }
 
-    /// Whether the engine can read its log back.
-    pub(super) fn has_log(&self) -> bool {
-        matches!(self.host_config.log_config.r#type.as_str(), "json-file" | "local" | "journald")
+    pub(super) fn log_config(&self) -> &LogConfig {
+        &self.host_config.log_config
     }
 
     /// What is kept of it.

@@ -3,6 +3,7 @@
 use super::inspected::Inspected;
 use crate::Session;
 use catalogue::{Kind, is_about_member, shows};
+use facts::Why;
 use facts::app::Program;
 use std::collections::BTreeSet;
 
@@ -21,10 +22,14 @@ const MOST_CHARS: usize = 400;
 /// The same for the last lines of an exited container: in a line of JSON the message may stand behind the names of its source.
 const MOST_CHARS_OF_LAST: usize = 1000;
 
-/// The lines about addresses and limits, the oldest first; none where the log cannot be read back.
-pub(super) async fn lines(session: &Session, inspected: &Inspected, program: &Program) -> Vec<String> {
+/// The lines about addresses and limits, the oldest first.
+pub(super) async fn lines(
+    session: &Session,
+    inspected: &Inspected,
+    program: &Program,
+) -> Result<Vec<String>, Why> {
     let repeats = program.name == "nifi";
-    let text = text(session, inspected, if repeats { TAIL_OF_NIFI } else { TAIL }).await;
+    let text = text(session, inspected, if repeats { TAIL_OF_NIFI } else { TAIL }).await?;
     let about_peer = |line: &str| names_address(line) && shows(Kind::PeerUnreached, line);
     let last_about_peer = text.lines().rev().find(|line| about_peer(line) && !is_about_member(line));
     let matters = |line: &&str| is_about_member(line) || last_about_peer == Some(*line);
@@ -34,7 +39,7 @@ pub(super) async fn lines(session: &Session, inspected: &Inspected, program: &Pr
     let newest = text.lines().rev().filter(|line| says_something(line)).filter(matters);
     let mut lines: Vec<String> = newest.filter(is_new).map(shortened).take(MOST).collect();
     lines.reverse();
-    lines
+    Ok(lines)
 }
 
 /// Whether a line has an IPv4 address.
@@ -45,7 +50,7 @@ fn names_address(line: &str) -> bool {
 
 /// The last lines, the oldest first; none where the log cannot be read back.
 pub(super) async fn last(session: &Session, inspected: &Inspected) -> Vec<String> {
-    last_of(&text(session, inspected, LAST_READ).await)
+    last_of(&text(session, inspected, LAST_READ).await.unwrap_or_default())
 }
 
 /// The last lines of an output that say something, the oldest first.
@@ -64,14 +69,10 @@ fn says_something(line: &str) -> bool {
     !(line.is_empty() || is_frame || line.starts_with("... "))
 }
 
-async fn text(session: &Session, inspected: &Inspected, tail: u32) -> String {
-    // A request to a driver that cannot read would leave an error in the engine's log.
-    if !inspected.has_log() {
-        return String::new();
-    }
-    let Ok(engine) = session.engine().await else { return String::new() };
-    let output = engine.container_log(inspected.id.as_str(), Some(tail)).await.unwrap_or_default();
-    session.secrets.mask(inspected.id.as_str(), &output)
+async fn text(session: &Session, inspected: &Inspected, tail: u32) -> Result<String, Why> {
+    inspected.log_config().ensure_readable()?;
+    let output = session.engine().await?.container_log(inspected.id.as_str(), Some(tail)).await?;
+    Ok(session.secrets.mask(inspected.id.as_str(), &output))
 }
 
 fn shortened(line: &str) -> String {

@@ -10,6 +10,7 @@ mod log;
 
 use super::{Artifact, Place, Session, apart, netns};
 use crate::join_at_most;
+use crate::log_driver::is_removed;
 use facts::IntoOrdered as _;
 use facts::Order as _;
 use facts::app::{App, Apps, Config, Program, Resolved, version};
@@ -88,10 +89,14 @@ async fn examine(
         match read {
             Ok(Some(text)) => app.settings.add_file(&path, &text, &|name| program.wants(name)),
             Ok(None) => {}
-            Err(why) => app.unread.push(format!("{path}: {why}")),
+            Err(why) => note_unread(&mut app, &path, why),
         }
     }
-    app.log = log::lines(session, &inspected, program).await;
+    match log::lines(session, &inspected, program).await {
+        Ok(lines) => app.log = lines,
+        Err(why) if !app.running || is_removed(&why) => {}
+        Err(why) => app.unseen = Some(why.for_log_of(&app.service_name)),
+    }
     let Some(container) = container.filter(|_| app.running) else { return app };
     if let Ok(netns) = container.netns.get() {
         app.addresses = netns.interfaces.iter().flat_map(|it| it.addresses.iter().copied()).collect();
@@ -101,9 +106,17 @@ async fn examine(
     let seen = apart(move || inside(&container, program, &config, &published)).await;
     match seen {
         Ok((names, asked)) => (app.names, app.http_probes) = (names, asked),
-        Err(why) => app.unread.push(format!("its network namespace: {why}")),
+        Err(why) => note_unread(&mut app, "its network namespace", why),
     }
     app
+}
+
+fn note_unread(app: &mut App, part: &str, why: Why) {
+    app.unread.push(format!("{part}: {why}"));
+    // The other reasons are a container that has just stopped, and a mount that is no file of settings.
+    if app.running && matches!(why, Why::Denied { .. }) {
+        app.unseen = Some(why);
+    }
 }
 
 /// A file of a container: `None` where there is none.

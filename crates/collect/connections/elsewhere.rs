@@ -4,8 +4,9 @@ use super::directory::Directory;
 use super::files::{self, MAX_BYTES};
 use super::inspected::Mount;
 use super::loopback_ports;
-use super::output::{LAST_LINES, failures, is_readable, note_requests};
+use super::output::{LAST_LINES, failures, note_requests};
 use crate::engine_api::is_container_gone;
+use crate::log_driver::{ensure_readable, is_removed};
 use crate::swarm_config::config;
 use crate::{Session, apart, join_all};
 use facts::Order as _;
@@ -26,8 +27,8 @@ const MOST: usize = 32;
 /// The most configs of a service that are read.
 const MAX_CONFIGS: usize = 8;
 
-/// A node that takes longer leaves its task out.
-const LIMIT: Duration = Duration::from_millis(600);
+/// If a node takes longer, the output of its task is unknown.
+const LIMIT: Duration = Duration::from_millis(1500);
 
 /// After how many seconds a running task stands for its service, and not the one that failed before it.
 const RECOVERED: i64 = 60;
@@ -87,16 +88,19 @@ async fn client(
     task: &Task,
     is_here: bool,
 ) -> Option<Client> {
-    if !service.log_driver.as_deref().is_none_or(is_readable) || is_container_gone(session, task).await {
+    if is_container_gone(session, task).await {
         return None;
     }
-    let output = session
-        .engine()
-        .await
-        .ok()?
-        .timed_task_log(task.id.as_str(), LAST_LINES, session.patience(LIMIT))
-        .await
-        .ok()?;
+    let read = async {
+        ensure_readable(service)?;
+        session.engine().await?.timed_task_log(task.id.as_str(), LAST_LINES, session.patience(LIMIT)).await
+    };
+    let (output, unread_output) = match read.await {
+        Ok(output) => (output, None),
+        // The task list shows a failure without its output.
+        Err(why) if is_removed(&why) || task.state != TaskState::Running => return None,
+        Err(why) => (String::new(), Some(why)),
+    };
     let output = session.mask_output_of(task, &output).await?;
     let mut client = Client {
         container: task.container.clone()?,
@@ -105,6 +109,7 @@ async fn client(
         elsewhere: Some(task.id.clone()),
         dependencies: service.named_servers(),
         announced: announced(Line::all(&output)),
+        unread_output,
         ..Client::default()
     };
     let (repeated, logged) = errors(Line::all(&output), session.taken);
@@ -145,7 +150,7 @@ async fn client(
         .dependencies
         .extend(proxy.map_or_else(|| of_files(&texts), |it| connection::upstreams(it, &texts)));
     client.loopback = loopback_line(&texts, &local).filter(|_| !local.is_empty());
-    files::add_sources(&mut client, &binds);
+    files::add_sources(&mut client, &binds, |path| Some(path.into()));
     add_failures(&mut client.dependencies, failures(&output, session.taken), |host| {
         let called = directory.services().iter().filter(|it| it.is_called(host.trim_start_matches("tasks.")));
         let of_tasks = |service: &Service| {

@@ -7,7 +7,7 @@ use facts::connection::{
     traefik_files, traefik_options, traefik_routes,
 };
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The most files of a container that are read, and the most names in a folder.
 const MAX_FILES: usize = 128;
@@ -131,18 +131,27 @@ pub(super) fn settings(process: &Process, args: &[String], working_dir: &str) ->
     named.chain(mounted).filter(|path| seen.insert(path.clone())).take(MAX_FILES).filter_map(read).collect()
 }
 
-/// Notes for each line of a file where the node has that file.
-pub(super) fn add_sources(client: &mut Client, mounts: &[Mount]) {
+/// Notes for each line of a file where the node has that file. `real_path` resolves links as the container does: on the node they
+/// could lead anywhere.
+pub(super) fn add_sources(
+    client: &mut Client,
+    mounts: &[Mount],
+    real_path: impl Fn(&str) -> Option<PathBuf>,
+) {
     let of_dependencies =
         client.dependencies.iter_mut().filter_map(|dependency| match &mut dependency.origin {
             Origin::File { at, .. } => Some(at),
             _ => None,
         });
     for at in of_dependencies.chain(&mut client.loopback) {
-        let above = mounts.iter().filter(|mount| Path::new(&at.path).starts_with(&mount.destination));
-        let mount = above.max_by_key(|mount| mount.destination.len());
-        let on_node =
-            |mount: &Mount| Some(format!("{}{}", mount.source, at.path.strip_prefix(&mount.destination)?));
-        at.source = mount.filter(|it| ["bind", "volume"].contains(&it.r#type.as_str())).and_then(on_node);
+        let Some(path) = real_path(&at.path) else { continue };
+        let above = mounts
+            .iter()
+            .filter_map(|mount| Some((mount, path.strip_prefix(real_path(&mount.destination)?).ok()?)));
+        let Some((mount, below)) = above.min_by_key(|(_, below)| below.iter().count()) else { continue };
+        if ["bind", "volume"].contains(&mount.r#type.as_str()) {
+            let on_node: PathBuf = Path::new(&mount.source).iter().chain(below).collect();
+            at.source = Some(on_node.display().to_string());
+        }
     }
 }

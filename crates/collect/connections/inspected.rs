@@ -1,6 +1,7 @@
 //! What the engine says about a container and its image.
 
 use crate::Session;
+use crate::log_driver::LogConfig;
 use facts::connection::Client;
 use facts::{Need, Timestamp, Why, artifact};
 use serde::Deserialize;
@@ -55,12 +56,6 @@ pub(super) struct HostConfig {
 pub(super) struct AskedMount {
     pub(super) source: String,
     pub(super) target: String,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(super) struct LogConfig {
-    pub(super) r#type: String,
 }
 
 #[derive(Default, Deserialize)]

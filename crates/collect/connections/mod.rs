@@ -15,6 +15,7 @@ pub(super) mod request;
 use super::{Artifact, Place, Session, apart};
 use crate::engine_api::running;
 use crate::join_at_most;
+use crate::log_driver::is_removed;
 pub(crate) use directory::Directory;
 use facts::IntoOrdered as _;
 use facts::Order as _;
@@ -27,7 +28,6 @@ use facts::host::{Listener, Protocol};
 use facts::swarm::LocalState;
 use facts::{ContainerId, Why, artifact};
 use inspected::{Endpoint, existing_tag, inspected, is_image_id};
-pub(crate) use output::is_readable;
 use output::{failures, output};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -155,7 +155,8 @@ fn asked<'a>(session: &'a Session, client: &'a Client) -> impl Iterator<Item = D
 }
 
 async fn examine(session: &Session, mut client: Client, directory: Arc<Directory>) -> Result<Client, Why> {
-    let inspected = inspected(session, &client).await.map_err(stopped)?;
+    let inspected =
+        inspected(session, &client).await.map_err(|why| if is_removed(&why) { ended() } else { why })?;
     if client.replaced_image.take().is_some() && !client.service.is_empty() {
         client.replaced_image = existing_tag(session, &inspected.config.image).await;
     }
@@ -170,7 +171,14 @@ async fn examine(session: &Session, mut client: Client, directory: Arc<Directory
     client.dependencies = asked(session, &client).collect();
     client.dependencies.extend(of_settings(env, inspected.args.iter().flatten()));
     client.dependencies.extend(directory.routes_of(&inspected.config.image, &client));
-    let (start, output) = output(session, &client, &inspected).await.unwrap_or_default();
+    let (start, output) = match output(session, &client, &inspected).await {
+        Ok(texts) => texts,
+        Err(why) if is_removed(&why) => return Err(ended()),
+        Err(why) => {
+            client.unread_output = Some(why);
+            Default::default()
+        }
+    };
     let [start, output] = [start, output].map(|text| session.secrets.mask(client.container.as_str(), &text));
     output::note_requests(&mut client, &output, session);
     let taken = session.taken;
@@ -198,19 +206,24 @@ async fn examine(session: &Session, mut client: Client, directory: Arc<Directory
         let deleted = process.local_mounts().into_iter().filter(|(_, is_deleted)| *is_deleted);
         client.replaced_mounts = deleted.map(|(point, _)| point).collect();
         client.anonymous_volume = files::anonymous_volume(&process, &inspected);
-        if client.present_errors().next().is_some() {
-            client.quoted_setting = quoted_setting(client.present_errors(), &settings());
-            client.with_line_break = files::with_line_break(&process);
-        }
         let args = inspected.args.as_deref().unwrap_or_default();
         let variable = |name: &str| inspected.config.variable(name);
         client.traefik =
             files::traefik(&inspected.config.image, args, variable, |path| files::text(&process, path));
         let options = client.traefik.as_ref().map_or(args, |(_, options)| options);
         client.dependencies.extend(files::traefik_upstreams(&process, options));
-        // Without root its sockets stay unknown, and no question is open.
-        let listeners = inside::listeners(&process).ok();
-        let is_closed = listeners.as_ref().is_some_and(|all| sockets(all).next().is_none());
+        let hosts = facts::parse::hosts_file(&inside::text(&process, "etc/hosts"));
+        let listeners = inside::listeners(&process);
+        // The files that are read after this only add detail to an error that the output shows.
+        client.unread_inside = process.failure().or_else(|| listeners.as_ref().err().cloned());
+        if client.unread_inside.is_some() && process.has_ended() {
+            return Err(ended());
+        }
+        if client.present_errors().next().is_some() {
+            client.quoted_setting = quoted_setting(client.present_errors(), &settings());
+            client.with_line_break = files::with_line_break(&process);
+        }
+        let is_closed = listeners.as_ref().is_ok_and(|all| sockets(all).next().is_none());
         client.listeners = listeners.unwrap_or_default();
         client.silent_since = output::ended(&output, taken).filter(|_| is_closed);
         // For a program that has come to a halt, time has stood still since its last line.
@@ -227,7 +240,6 @@ async fn examine(session: &Session, mut client: Client, directory: Arc<Directory
             client.dependencies.extend(more);
         }
         let attachments = client.attachments.clone();
-        let hosts = facts::parse::hosts_file(&inside::text(&process, "etc/hosts"));
         add_failures(&mut client.dependencies, failed(), |host| {
             inside::addresses(host, &hosts, &directory, &attachments)
         });
@@ -235,7 +247,7 @@ async fn examine(session: &Session, mut client: Client, directory: Arc<Directory
             .map_err(|why| if process.has_ended() { ended() } else { why })?;
         let local = loopback_ports(&client.listeners);
         client.loopback = (!local.is_empty()).then(|| loopback_line(&settings(), &local)).flatten();
-        files::add_sources(&mut client, mounts);
+        files::add_sources(&mut client, mounts, |path| process.real_path(path));
         Ok(client)
     })
     .await
@@ -247,10 +259,10 @@ fn loopback_ports(listeners: &[Listener]) -> Vec<u16> {
     local.map(|it| it.port).collect()
 }
 
-/// A container that is gone leaves no question open.
+/// A process that is gone leaves no question open.
 fn stopped(why: Why) -> Why {
     match why {
-        Why::Refused { status: 404, .. } | Why::Unreachable { .. } => ended(),
+        Why::Unreachable { .. } => ended(),
         why => why,
     }
 }

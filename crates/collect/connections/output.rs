@@ -2,8 +2,8 @@
 
 use super::inspected::Inspected;
 use crate::Session;
-use facts::Timestamp;
 use facts::connection::{Client, FAILED_WITHIN, Line, access, errors, errors_since};
+use facts::{Timestamp, Why};
 use std::time::Duration;
 
 /// How many of the last lines of a container are read.
@@ -21,25 +21,21 @@ pub(super) async fn output(
     session: &Session,
     client: &Client,
     inspected: &Inspected,
-) -> Option<(String, String)> {
+) -> Result<(String, String), Why> {
     const LIMIT: Duration = Duration::from_secs(1);
-    let engine =
-        session.engine().await.ok().filter(|_| is_readable(&inspected.host_config.log_config.r#type))?;
-    let last = engine.timed_log(client.container.as_str(), LAST_LINES, session.patience(LIMIT)).await.ok()?;
+    inspected.host_config.log_config.ensure_readable()?;
+    let engine = session.engine().await?;
+    let last =
+        engine.timed_log(client.container.as_str(), LAST_LINES, session.options.request_deadline).await?;
     let (repeated, _) = errors(Line::all(&last), session.taken);
     let end =
         inspected.state.started_at.filter(|_| !repeated.is_empty()).map(|at| at.as_second() + START_SECONDS);
     let Some(end) =
         end.map(|end| Line::all(&last).find_map(|line| line.at).map_or(end, |at| at.as_second().min(end)))
     else {
-        return Some((String::new(), last));
+        return Ok((String::new(), last));
     };
-    Some((engine.timed_log_until(client.container.as_str(), end, LIMIT).await.unwrap_or_default(), last))
-}
-
-/// Whether the engine reads the output back from this log driver. A request to another one would leave an error in its log.
-pub(crate) fn is_readable(driver: &str) -> bool {
-    ["json-file", "local", "journald"].contains(&driver)
+    Ok((engine.timed_log_until(client.container.as_str(), end, LIMIT).await.unwrap_or_default(), last))
 }
 
 /// When the last line was written, unless that was a moment ago.

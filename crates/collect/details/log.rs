@@ -1,9 +1,9 @@
 //! The end of the log of a service.
 
 use crate::Session;
-use crate::connections::is_readable;
 use crate::engine_api::is_container_gone;
 use crate::join_all;
+use crate::log_driver::ensure_readable;
 use facts::connection::Line;
 use facts::container::Container;
 use facts::detail::{Folded, folded};
@@ -21,8 +21,8 @@ pub(super) async fn output(
     service: Option<&Service>,
     here: &[&Container],
 ) -> Option<Vec<Folded>> {
-    let driver = service.and_then(|service| service.log_driver.as_deref());
-    let engine = session.engine().await.ok().filter(|_| driver.is_none_or(is_readable))?;
+    service.map_or(Ok(()), ensure_readable).ok()?;
+    let engine = session.engine().await.ok()?;
     let tasks = session.fact::<artifact::Tasks>().await;
     let mut others: Vec<&Task> = tasks
         .items()

@@ -136,7 +136,7 @@ impl Engine {
 
     /// The last lines that a container wrote, each after its time.
     pub(crate) async fn timed_log(&self, container: &str, last: u32, limit: Duration) -> Result<String, Why> {
-        self.call(limit, |client| text(client.logs(container, Some(timed(last))), MAX_OUTPUT)).await
+        self.call(limit, |client| last_lines(client.logs(container, Some(timed(last))))).await
     }
 
     /// The same up to a time, in seconds since 1970.
@@ -153,7 +153,7 @@ impl Engine {
 
     /// The last lines of a task on any node, each after its time.
     pub(crate) async fn timed_task_log(&self, task: &str, last: u32, limit: Duration) -> Result<String, Why> {
-        self.call(limit, |client| text(client.task_logs(task, Some(timed(last))), MAX_OUTPUT)).await
+        self.call(limit, |client| last_lines(client.task_logs(task, Some(timed(last))))).await
     }
 
     /// The last lines that the container of a task wrote on any node, or all.
@@ -281,6 +281,21 @@ async fn text(log: impl Stream<Item = Result<LogOutput, Error>>, most: usize) ->
     let output = log.try_take_while(|piece| ready(Ok(!is_engine_error(piece))));
     let log = whole(output.map_ok(LogOutput::into_bytes), most).await?;
     Ok(facts::parse::log::without_colours(&String::from_utf8_lossy(&log)).into_owned())
+}
+
+/// The end of what a program wrote. If the engine breaks off, the newest lines are missing, so that is an error.
+async fn last_lines(log: impl Stream<Item = Result<LogOutput, Error>>) -> Result<String, Error> {
+    const HEADER_BYTES: usize = 8;
+    let checked = |piece: LogOutput| {
+        if !is_engine_error(&piece) {
+            return Ok(piece);
+        }
+        let frame = piece.into_bytes();
+        let message =
+            String::from_utf8_lossy(frame.get(HEADER_BYTES..).unwrap_or_default()).trim().to_owned();
+        Err(Error::DockerResponseServerError { status_code: 500, message })
+    };
+    text(log.map(|piece| piece.and_then(checked)), MAX_OUTPUT).await
 }
 
 /// Whether the piece is the frame with which the engine ends a log that it cannot read (`Error grabbing logs`). It has the

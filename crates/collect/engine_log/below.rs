@@ -1,7 +1,7 @@
 //! Files of a machine whose file system begins at some directory.
 
 use facts::Order as _;
-use nix::fcntl::{OFlag, OpenHow, ResolveFlag, open, openat2};
+use nix::fcntl::{OFlag, open};
 use nix::sys::stat::Mode;
 use std::ffi::OsString;
 use std::fs::File;
@@ -22,12 +22,7 @@ impl Root {
             return Ok(open(&below, flags, Mode::empty())?.into());
         }
         // Absolute links have to stay below the root: without this they would lead to this machine's own files.
-        let how = OpenHow::new().flags(flags).resolve(ResolveFlag::RESOLVE_IN_ROOT);
-        match openat2(File::open(&self.0)?, path, how) {
-            // Kernels before 5.6 have no such call, and some sandboxes forbid it.
-            Err(nix::Error::ENOSYS | nix::Error::EPERM) => Ok(open(&below, flags, Mode::empty())?.into()),
-            opened => Ok(opened?.into()),
-        }
+        Ok(crate::in_root::open(File::open(&self.0)?, path, flags)?.into())
     }
 
     /// Opens what has to be a regular file.

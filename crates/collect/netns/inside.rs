@@ -1,18 +1,20 @@
 //! Examines one container from inside. The thread that does this must end afterwards: it stays in the namespace.
 
 use super::{dns, vip_probe};
-use crate::{firewall, netlink, sockets, why};
+use crate::{firewall, in_root, netlink, sockets, why};
 use facts::Order as _;
 use facts::Why;
 use facts::container::{Container, Netns, dns_query};
 use facts::firewall::{Outcome, Ruleset, evaluate};
-use nix::fcntl::{OFlag, OpenHow, ResolveFlag, open, openat, openat2};
+use nix::fcntl::{OFlag, open, openat};
 use nix::sched::{CloneFlags, setns};
 use nix::sys::stat::Mode;
 use std::fs::File;
 use std::io::{self, Read};
 use std::net::IpAddr;
 use std::os::fd::{AsRawFd, OwnedFd};
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 /// The maximum size of a file in bytes.
 const MAX_BYTES: u64 = 1 << 20;
@@ -160,6 +162,7 @@ fn names_in_hosts(hosts: &str, known: &[String]) -> Vec<String> {
 pub(crate) struct Process {
     pid: u32,
     directory: OwnedFd,
+    first_failure: OnceLock<Why>,
 }
 
 impl Process {
@@ -173,7 +176,7 @@ impl Process {
         let flags = OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC;
         let directory = open(format!("/proc/{pid}").as_str(), flags, Mode::empty())
             .map_err(|errno| why(&errno.into(), &format!("open /proc/{pid}")))?;
-        let process = Self { pid, directory };
+        let process = Self { pid, directory, first_failure: OnceLock::new() };
         // A container without a separate cgroup still has its hosts file mounted from a directory with its id.
         for file in ["cgroup", "mountinfo"] {
             let text = process.read(file, OFlag::O_RDONLY)?;
@@ -208,7 +211,44 @@ impl Process {
 
     /// Whether the process is gone or a zombie, which has no namespaces.
     pub(crate) fn has_ended(&self) -> bool {
-        self.open_at("ns/net", OFlag::O_RDONLY).is_err()
+        // It loses its root first. A denial says nothing about its end.
+        ["root", "ns/net"].into_iter().any(|link| {
+            let opened = openat(&self.directory, link, OFlag::O_PATH | OFlag::O_CLOEXEC, Mode::empty());
+            matches!(opened, Err(nix::Error::ENOENT | nix::Error::ESRCH))
+        })
+    }
+
+    /// Why a table, folder or file that exists could not be read so far. An empty result means nothing unless this is `None`.
+    pub(crate) fn failure(&self) -> Option<Why> {
+        self.first_failure.get().cloned()
+    }
+
+    fn note_failure(&self, why: Why) -> Why {
+        self.first_failure.get_or_init(|| why.clone());
+        why
+    }
+
+    fn root(&self) -> Result<OwnedFd, Why> {
+        self.open_at("root", OFlag::O_PATH | OFlag::O_DIRECTORY).map_err(|why| self.note_failure(why))
+    }
+
+    /// Opens a path of the container; `None` if there is no such file.
+    fn open_inside(&self, path: &Path, flags: OFlag) -> Result<Option<OwnedFd>, Why> {
+        match in_root::open(self.root()?, path, flags) {
+            Ok(file) => Ok(Some(file)),
+            Err(nix::Error::ENOENT | nix::Error::ENOTDIR) => Ok(None),
+            Err(errno) => Err(self.unreadable(path, &errno.into())),
+        }
+    }
+
+    fn unreadable(&self, path: &Path, error: &io::Error) -> Why {
+        let doing = format!("read {} below /proc/{}/root", Path::new("/").join(path).display(), self.pid);
+        self.note_failure(why(error, &doing))
+    }
+
+    /// A path of the container with its links resolved.
+    pub(crate) fn real_path(&self, path: &str) -> Option<PathBuf> {
+        in_root::real_path(self.root().ok()?, path.as_ref()).ok()
     }
 
     pub(crate) fn pid(&self) -> u32 {
@@ -230,21 +270,24 @@ impl Process {
 
     /// One of its files in `/proc`; empty where it cannot be read.
     pub(crate) fn table(&self, name: &str) -> String {
-        String::from_utf8_lossy(&self.read(name, OFlag::O_RDONLY).unwrap_or_default()).into_owned()
+        let content = self.read(name, OFlag::O_RDONLY);
+        // A kernel without a feature, such as IPv6, lacks its table.
+        if let Err(why @ Why::Denied { .. }) = &content {
+            self.note_failure(why.clone());
+        }
+        String::from_utf8_lossy(&content.unwrap_or_default()).into_owned()
     }
 
     /// A folder of the container.
-    pub(crate) fn folder(&self, folder: &std::path::Path) -> Option<OwnedFd> {
-        let how = OpenHow::new()
-            .flags(OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC)
-            .resolve(ResolveFlag::RESOLVE_IN_ROOT | ResolveFlag::RESOLVE_NO_MAGICLINKS);
-        openat2(self.open_at("root", OFlag::O_PATH | OFlag::O_DIRECTORY).ok()?, folder, how).ok()
+    pub(crate) fn folder(&self, folder: &Path) -> Option<OwnedFd> {
+        self.open_inside(folder, OFlag::O_PATH | OFlag::O_DIRECTORY).ok()?
     }
 
     /// The first names in a folder of the container, sorted.
-    pub(crate) fn list(&self, folder: &std::path::Path, most: usize) -> Vec<String> {
-        let Some(folder) = self.folder(folder) else { return Vec::new() };
+    pub(crate) fn list(&self, path: &Path, most: usize) -> Vec<String> {
+        let Some(folder) = self.folder(path) else { return Vec::new() };
         let entries = std::fs::read_dir(format!("/proc/self/fd/{}", folder.as_raw_fd()))
+            .map_err(|error| self.unreadable(path, &error))
             .into_iter()
             .flatten()
             .flatten();
@@ -296,7 +339,7 @@ impl Process {
             let (root, point, kind) =
                 (line.split(' ').nth(3)?, line.split(' ').nth(4)?, line.split_once(" - ")?.1);
             let is_other = point == "/"
-                || OF_SYSTEM.iter().any(|folder| std::path::Path::new(point).starts_with(folder))
+                || OF_SYSTEM.iter().any(|folder| Path::new(point).starts_with(folder))
                 || REMOTE.iter().any(|remote| kind.starts_with(remote));
             (!is_other).then(|| (point.to_owned(), root.ends_with("//deleted")))
         };
@@ -305,26 +348,20 @@ impl Process {
 
     /// A file of the container. Symbolic links are resolved inside the container, never to files of the node.
     pub(crate) fn file(&self, path: &str) -> Result<Option<Vec<u8>>, Why> {
-        let doing = format!("read /{path} below /proc/{}/root", self.pid);
-        let root = self.open_at("root", OFlag::O_PATH | OFlag::O_DIRECTORY)?;
+        let unreadable = |error: io::Error| self.unreadable(path.as_ref(), &error);
         // The path may be a FIFO: without O_NONBLOCK opening it would block permanently.
-        let how = OpenHow::new()
-            .flags(OFlag::O_RDONLY | OFlag::O_NONBLOCK | OFlag::O_NOCTTY | OFlag::O_CLOEXEC)
-            .resolve(ResolveFlag::RESOLVE_IN_ROOT | ResolveFlag::RESOLVE_NO_MAGICLINKS);
-        let file = match openat2(root, path, how) {
-            Ok(file) => File::from(file),
-            Err(nix::Error::ENOENT | nix::Error::ENOTDIR) => return Ok(None),
-            // Kernels before 5.6 have no openat2; the engine can read the file instead.
-            Err(nix::Error::ENOSYS) => return Err(Why::Denied { what: doing }),
-            Err(errno) => return Err(why(&errno.into(), &doing)),
-        };
-        let metadata = file.metadata().map_err(|error| why(&error, &doing))?;
-        if !metadata.is_file() || metadata.len() > MAX_BYTES {
-            let what = format!("/{path} is not a regular file of at most {MAX_BYTES} bytes");
-            return Err(Why::Malformed { line: 0, what });
+        let flags = OFlag::O_RDONLY | OFlag::O_NONBLOCK | OFlag::O_NOCTTY;
+        let Some(file) = self.open_inside(path.as_ref(), flags)?.map(File::from) else { return Ok(None) };
+        let metadata = file.metadata().map_err(unreadable)?;
+        if !metadata.is_file() {
+            return Err(Why::Malformed { line: 0, what: format!("/{path} is not a regular file") });
+        }
+        if metadata.len() > MAX_BYTES {
+            let what = format!("/{path} is larger than the 1 MiB that swarm-doctor reads");
+            return Err(self.note_failure(Why::Undecidable { what }));
         }
         let mut content = Vec::new();
-        file.take(MAX_BYTES).read_to_end(&mut content).map_err(|error| why(&error, &doing))?;
+        file.take(MAX_BYTES).read_to_end(&mut content).map_err(unreadable)?;
         Ok(Some(content))
     }
 }
@@ -335,7 +372,6 @@ mod tests {
     use facts::{Fact, Gap, Need, Source};
     use std::fs;
     use std::os::unix::fs::symlink;
-    use std::path::Path;
 
     fn container(id: &str, pid: u32) -> Container {
         let source = Source { need: Need::TaskNetns, artifact: String::new(), origin: String::new() };
@@ -363,7 +399,11 @@ mod tests {
 
     fn process(directory: &Path) -> Process {
         let flags = OFlag::O_PATH | OFlag::O_DIRECTORY;
-        Process { pid: 0, directory: open(directory, flags, Mode::empty()).unwrap() }
+        Process {
+            pid: 0,
+            first_failure: OnceLock::new(),
+            directory: open(directory, flags, Mode::empty()).unwrap(),
+        }
     }
 
     #[test]

@@ -1,8 +1,8 @@
 //! The limits and counters of a control group, in version 1 and 2.
 
 use crate::netns::Process;
-use facts::ContainerId;
 use facts::usage::{Gauge, Resource};
+use facts::{ContainerId, Why};
 use std::path::{Path, PathBuf};
 
 /// The most processes of a task that are looked at.
@@ -10,11 +10,11 @@ const MAX_PROCESSES: usize = 128;
 /// Version 1 writes a number near 2^63 for no limit.
 const UNLIMITED: u64 = 1 << 60;
 
-/// The folder of each controller. In version 2 they are the same.
+/// The folder of each controller. In version 2 they are the same, and in version 1 one that is turned off has none.
 pub(super) struct Cgroup {
-    cpu: PathBuf,
-    memory: PathBuf,
-    pids: PathBuf,
+    cpu: Option<PathBuf>,
+    memory: Option<PathBuf>,
+    pids: Option<PathBuf>,
 }
 
 /// The counters of a CPU limit.
@@ -59,11 +59,24 @@ impl Cgroup {
                 own.or_else(|| lines().find(|(controllers, _)| controllers.is_empty()))?;
             Some(root.join(controllers).join(path))
         };
-        Some(Self { cpu: folder("cpu")?, memory: folder("memory")?, pids: folder("pids")? })
+        lines().next()?;
+        Some(Self { cpu: folder("cpu"), memory: folder("memory"), pids: folder("pids") })
+    }
+
+    fn any_folder(&self) -> Option<&PathBuf> {
+        [&self.pids, &self.cpu, &self.memory].into_iter().flatten().next()
+    }
+
+    /// The reason, if this process may not read the control group.
+    pub(super) fn denial(&self) -> Option<Why> {
+        let path = self.any_folder()?.join("cgroup.procs");
+        let why = crate::why(&std::fs::File::open(&path).err()?, &format!("read {}", path.display()));
+        matches!(why, Why::Denied { .. }).then_some(why)
     }
 
     pub(super) fn pids(&self) -> Vec<u32> {
-        text(&self.pids, &["cgroup.procs"])
+        let Some(folder) = self.any_folder() else { return Vec::new() };
+        text(folder, &["cgroup.procs"])
             .lines()
             .filter_map(|pid| pid.parse().ok())
             .take(MAX_PROCESSES)
@@ -71,12 +84,13 @@ impl Cgroup {
     }
 
     pub(super) fn throttling(&self) -> Option<Throttling> {
-        let limit = text(&self.cpu, &["cpu.max", "cpu.cfs_quota_us"]);
+        let folder = self.cpu.as_ref()?;
+        let limit = text(folder, &["cpu.max", "cpu.cfs_quota_us"]);
         let quota = number(&limit)?;
         let period = limit
             .split_once(' ')
-            .map_or_else(|| number(&text(&self.cpu, &["cpu.cfs_period_us"])), |(_, period)| number(period))?;
-        let counters = text(&self.cpu, &["cpu.stat"]);
+            .map_or_else(|| number(&text(folder, &["cpu.cfs_period_us"])), |(_, period)| number(period))?;
+        let counters = text(folder, &["cpu.stat"]);
         Some(Throttling {
             millicpus: quota * 1000 / period.max(1),
             periods: field(&counters, "nr_periods")?,
@@ -85,20 +99,28 @@ impl Cgroup {
     }
 
     pub(super) fn memory(&self) -> Option<Gauge> {
-        let limit = number(&text(&self.memory, &["memory.max", "memory.limit_in_bytes"]))?;
-        let counters = text(&self.memory, &["memory.stat"]);
+        let folder = self.memory.as_ref()?;
+        let limit = number(&text(folder, &["memory.max", "memory.limit_in_bytes"]))?;
+        let counters = text(folder, &["memory.stat"]);
         let used = field(&counters, "anon").or(field(&counters, "total_rss"))?;
-        let hits =
-            field(&text(&self.memory, &["memory.events", "memory.oom_control"]), "oom_kill").unwrap_or(0);
+        let events = text(folder, &["memory.events", "memory.oom_control"]);
+        // `oom_kill` also counts the victims of a node that ran out of memory. Version 1 has only the peak to tell them apart.
+        let was_at_limit = match field(&events, "oom") {
+            Some(times) => times > 0,
+            None => number(&text(folder, &["memory.max_usage_in_bytes"]))
+                .is_none_or(|peak| peak >= limit - limit / 20),
+        };
+        let hits = field(&events, "oom_kill").filter(|_| was_at_limit).unwrap_or(0);
         Some(Gauge { resource: Resource::Memory, used, limit, hits })
     }
 
     pub(super) fn processes(&self) -> Option<Gauge> {
-        let limit = number(&text(&self.pids, &["pids.max"]))?;
-        let hits = field(&text(&self.pids, &["pids.events"]), "max").unwrap_or(0);
+        let folder = self.pids.as_ref()?;
+        let limit = number(&text(folder, &["pids.max"]))?;
+        let hits = field(&text(folder, &["pids.events"]), "max").unwrap_or(0);
         Some(Gauge {
             resource: Resource::Processes,
-            used: number(&text(&self.pids, &["pids.current"]))?,
+            used: number(&text(folder, &["pids.current"]))?,
             limit,
             hits,
         })
@@ -146,5 +168,25 @@ mod tests {
             Some(Gauge { resource: Resource::Memory, used: 1024, limit: 4096, hits: 2 })
         );
         assert_eq!(cgroup.processes(), None);
+
+        // The node ran out of memory, and not the task.
+        std::fs::write(folder.join("memory.events"), "oom 0\noom_kill 2\n").unwrap();
+        assert_eq!(cgroup.memory().unwrap().hits, 0);
+    }
+
+    #[test]
+    fn version_1_works_with_some_controllers_and_blames_only_a_limit_that_was_reached() {
+        let root = tempfile::tempdir().unwrap();
+        let folder = root.path().join("memory/abc");
+        std::fs::create_dir_all(&folder).unwrap();
+        let write = |name: &str, text: &str| std::fs::write(folder.join(name), text).unwrap();
+        write("memory.limit_in_bytes", "4096\n");
+        write("memory.stat", "total_rss 1024\n");
+        write("memory.oom_control", "oom_kill_disable 0\nunder_oom 0\noom_kill 2\n");
+        let cgroup = Cgroup::listed("4:memory:/abc\n", "abc", root.path()).unwrap();
+        for (peak, hits) in [("2048\n", 0), ("4096\n", 2)] {
+            write("memory.max_usage_in_bytes", peak);
+            assert_eq!(cgroup.memory().unwrap().hits, hits);
+        }
     }
 }

@@ -37,13 +37,18 @@ struct Watched {
 }
 
 impl Watched {
-    fn start(container: Container) -> Option<Self> {
-        let process = Process::open(&container).ok()?;
-        let cgroup = Cgroup::of(&process, &container.id)?;
+    /// `None` for a task that has ended, or that has no control group.
+    fn start(container: Container) -> Result<Option<Self>, Why> {
+        let process = match Process::open(&container) {
+            Ok(process) => process,
+            Err(why @ Why::Denied { .. }) => return Err(why),
+            Err(_) => return Ok(None),
+        };
+        let Some(cgroup) = Cgroup::of(&process, &container.id) else { return Ok(None) };
         // On the network of the host, the counter is that of all programs of the node.
         let is_on_host = container.attachments.iter().any(|network| network.name == "host");
         let overflows = if is_on_host { 0 } else { backlog::overflows(&process) };
-        Some(Self { before: cgroup.throttling(), overflows, cgroup, container })
+        Ok(Some(Self { before: cgroup.throttling(), overflows, cgroup, container }))
     }
 
     fn read(&self, is_listed: bool) -> Option<Usage> {
@@ -59,6 +64,7 @@ impl Watched {
             connections: if is_listed { processes::connections(&process) } else { Vec::new() },
             container: self.container.id.clone(),
             service: self.container.service_name.clone(),
+            unread: process.failure().or_else(|| self.cgroup.denial()).filter(|_| !process.has_ended()),
         })
     }
 }
@@ -70,7 +76,8 @@ async fn measure(session: &Session) -> Result<Vec<Usage>, Why> {
     let containers = session.fact::<artifact::Containers>().await.get().map_err(|gap| gap.why)?.value.clone();
     let running = containers.into_iter().filter(|container| container.pid != 0).take(MAX_TASKS);
     let (watched, early) = apart(move || {
-        let watched: Vec<Watched> = running.filter_map(Watched::start).collect();
+        let watched: Vec<Watched> =
+            running.filter_map(|task| Watched::start(task).transpose()).collect::<Result<_, _>>()?;
         // The health check of an overloaded task may end it while the request is still waiting.
         let early: Vec<Option<Usage>> =
             watched.iter().map(|task| (task.overflows > 0).then(|| task.read(false))?).collect();

@@ -17,6 +17,13 @@ impl Showing<'_> {
             .details(name)
             .filter_map(|(_, detail)| detail.output.as_ref())
             .max_by_key(|lines| lines.len());
+        let mut clients =
+            self.callers.iter().filter(|caller| caller.name == name).filter_map(|caller| caller.read);
+        if read.is_none()
+            && let Some(why) = clients.find_map(|(client, _)| client.unread_output.as_ref())
+        {
+            return Section::new("Log", [row("not seen", why.for_log_of(name))]);
+        }
         let mut section =
             self.log("Log", read.cloned().unwrap_or_else(|| self.errors_of(name)), containing, most);
         section

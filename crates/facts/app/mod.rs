@@ -103,6 +103,9 @@ pub struct App {
     pub settings: Settings,
     /// Files that could not be read, and why.
     pub unread: Vec<String>,
+    /// Why its log, its files or its network namespace could not be read while it ran.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unseen: Option<crate::Why>,
     /// The names in those settings, as the container resolves them.
     pub names: Vec<Resolved>,
     /// The HTTP requests to it, and their results.

@@ -112,6 +112,12 @@ pub struct Client {
     /// Why it could not be examined from inside.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unseen: Option<Why>,
+    /// Why its output could not be read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unread_output: Option<Why>,
+    /// Why some of its files or its sockets could not be read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unread_inside: Option<Why>,
 }
 
 /// A volume without a name, which swarm removes with its task.

@@ -520,6 +520,10 @@ fn service(answer: ServiceAnswer) -> Service {
         env,
         mounts: container.mounts.into_iter().map(mount).collect(),
         placement: placement(template.placement),
+        log_cache_disabled: template
+            .log_driver
+            .as_ref()
+            .is_some_and(|driver| crate::service::disables_log_cache(&driver.options)),
         log_driver: template.log_driver.map(|driver| driver.name).filter(|name| !name.is_empty()),
         sysctls: container.sysctls,
         capabilities: container.capabilities,

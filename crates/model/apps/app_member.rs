@@ -177,6 +177,9 @@ pub fn members<'a>(view: &View<'a>, out: &mut Findings<'_>) -> Vec<Member<'a>> {
         configured.extend(&apps.configured);
     }
     for member in &members {
+        if let Some(why) = member.app.and_then(|app| app.unseen.clone()) {
+            out.inconclusive(member.subject(), Gap { why, source: member.source.clone() });
+        }
         if member.app.is_some_and(|app| !app.running && !app.unread.is_empty()) {
             let what = format!(
                 "the settings of {}: it ended, and only a manager can read its configs",

@@ -2,7 +2,7 @@
 
 use crate::networks::network_names::network_name;
 use crate::tasks::task_slots::seconds_since;
-use crate::{Evidence, Target, View};
+use crate::{Evidence, Subject, Target, View};
 use facts::Order as _;
 use facts::connection::{Client, Dependency, FAILED_WITHIN, Line, Origin, add_failures, sockets};
 use facts::host::Protocol;
@@ -140,21 +140,30 @@ impl<'a> Caller<'a> {
 }
 
 /// The examined containers, then the services without one. `unseen` gets what could not be examined.
-pub fn callers<'a>(view: &View<'a>, mut unseen: impl FnMut(&NodeName, Gap)) -> Vec<Caller<'a>> {
+pub fn callers<'a>(view: &View<'a>, mut unseen: impl FnMut(Subject, Gap)) -> Vec<Caller<'a>> {
     let mut callers = Vec::new();
     for host in &view.snapshot.hosts {
-        let Ok(clients) = host.clients.get().map_err(|gap| unseen(&host.name, gap)) else { continue };
+        let Ok(clients) = host.clients.get().map_err(|gap| unseen(host.into(), gap)) else { continue };
         for client in &clients.value {
-            match client.unseen.clone() {
-                Some(why) => unseen(&host.name, Gap { source: clients.source.clone(), why }),
-                None => callers.push(Caller::of(client, &host.name, &clients.source, view)),
+            let gap = |why| Gap { source: clients.source.clone(), why };
+            if let Some(why) = client.unseen.clone() {
+                unseen(host.into(), gap(why));
+                continue;
             }
+            callers.push(Caller::of(client, &host.name, &clients.source, view));
         }
     }
     // A look from inside shows more than the output alone.
     callers.order_by_key(|caller| caller.container.is_none());
     let mut examined = BTreeSet::new();
     callers.retain(|caller| examined.insert(caller.name) || caller.container.is_some());
+    for caller in &callers {
+        let Some((client, _)) = caller.read else { continue };
+        let of_output = client.unread_output.as_ref().map(|why| why.for_log_of(caller.name));
+        for why in of_output.into_iter().chain(client.unread_inside.clone()) {
+            unseen(Subject::Service(caller.name.to_owned()), Gap { source: caller.source.clone(), why });
+        }
+    }
     if let Ok(services) = view.snapshot.services.get() {
         for (service, servers) in view.named_servers() {
             if service.replicas != Some(0) && !service.job && !examined.contains(service.name.as_str()) {
