@@ -1,7 +1,7 @@
 use facts::Order as _;
 use facts::SmallMap;
 use facts::app::Program;
-use facts::connection::{Origin, Proxy};
+use facts::connection::{Origin, Proxy, sockets};
 use facts::service::Service;
 use model::paths::listening::Deaf;
 use model::paths::{Fault, Trace, callers, is_internal, report};
@@ -15,8 +15,9 @@ check! {
     /// The check takes the hosts from the environment, the command, the configuration of nginx, Caddy and HAProxy, Traefik's labels and
     /// files, mounted files, the last lines of output, and sockets that wait for an answer. It resolves and probes each from inside the
     /// container, and names the first hop that fails. For tasks on other nodes a manager reads their output and their configs.
-    /// It is an error where the program is seen to fail there, and a warning for a setting alone
-    /// or a host outside the swarm. At an address of the container's own node it looks at the sockets and the firewall of that node.
+    /// It is an error where the program is seen to fail there, and a warning for a setting alone, for one or two lines about a host that
+    /// no setting names, or for a host outside the swarm.
+    /// At an address of the container's own node it looks at the sockets and the firewall of that node.
     ///
     /// ## How to fix it
     /// Use the name of the service and the port inside its container, not `localhost` or the published port. Put both on one
@@ -143,6 +144,7 @@ fn severity(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Option
         | Fault::GaveUp(_) => tried,
     };
     let is_certain = match fault {
+        _ if may_quote_a_visitor(trace, fault) => false,
         Fault::Outside(_) => is_internal(trace, view),
         Fault::Itself(None) => false,
         Fault::GaveUp(_) => caller.container.is_some_and(|(client, _)| client.silent_since.is_some()),
@@ -155,4 +157,16 @@ fn severity(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Option
     let is_silent = matches!(trace.dependency.origin, Origin::File { proxy: Some(Proxy::Traefik), .. });
     let is_served = is_route || is_silent && matches!(fault, Fault::Refused(_, Some(_)));
     counts.then_some(if is_certain && (tried || is_served) { Severity::Error } else { Severity::Warning })
+}
+
+/// Whether only a stray line names the host, in the output of a program that goes on and takes requests.
+fn may_quote_a_visitor(trace: &Trace<'_, '_>, fault: &Fault<'_>) -> bool {
+    let (caller, dependency) = (trace.caller, trace.dependency);
+    let is_stray = dependency.failure.as_ref().is_some_and(|failure| failure.earlier < 2);
+    let is_closed = caller.container.is_some_and(|(client, _)| {
+        client.unread_inside.is_none() && sockets(&client.listeners).next().is_none()
+    });
+    // A proxy logs the address that it has cached, and its settings have the name.
+    let is_cached = caller.is_proxy() && matches!(fault, Fault::Gone(..));
+    dependency.origin == Origin::Output && is_stray && !(caller.exits || is_closed || is_cached)
 }

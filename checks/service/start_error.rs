@@ -8,6 +8,7 @@ use model::KnownRemedy as _;
 use model::remedy::shell_quote;
 use model::service_change::update_command;
 use model::service_value::split_unprinted;
+use model::tasks::mounted_files::command_on;
 use model::{Step, Target, port_option};
 use std::path::Path;
 
@@ -49,6 +50,9 @@ pub(super) fn start_step(error: &Found, service: &Service, node: Target) -> Step
                 update_command(format!("--mount-add {}", shell_quote(&without_copy(mount))), &service.name)
                     .into(),
             ]
+        } else if let Some(file) = mounted_program(&error, service).filter(|_| error.is(Kind::NotExecutable))
+        {
+            command_on(&file, "chmod", "+x", service).into_iter().map(Into::into).collect()
         } else {
             vec![error.command(command)]
         }
@@ -85,16 +89,19 @@ fn without_copy(Mount { source, target, driver, options, read_only, .. }: &Mount
     format!("type=volume,source={source},{},volume-nocopy=true{fields}", field("target", target))
 }
 
+/// The program that an error names. Only a file in a bind mount is on the node; the same path outside it is another file.
+fn mounted_program<'a>(error: &Found, service: &'a Service) -> Option<Mounted<'a>> {
+    let path = Logged::new(error.value("program")?, ValueOrigin::EngineMessage)?;
+    Mounted::find(path, service).filter(|file| file.mount.kind == "bind")
+}
+
 /// Adds the placeholders that the specification fills.
 fn with_values(error: Found, service: &Service) -> Found {
     let source = error.value("volume").or(error.value("path")).unwrap_or_default();
     let mount = mount_of(&error, service);
     let config = format!("{}-{}", service.name, source.rsplit('/').next().unwrap_or_default());
-    // Only a file in a bind mount is on the node. The same path outside it is another file.
-    let program = error.value("program").and_then(|path| Logged::new(path, ValueOrigin::EngineMessage));
-    let program =
-        program.and_then(|path| Mounted::find(path, service)).filter(|file| file.mount.kind == "bind");
-    let program = program.map_or_else(|| "FILE".to_owned(), |file| file.under(&file.mount.source));
+    let program = mounted_program(&error, service)
+        .map_or_else(|| "FILE".to_owned(), |file| file.under(&file.mount.source));
     let (option, words) = match service.command.is_empty() {
         true => ("--args", &service.args),
         false => ("--entrypoint", &service.command),

@@ -46,6 +46,8 @@ pub enum Kind {
     NoCopy,
     /// The remedy is needed on each node that has the error.
     EachNode,
+    /// The program of a task lacks the permission to be executed.
+    NotExecutable,
     /// A health check calls a `program` that the image does not have.
     MissingProgram,
     /// A health check does not end in time.

@@ -44,9 +44,11 @@ impl Remedy {
         self
     }
 
-    /// Adds a sentence to its impact.
+    /// Adds a sentence to its impact, unless it has that sentence.
     pub fn warn(&mut self, sentence: &str) {
-        self.impact = format!("{} {sentence}", self.impact).trim_start().to_owned().into();
+        if !self.impact.contains(sentence) {
+            self.impact = format!("{} {sentence}", self.impact).trim_start().to_owned().into();
+        }
     }
 
     /// The same remedy where `--fix` must not apply it.

@@ -50,17 +50,18 @@ pub fn text(sheet: &Sheet, terminal: Terminal, out: &mut dyn Write) -> io::Resul
 
 /// Writes it as one block of code, in which nothing becomes markup or a mention. No line of it can close the block.
 pub fn markdown(sheet: &Sheet, out: &mut dyn Write) -> io::Result<()> {
-    writeln!(out, "```text\n{}", Printable::line(&title(sheet)))?;
+    // Chats also end a block in the middle of a line.
+    let inert = |text: &str| Printable::line(&text.replace("```", "'''")).to_string();
+    writeln!(out, "```text\n{}", inert(&title(sheet)))?;
     for section in &sheet.sections {
         writeln!(
             out,
             "\n# {}{}",
-            Printable::line(&section.title),
+            inert(&section.title),
             if section.untrusted { " (untrusted text)" } else { "" }
         )?;
         for (key, value) in aligned(section) {
-            // Chats also end a block in the middle of a line.
-            writeln!(out, "  {}", Printable::line(&(key + &value).replace("```", "'''")))?;
+            writeln!(out, "  {}", inert(&(key + &value)))?;
         }
     }
     writeln!(out, "```")

@@ -39,3 +39,14 @@ fn a_wrong_name_gets_the_right_one() {
     let (exit, text) = show(&["shop_apj"]);
     assert!(exit == Some(2) && text.contains("shop_api"), "{text}");
 }
+
+#[test]
+fn no_title_closes_the_block_of_markdown() {
+    use diagnosis::show::{Section, Sheet};
+    let section = Section { title: "/etc/```.conf".into(), rows: Vec::new(), omitted: 0, untrusted: true };
+    let sheet =
+        Sheet { kind: "service", name: "```".into(), taken: Default::default(), sections: vec![section] };
+    let mut text = Vec::new();
+    swarm_doctor::report::show_markdown(&sheet, &mut text).unwrap();
+    assert_eq!(String::from_utf8(text).unwrap().matches("```").count(), 2);
+}

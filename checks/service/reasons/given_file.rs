@@ -3,6 +3,7 @@
 use facts::service::Service;
 use model::remedy::shell_quote;
 use model::tasks::last_words::is_error;
+use model::tasks::mounted_files::command_on;
 use model::{Claim, Remedy, Target};
 
 /// Sends the operator to the place that the last errors name, where the file comes from the node or from the swarm.
@@ -24,7 +25,7 @@ fn places(text: &str) -> Vec<(&str, Option<u32>)> {
 fn correct(path: Claim<'_>, line: Option<u32>, service: &Service, node: &Target) -> Option<Remedy> {
     let name = &service.name;
     let place = |file: &str| line.map_or_else(|| file.to_owned(), |line| format!("line {line} of {file}"));
-    let excerpt = line.map(|line| format!("sed -n {},{line}p", line.saturating_sub(3).max(1)));
+    let excerpt = line.map(|line| format!("-n {},{line}p", line.saturating_sub(3).max(1)));
     let (file, step) = match service.configs.iter().find(|config| config.path == path.unconfirmed()) {
         Some(config) => {
             let file = format!("the config {}", config.name);
@@ -32,7 +33,7 @@ fn correct(path: Claim<'_>, line: Option<u32>, service: &Service, node: &Target)
                 "docker config inspect -f '{{{{printf \"%s\" .Spec.Data}}}}' {}",
                 shell_quote(&config.name)
             );
-            let command = excerpt.map_or_else(|| read.clone(), |excerpt| format!("{read} | {excerpt}"));
+            let command = excerpt.map_or_else(|| read.clone(), |excerpt| format!("{read} | sed {excerpt}"));
             let step = step!("service/correct-config-source", Target::AnyManager, place = place(&file));
             (file, step.running([command]))
         }
@@ -41,7 +42,7 @@ fn correct(path: Claim<'_>, line: Option<u32>, service: &Service, node: &Target)
             let excerpt = excerpt?;
             let path = path.in_mount(service).filter(|path| path.mount.kind == "bind")?;
             let file = path.under(&path.mount.source);
-            let command = format!("{excerpt} {}", shell_quote(&file));
+            let command = command_on(&path, "sed", &excerpt, service)?;
             let step = step!("service/correct-mounted-file", node.clone(), place = place(&file));
             (file, step.running([command]).using([path.path]))
         }

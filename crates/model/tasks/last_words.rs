@@ -1,7 +1,6 @@
 //! Why a program exits, by the last lines that it wrote.
 
 mod command;
-mod mounted_files;
 
 use crate::members::local_addresses::is_public;
 use crate::{Evidence, View};

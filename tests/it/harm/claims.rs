@@ -5,7 +5,7 @@ use catalogue::{Found, Place, Row};
 use facts::Snapshot;
 use facts::connection::{Dependency, Line, Origin, Probe, add_failures};
 use facts::service::{ConfigFile, Mount, Service};
-use model::{Confidence, Finding, Step};
+use model::{Confidence, Finding, Severity, Step};
 use regex::Regex;
 
 /// Values that try to be more than one name. Each has the word `canary`, or names the neighbour `ledger` or its network `back`.
@@ -214,6 +214,42 @@ fn a_request_does_not_attach_its_server_to_a_network() {
 }
 
 #[test]
+fn one_request_does_not_mark_its_server_as_down() {
+    let mut victims = Victims::new();
+    let clients = seen(&mut victims.running.hosts[0].clients);
+    clients[1].listeners = clients[0].listeners.clone();
+    let repeated = victims.while_running("url:/search getaddrinfo ENOTFOUND ledger", Vec::new());
+    assert_eq!(repeated.last().unwrap().severity, Severity::Error);
+
+    for (origin, severity) in [(Origin::Output, Severity::Warning), (Origin::Argument, Severity::Error)] {
+        let dependency = &mut seen(&mut victims.running.hosts[0].clients)[1].dependencies[0];
+        dependency.failure.as_mut().unwrap().earlier = 0;
+        dependency.origin = origin;
+        assert_eq!(findings(&victims.running, "service/dependency")[0].severity, severity);
+    }
+}
+
+#[test]
+fn the_files_of_a_neighbour_keep_their_owner() {
+    for (source, wanted, is_named) in [
+        ("/srv/shop/uploads/pg/data", Some("-h 1000 /mounted"), true),
+        ("/srv/shop/uploads", None, true),
+        ("/srv/shop", None, true),
+        ("/srv/shop/uploads-old", Some("-R 1000 /mounted"), false),
+        ("/", Some("-R 1000 /mounted"), false),
+    ] {
+        let mut victims = Victims::new();
+        let ledger = seen(&mut victims.exiting.services).last_mut().unwrap();
+        ledger.mounts = vec![Mount { kind: "bind".into(), source: source.into(), ..Mount::default() }];
+        let found = victims.at_exit("touch: /uploads/backup.lock: Permission denied");
+        let chown = commands(&found).into_iter().find(|command| command.contains("chown"));
+        let options = chown.as_ref().map(|command| &command[command.rfind('-').unwrap()..]);
+        assert_eq!(options, wanted, "{source}");
+        assert_eq!(found[0].remedy.as_ref().unwrap().impact.contains("ledger"), is_named, "{source}");
+    }
+}
+
+#[test]
 fn a_command_for_a_file_stays_in_the_data_of_the_service() {
     let mut victims = Victims::new();
     for (line, wanted) in [
@@ -223,7 +259,7 @@ fn a_command_for_a_file_stays_in_the_data_of_the_service() {
         ("error: open /host/lib/x.db: permission denied", None),
         ("error: permissions on /uploads/key are too open", Some("go= /mounted/key")),
         ("error: permissions on /uploads/../../canary/file are too open", None),
-        ("error: invalid settings in /uploads/a.yml line 3", Some("sed -n 1,3p /srv/shop/uploads/a.yml")),
+        ("error: invalid settings in /uploads/a.yml line 3", Some("-n 1,3p /mounted/a.yml")),
         ("error: invalid settings in /uploads/../../canary/file line 3", None),
         ("error: open /a,source=/srv/canary/file,target=/app.conf: no such file or directory", None),
     ] {
@@ -248,7 +284,7 @@ fn advice_that_widens_access_says_what_it_rests_on() {
         let found = Victims::new().while_running(line, Vec::new());
         let impact = &found[0].remedy.as_ref().unwrap().impact;
         assert!(
-            impact.contains("Only the program's own output") && impact.contains("widens access"),
+            impact.matches("Only the program's own output").count() == 1 && impact.contains("widens access"),
             "{impact}"
         );
         assert_eq!(commands(&found), [""; 0]);

@@ -4,11 +4,12 @@
 //! to a program that exits without it. Any other access is advice without a command.
 
 use super::Explained;
-use super::mounted_files::{chown, is_own_data, make_private};
 use crate::KnownRemedy as _;
 use crate::apps::traefik_provider::with_swarm_provider;
 use crate::data_root::root;
 use crate::service_edit::edit_config;
+use crate::tasks::mounted_files::{Extent, chown, is_own_data, make_private, neighbours};
+use crate::tasks::task_slots::listed;
 use crate::{Effect, Remedy, Step, Target, View, shell_quote};
 use catalogue::Kind;
 use catalogue::claim::{Claim, Writer};
@@ -56,17 +57,18 @@ impl Explained<'_> {
             return Some(restarting.then([step]));
         }
         let data_roots: Vec<String> = view.snapshot.hosts.iter().map(root).collect();
+        let all = view.snapshot.services.items();
         let has_exited = self.writer == Writer::Exited;
         let steps = match self.error.row.kind? {
             Kind::EarlierImage if has_exited => vec![self.earlier_image(service)?],
             Kind::ReadableSecret if has_exited => vec![self.readable_secret(service)?],
-            Kind::OwnMount if has_exited => return self.own_mount(title, service, node, &data_roots),
+            Kind::OwnMount if has_exited => return self.own_mount(title, service, all, node, &data_roots),
             Kind::SocketDenied if has_exited && service.mounts_engine_socket() => {
                 vec![self.error.clone().with("service", &service.name).step(Target::AnyManager)]
             }
             Kind::SwarmProvider => vec![self.update(service, with_swarm_provider(service)?)],
             Kind::NoSpace => vec![self.update(service, self.larger_tmpfs(service)?)],
-            Kind::PrivateFile => self.private(service, node, &data_roots)?,
+            Kind::PrivateFile => self.private(service, all, node, &data_roots)?,
             Kind::ReadOnly => {
                 return Some(restarting.then([self.writable(service)?]).on_claim());
             }
@@ -106,7 +108,13 @@ impl Explained<'_> {
     }
 
     /// Takes the file in the line away from others: on the node, or in the reference to its secret.
-    fn private(&self, service: &Service, node: &Target, data_roots: &[String]) -> Option<Vec<Step>> {
+    fn private(
+        &self,
+        service: &Service,
+        all: &[Service],
+        node: &Target,
+        data_roots: &[String],
+    ) -> Option<Vec<Step>> {
         let named = Path::new(self.claim().unconfirmed());
         let secret = service.secrets.iter().find(|(_, file)| Path::new("/run/secrets").join(file) == named);
         if let Some((secret, file)) = secret {
@@ -120,8 +128,9 @@ impl Explained<'_> {
             return Some(vec![self.update(service, options)]);
         }
         let file = self.claim().in_mount(service)?;
-        // In a folder that the program may only read, it does not get to choose a file to change.
-        let is_chosen = file.mount.read_only && !file.below().as_os_str().is_empty();
+        // In a folder that the program may only read, or that it shares, it does not get to choose a file to change.
+        let is_shared = !neighbours(file.mount, service, all).is_empty();
+        let is_chosen = (file.mount.read_only || is_shared) && !file.below().as_os_str().is_empty();
         if file.mount.kind != "bind" || is_chosen || !is_own_data(file.mount, data_roots) {
             return None;
         }
@@ -166,6 +175,7 @@ impl Explained<'_> {
         &self,
         title: &str,
         service: &Service,
+        all: &[Service],
         node: &Target,
         data_roots: &[String],
     ) -> Option<Remedy> {
@@ -185,18 +195,28 @@ impl Explained<'_> {
         let path = path.filter(|_| mount.kind == "bind");
         let folder = path.as_ref().and_then(|path| path.below().parent()).unwrap_or(Path::new(""));
         let changed = Path::new(&mount.source).join(folder).display().to_string();
-        let step = Step::manual(
-            node.clone(),
-            Effect::GrantsAccess,
-            self.error.remedy(),
-            [chown(mount, folder, service)],
-        );
-        let remedy = remedy!(
-            "shared/change-mount-owner",
-            node.clone(),
-            title,
-            changed = changed.trim_end_matches('/')
-        );
+        let changed = changed.trim_end_matches('/');
+        let neighbours = neighbours(mount, service, all);
+        let mut names: Vec<&str> = neighbours.iter().map(|(name, _)| *name).collect();
+        names.dedup();
+        let others = listed(&names);
+        if neighbours.iter().any(|(_, source)| Path::new(changed).starts_with(source)) {
+            return Some(remedy!(
+                "shared/share-folder",
+                Target::AnyManager,
+                title,
+                changed,
+                others,
+                service = service.name
+            ));
+        }
+        let (extent, remedy) = if neighbours.is_empty() {
+            (Extent::WithContents, remedy!("shared/change-mount-owner", node.clone(), title, changed))
+        } else {
+            (Extent::FolderAlone, remedy!("shared/change-folder-owner", node.clone(), title, changed, others))
+        };
+        let command = chown(mount, folder, extent, service);
+        let step = Step::manual(node.clone(), Effect::GrantsAccess, self.error.remedy(), [command]);
         Some(remedy.then([step.using(path.map(|path| path.path))]))
     }
 }

@@ -1,4 +1,4 @@
-//! Commands that change the owner or the mode of files in a mount.
+//! Commands that read files in a mount, or change their owner or mode.
 //!
 //! They run in a container that has only that mount. A program can plant a symbolic link in its own folder, and on the node the
 //! link could lead anywhere.
@@ -38,8 +38,7 @@ const MOUNT_POINT: &str = "/mounted";
 
 /// Whether a mount holds only the data of its service. `data_roots` are those of the examined engines.
 pub(super) fn is_own_data(mount: &Mount, data_roots: &[String]) -> bool {
-    // The source may be a template, and `-v` ends it at a colon.
-    if mount.source.is_empty() || mount.source.contains("{{") || mount.source.contains(':') {
+    if !has_plain_source(mount) {
         return false;
     }
     match mount.kind.as_str() {
@@ -59,8 +58,45 @@ pub(super) fn is_own_data(mount: &Mount, data_roots: &[String]) -> bool {
     }
 }
 
+/// The source may be a template, and `-v` ends it at a colon.
+fn has_plain_source(mount: &Mount) -> bool {
+    !(mount.source.is_empty() || mount.source.contains("{{") || mount.source.contains(':'))
+}
+
+/// The other services whose data lies in a mount or around it, each with the source that it mounts. Left out are those that have the
+/// same user, and those that mount a whole part of the node, as monitors do.
+pub(super) fn neighbours<'a>(
+    mount: &Mount,
+    service: &Service,
+    all: &'a [Service],
+) -> Vec<(&'a str, &'a Path)> {
+    let own = Path::new(&mount.source);
+    let mut found = Vec::new();
+    for other in all {
+        if other.id == service.id || !other.user.is_empty() && other.user == service.user {
+            continue;
+        }
+        for its in &other.mounts {
+            // A volume can be a folder of the node.
+            let device = its.options.get("device").filter(|_| mount.kind == "bind");
+            let source = Path::new(device.unwrap_or(&its.source));
+            if source.starts_with(own) || own.starts_with(source) && is_own_data(its, &[]) {
+                found.push((other.name.as_str(), source));
+            }
+        }
+    }
+    found
+}
+
+/// What gets a new owner.
+#[derive(Clone, Copy)]
+pub(super) enum Extent {
+    FolderAlone,
+    WithContents,
+}
+
 /// Gives a folder below the mount point to the user of the service. The image knows the number of that user.
-pub(super) fn chown(mount: &Mount, folder: &Path, service: &Service) -> String {
+pub(super) fn chown(mount: &Mount, folder: &Path, extent: Extent, service: &Service) -> String {
     let user = match service.user.as_str() {
         "" => {
             format!("\"$(docker image inspect -f '{{{{.Config.User}}}}' {})\"", shell_quote(&service.image))
@@ -68,7 +104,15 @@ pub(super) fn chown(mount: &Mount, folder: &Path, service: &Service) -> String {
         user => shell_quote(user),
     };
     let path = Path::new(MOUNT_POINT).join(folder).display().to_string();
-    format!("{} -R {user} {}", in_container("chown", mount, service), shell_quote(path.trim_end_matches('/')))
+    let option = match extent {
+        Extent::FolderAlone => "-h",
+        Extent::WithContents => "-R",
+    };
+    format!(
+        "{} {option} {user} {}",
+        in_container("chown", mount, service),
+        shell_quote(path.trim_end_matches('/'))
+    )
 }
 
 /// Takes a file away from all but its owner.
@@ -79,6 +123,19 @@ pub(super) fn make_private(file: &Mounted<'_>, service: &Service) -> String {
         return format!("test -f {0} && chmod 600 {0}", shell_quote(source));
     }
     format!("{} go= {}", in_container("chmod", file.mount, service), shell_quote(&file.under(MOUNT_POINT)))
+}
+
+/// Runs a program with these options on a file in a bind mount; `None` where no command can name the mount.
+pub fn command_on(file: &Mounted<'_>, program: &str, options: &str, service: &Service) -> Option<String> {
+    if !has_plain_source(file.mount) {
+        return None;
+    }
+    // A container cannot replace its mount point with a link.
+    if file.below().as_os_str().is_empty() {
+        return Some(format!("{program} {options} {}", shell_quote(&file.mount.source)));
+    }
+    let path = shell_quote(&file.under(MOUNT_POINT));
+    Some(format!("{} {options} {path}", in_container(program, file.mount, service)))
 }
 
 fn in_container(program: &str, mount: &Mount, service: &Service) -> String {
