@@ -1,6 +1,7 @@
 use super::exit_cause::exit_cause;
 use super::exit_reason::{exit_reason, is_oom_kill, is_panic};
 use super::panic::{frames, package};
+use crate::host::out_of_memory::raise_unit_limit;
 use catalogue::engine_version::EngineVersion;
 use catalogue::{Kind, shows};
 use facts::log::{Line, Program};
@@ -10,7 +11,7 @@ use model::engine::copied_log::is_copy;
 use model::engine::regressions::fixed_panic;
 use model::freshness;
 use model::members::state_files::is_exhaustion;
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{Condition, Confidence, Evidence, Findings, Judged, View};
 
 check! {
     /// dockerd crashed or was killed, and was started again.
@@ -32,6 +33,7 @@ check! {
     healthy "dockerd did not crash";
     needs EngineLog, EngineProcess;
     explains Steady;
+    may rest on Resources;
     for each Host: run
 }
 
@@ -69,7 +71,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let times = model::phrase::times(exits.len());
     let version = EngineVersion::of_log(log);
     let package = package(&log.lines, reason);
-    let summary = if oom {
+    let at_limit = log.lines.iter().filter(beside).find_map(|line| raise_unit_limit(line, host));
+    let summary = if at_limit.is_some() {
+        format!("dockerd was restarted after the kernel killed it at its memory limit ({times}{at})")
+    } else if oom {
         format!("dockerd was restarted after the kernel killed it because memory was exhausted ({times}{at})")
     } else if let Some(cause) = &exhausted {
         format!("dockerd exited and was restarted ({times}{at}) because {}", cause.cause())
@@ -79,7 +84,12 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     };
     let finding = out.report(host, summary, Evidence::log(log, reason));
     finding.with(Evidence::log(log, last)).confidence(Confidence::Medium).known_error(&exhausted);
-    finding.remedy(if oom {
+    if oom {
+        finding.rests_on(Condition::Resources);
+    }
+    finding.remedy(if let Some(remedy) = at_limit {
+        remedy
+    } else if oom {
         remedy!("engine/free-memory", host)
     } else if let Some(cause) = &exhausted {
         let step = cause.step_on(&host.name);

@@ -1,6 +1,6 @@
 use catalogue::{Kind, shows};
 use facts::IntoOrdered as _;
-use facts::host::{ContainerLog, Disk};
+use facts::host::{Bulk, ContainerLog, Disk};
 use facts::log::{Level, Line, Log, Program};
 use facts::{Gap, Host};
 use model::freshness;
@@ -32,6 +32,8 @@ check! {
     may rest on TaskDatabase;
     for each Host: run
 }
+
+const CONTAINERD_ROOT: &str = "/var/lib/containerd";
 
 /// The size of a new segment of the raft log, in bytes.
 const SEGMENT: u64 = 64 << 20;
@@ -70,25 +72,25 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     {
         finding.with(Evidence::log(log, line));
     }
-    // Pruning frees nothing outside the data root or in a volume.
-    finding.remedy(
-        if let Some(bulk) = bulk.filter(|bulk| !bulk.is_inside || bulk.path.contains("/volumes/")) {
-            // The journal of a database is a .log too, so the folder has to say the same.
-            match bulk.is_file
-                && !bulk.is_inside
-                && bulk.path.ends_with(".log")
-                && bulk.path.contains("/log/")
-            {
-                true => remedy!("host/empty-other-log", host, path = bulk.path),
-                false => remedy!("host/shrink-bulk", host, path = bulk.path),
-            }
-        } else if logs.is_empty() {
-            with_room(remedy(host, &disk.path, disk.read_only), host, disk)
-        } else {
-            limit_logs(host, disk, &logs)
-        },
-    );
+    finding.remedy(if let Some(bulk) = bulk.filter(|bulk| !can_be_pruned(bulk)) {
+        // The journal of a database is a .log too, so the folder has to say the same.
+        match bulk.is_file && !bulk.is_inside && bulk.path.ends_with(".log") && bulk.path.contains("/log/") {
+            true => remedy!("host/empty-other-log", host, path = bulk.path),
+            false => remedy!("host/shrink-bulk", host, path = bulk.path),
+        }
+    } else if logs.is_empty() {
+        with_room(remedy(host, &disk.path, disk.read_only), host, disk)
+    } else {
+        limit_logs(host, disk, &logs)
+    });
     Ok(())
+}
+
+/// Pruning frees nothing in a volume or outside the data root, except in the image store of containerd. Its folders are named after
+/// its plugins, and deleting files there damages images.
+fn can_be_pruned(bulk: &Bulk) -> bool {
+    let is_in_store = bulk.path.contains("/io.containerd.");
+    (bulk.is_inside || is_in_store) && !bulk.path.contains("/volumes/")
 }
 
 /// The service that writes a log, or else its container; and whether it is a service.
@@ -180,7 +182,7 @@ fn others(host: &Host, view: &View<'_>, out: &mut Findings<'_>) {
     for disk in disks.iter() {
         let Some((severity, state)) = problem(disk, view.thresholds) else { continue };
         let (use_of, severity) = match disk.path.as_str() {
-            "/var/lib/containerd" => ("containerd cannot store images and containers", severity),
+            CONTAINERD_ROOT => ("containerd cannot store images and containers", severity),
             "/run" => ("the engine cannot start containers", severity),
             // A full log disk stops the log, and mostly nothing else.
             _ => ("log lines are lost", Severity::Warning),
@@ -198,11 +200,11 @@ fn others(host: &Host, view: &View<'_>, out: &mut Findings<'_>) {
             disk.inodes_free,
             disk.inodes
         );
-        out.report(host, summary, Evidence::value(disks, shown)).severity(severity).remedy(remedy!(
-            "host/free-disk",
-            host,
-            path = disk.path
-        ));
+        let remedy = match disk.path.as_str() {
+            CONTAINERD_ROOT => remedy(host, CONTAINERD_ROOT, disk.read_only),
+            path => remedy!("host/free-disk", host, path),
+        };
+        out.report(host, summary, Evidence::value(disks, shown)).severity(severity).remedy(remedy);
     }
 }
 

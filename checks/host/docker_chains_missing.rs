@@ -67,7 +67,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let node = host.name.clone();
     let summary = format!("dockerd's firewall rules are missing on {node}: {}", phrases.join(", "));
-    let finding = out.report(host, summary, Evidence::value(firewall, phrases.join("\n")));
+    let finding = out.report(host, summary, Evidence::value(firewall, phrases.join("; ")));
     // An engine that was started before firewalld is not notified of its reloads.
     let impact = if RuleOwner::runs_firewalld(&firewall.value) {
         "All tasks on this node restart. firewalld is running: it must also start before the engine at boot."

@@ -86,7 +86,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     };
     let summary = format!("{what} not work on {} because {}", host.name, missing.join(" and "));
     let listed = joined(ports.iter());
-    out.report(host, summary, Evidence::value(firewall, missing.join("\n")))
+    out.report(host, summary, Evidence::value(firewall, missing.join("; ")))
         .with(Evidence::value(networks, format!("published through ingress: {listed}")))
         .confidence(confidence)
         .remedy(remedy(host, None));

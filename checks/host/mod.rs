@@ -28,10 +28,11 @@ mod kernel_log;
 mod kernel_updated_no_reboot;
 mod loopback_down;
 mod max_map_count_low;
+mod memory_limits_ignored;
 mod neighbour_table_full;
 mod netfilter_modules_missing;
 mod nfs_server_unreachable;
-mod out_of_memory;
+pub(crate) mod out_of_memory;
 mod packages;
 mod policy_rule_drops_swarm;
 mod port_range_overlap;
@@ -75,6 +76,7 @@ pub const CHECKS: &[&BuiltIn] = &[
     &iptables_disabled::CHECK,
     &kernel_updated_no_reboot::CHECK,
     &max_map_count_low::CHECK,
+    &memory_limits_ignored::CHECK,
     &neighbour_table_full::CHECK,
     &netfilter_modules_missing::CHECK,
     &nfs_server_unreachable::CHECK,

@@ -4,7 +4,7 @@ use facts::SmallMap;
 use facts::log::Line;
 use model::freshness;
 use model::phrase::joined;
-use model::{Evidence, Findings, Judged, Severity, View};
+use model::{Evidence, Findings, Judged, Remedy, Severity, View};
 
 check! {
     /// The out-of-memory (OOM) killer of the kernel killed dockerd, containerd or another process on this node.
@@ -13,6 +13,7 @@ check! {
     /// When dockerd is killed, its node is Down until it runs again, and a manager is missing from the quorum. When the host has no
     /// free memory the kernel kills whatever uses most, and that is often a database in a task. A process that exceeds the memory
     /// limit of its container is killed as well (`Memory cgroup out of memory`), and the task fails with exit code 137.
+    /// A kill of the engine is an error for ten minutes, or until the host reboots, and then a warning.
     ///
     /// ## How to fix it
     /// Reserve memory for services (`--reserve-memory`) so that the scheduler does not overfill the node, set limits, drain
@@ -53,6 +54,13 @@ impl<'a> Killed<'a> {
     }
 }
 
+/// The remedy, if the line says that a program of the engine was killed at its own limit. Tasks do not count towards that limit.
+pub(crate) fn raise_unit_limit(line: &Line, host: &Host) -> Option<Remedy> {
+    let killed = Killed::of(line).filter(|killed| killed.is_engine() && killed.by_limit)?;
+    let unit = if killed.name == "containerd" { "containerd.service" } else { "docker.service" };
+    Some(remedy!("host/raise-unit-memory", host, unit))
+}
+
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let kills: Vec<(&Line, Killed<'_>)> = recent_kernel(log, view, freshness::EVENT.as_mins())
@@ -70,6 +78,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Some((first, newest)) = lines.first() else { continue };
         let names = joined(seen.iter().map(|(name, count)| format!("{name} ({count})")));
         let summary = match (engine, by_limit) {
+            (true, _) if newest.by_limit => format!(
+                "the OOM killer killed {} on {} at the memory limit of its unit",
+                newest.name, host.name
+            ),
             (true, _) => {
                 format!("the OOM killer killed {} (pid {}) on {}", newest.name, newest.pid, host.name)
             }
@@ -81,11 +93,14 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         let finding = out.report(host, summary, Evidence::log(log, first));
         finding.with_all(lines.iter().skip(1).take(3).map(|(line, _)| Evidence::log(log, line)));
-        if engine {
+        // If the engine stays down, `engine/unreachable` is the error.
+        let mut of_this_boot = recent_kernel(log, view, freshness::RECENT.as_mins())
+            .take_while(|line| !line.message.contains("Linux version "));
+        if engine && of_this_boot.any(|line| line == **first) {
             finding.severity(Severity::Error);
         }
         if let Ok(memory) = host.memory.get()
-            && !by_limit
+            && !newest.by_limit
         {
             let mib = |bytes: u64| bytes >> 20;
             let shown = format!(
@@ -95,7 +110,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             );
             finding.with(Evidence::value(memory, shown));
         }
-        finding.remedy(if by_limit {
+        finding.remedy(if let Some(remedy) = raise_unit_limit(first, host) {
+            remedy
+        } else if by_limit {
             remedy!("host/raise-memory-limit", host)
         } else {
             remedy!("host/reserve-memory", host)

@@ -39,6 +39,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
     let tasks = view.snapshot.tasks.get()?;
     view.snapshot.nodes.get()?;
+    // The position of the finding for each fault of the nodes themselves, however many services it stops.
+    let mut of_nodes = SmallMap::new();
     for service in services.iter() {
         let slots = slots(service, view);
         let refused = slots.iter().flat_map(|slot| {
@@ -60,6 +62,18 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Some((state, (failure, most))) = by_state.iter().max_by_key(|(_, (_, tasks))| tasks.len()) else {
             continue;
         };
+        if failure.is(Kind::EachNode) {
+            let nodes = nodes_of(most.iter().copied(), view);
+            let place = listed(&nodes);
+            let commands = start_step(failure, service, Target::AnyManager).commands();
+            let at = *of_nodes.entry((state.clone(), nodes, commands)).or_insert(out.found.len());
+            if let Some(first) = out.found.get_mut(at) {
+                let count = first.also_affects(service).places().count();
+                first.summary = format!("{place} cannot start {count} services{}", because(state));
+                first.with(Evidence::value(tasks, format!("{} fails for the same reason", service.name)));
+                continue;
+            }
+        }
         let others = by_state.iter().filter(|(other, _)| *other != state);
         let others = others.filter_map(|(_, (_, tasks))| tasks.first().copied());
         report(service, failure, most, others, tasks, view, out);

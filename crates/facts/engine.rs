@@ -43,6 +43,8 @@ pub struct Info {
     pub containerd_store: bool,
     /// `FirewallBackend.Driver`, such as `nftables`; engines up to 28 do not send it.
     pub firewall_backend: Option<String>,
+    /// `MemoryLimit` is false: the kernel has no memory controller, and the engine drops the limits of containers.
+    pub ignores_memory_limits: bool,
 }
 
 impl Info {

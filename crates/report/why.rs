@@ -28,10 +28,11 @@ pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io
             State::Broken => (Style::Red, Symbol::Severity(Severity::Error)),
         };
         let mut spans = vec![Span::new(style, writer.symbol(symbol)), Span::plain(format!(" {}", hop.what))];
-        // The sentence of the cause stands below.
-        if !hop.detail.is_empty() && first.is_none_or(|finding| finding.summary != hop.detail) {
+        let is_cause = first.is_some_and(|finding| finding.summary == hop.detail);
+        let detail = if is_cause { "no; see the cause below" } else { hop.detail.as_str() };
+        if !detail.is_empty() {
             spans.push(Span::solid(Style::Plain, " ".repeat(width.saturating_sub(columns(&hop.what)) + 2)));
-            spans.push(Span::plain(hop.detail.as_str()));
+            spans.push(Span::plain(detail));
         }
         writer.flow(Indent(0, width + 4), &spans)?;
     }

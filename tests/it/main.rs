@@ -33,6 +33,7 @@ mod scale;
 mod screen;
 mod scripts;
 mod servers;
+mod server;
 mod show;
 mod side_effects;
 mod support;

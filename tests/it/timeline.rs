@@ -139,6 +139,7 @@ fn a_copied_log_shows_the_kernel_a_reboot_and_its_holes() {
         engine("03:15:00", "NetworkDB stats"),
         "Apr  2 03:30:00 h systemd-journald[2]: Suppressed 12 messages from docker.service".into(),
         "Apr  2 04:00:00 h kernel: Linux version 6.1.0-18-amd64".into(),
+        "Apr  2 04:00:05 h kernel: kauditd_printk_skb: 75 callbacks suppressed".into(),
         engine("04:00:20", start),
         engine("04:00:25", ready),
     ];
@@ -154,10 +155,11 @@ fn a_copied_log_shows_the_kernel_a_reboot_and_its_holes() {
     let [killed, reboot] = &json["episodes"].as_array().unwrap()[..] else { unreachable!("{json}") };
     assert_eq!(killed["cause"], "the kernel killed dockerd: out of memory");
     assert_eq!([&killed["start"], &killed["end"]], ["2026-04-02T03:02:00Z", "2026-04-02T03:03:00Z"]);
-    assert_eq!(reboot["what"], "h rebooted");
+    assert_eq!(reboot["what"], "h went silent and later rebooted");
+    assert_eq!([&reboot["start"], &reboot["end"]], ["2026-04-02T03:15:00Z", "2026-04-02T04:00:25Z"]);
     let schema = serde_json::from_str(&swarm_doctor::report::timeline_schema()).unwrap();
     assert!(jsonschema::is_valid(&schema, &json) && !jsonschema::is_valid(&schema, &json["episodes"][0]));
-    assert!(json["holes"].to_string().contains("Suppressed 12 messages"));
+    assert!(json["holes"].to_string().contains("Suppressed 12 messages from docker.service)"));
     assert!(run(&["run"]).contains("Earlier: 2 episodes"));
     assert!(run(&["run", "-o", "html"]).contains("<h2>What happened</h2>"));
 }

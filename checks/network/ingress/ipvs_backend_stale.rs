@@ -55,8 +55,8 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             ));
         }
         let commands = differences.iter().flat_map(|it| correction(sandbox, it));
-        out.report(network, summary, Evidence::value(sandboxes, table.join("\n")))
-            .with(Evidence::value(networks, records.join("\n")))
+        out.report(network, summary, Evidence::value(sandboxes, table.join("; ")))
+            .with(Evidence::value(networks, records.join("; ")))
             .on_nodes([host.name.clone()])
             .remedy(
                 remedy!("network/rewrite-backends", host, network = network.name)

@@ -66,16 +66,19 @@ fn outage(node: &str, mut period: Period, sources: &[&Absence], records: &Record
         let last = endings.last().and_then(|(own, _)| own.end);
         period.end = if period.end.is_none() && last.is_some() { last } else { period.end };
         let rebooted = endings.iter().any(|(_, it)| it.rebooted);
+        let mut is_dated = period.start < own.start;
+        // The host was also down before its boot, and only its last line says since when.
+        let went_silent = ending.last_line.filter(|_| ending.rebooted && !is_dated);
+        if let Some(last_line) = went_silent {
+            (period.start, is_dated) = (last_line, true);
+        }
         let what = match (rebooted, endings.len()) {
+            (true, _) if went_silent.is_some() => format!("{node} went silent and later rebooted"),
             (true, _) => format!("{node} rebooted"),
             (false, 1) => format!("dockerd on {node} was down"),
             (false, times) => format!("dockerd on {node} was down {times} times"),
         };
-        (
-            if rebooted { Kind::Reboot } else { Kind::Engine },
-            what,
-            ended(ending, *own, period.start < own.start),
-        )
+        (if rebooted { Kind::Reboot } else { Kind::Engine }, what, ended(ending, *own, is_dated))
     } else if has(|it| matches!(it, Seen::Gossip { left: true, .. })) {
         (Kind::Engine, format!("{node} was away"), "its dockerd was stopped, or it left the swarm".to_owned())
     } else if has(|it| matches!(it, Seen::Gossip { restarted: true, .. })) {
@@ -133,7 +136,7 @@ fn is_frozen(witness: &Witness<'_>, period: Period) -> bool {
     covers && lasts && !witness.wrote(inner)
 }
 
-/// Why dockerd ended. `is_dated` says whether another node noticed when.
+/// Why dockerd ended. `is_dated` says whether the episode already begins at that time.
 fn ended(ending: &Ending, own: Period, is_dated: bool) -> String {
     let how = match (&ending.how, ending.rebooted) {
         (Some(How::Stopped), true) => "the host was shut down in order".to_owned(),

@@ -37,6 +37,7 @@ pub fn traefik_options(path: &str, text: &str) -> Vec<String> {
             }
             ["providers", "file", "directory" | "filename"] => Some(format!("--{name}={value}")),
             ["providers" | "entrypoints" | "core", _]
+            | ["entrypoints", _, "http", "tls"]
             | ["entrypoints", _, "proxyprotocol" | "forwardedheaders"] => Some(format!("--{name}")),
             _ => None,
         }
@@ -75,6 +76,19 @@ mod tests {
             files,
             ["/etc/traefik/traefik.yml", "/config/traefik.yml", "/root/.config/traefik.yml", "/traefik.yml"]
         );
+    }
+
+    #[test]
+    fn an_entry_point_keeps_its_tls() {
+        for (path, text) in [
+            ("/traefik.yml", "entryPoints:\n  secure:\n    http:\n      tls: {}\n"),
+            ("/traefik.toml", "[entryPoints.secure.http.tls]\noptions = 'clients@file'\n"),
+        ] {
+            assert_eq!(
+                super::traefik_options(path, text),
+                ["--entrypoints.secure", "--entrypoints.secure.http.tls"]
+            );
+        }
     }
 
     #[test]

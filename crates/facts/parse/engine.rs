@@ -38,6 +38,7 @@ pub(crate) struct InfoAnswer {
     driver_status: Vec<Vec<String>>,
     #[serde(default, deserialize_with = "or_default")]
     firewall_backend: FirewallAnswer,
+    memory_limit: Option<bool>,
 }
 
 #[derive(Default, Deserialize)]
@@ -110,6 +111,7 @@ pub(crate) fn info(answer: InfoAnswer) -> Info {
             .flatten()
             .any(|word| word.contains("io.containerd.snapshotter")),
         firewall_backend: Some(answer.firewall_backend.driver).filter(|driver| !driver.is_empty()),
+        ignores_memory_limits: answer.memory_limit == Some(false),
         swarm: Membership {
             state: LocalState::from(swarm.local_node_state.as_str()),
             control_available: swarm.control_available,

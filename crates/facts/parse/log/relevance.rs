@@ -44,6 +44,8 @@ pub(super) fn relevance(tag: &str, text: &str) -> Option<Relevance> {
         "containerd" | "docker-containerd" | "docker-containerd-current" | "containerd.service" => {
             line(Program::Containerd)
         }
+        // AppArmor loads so many profiles that each boot drops some audit records.
+        "kernel" if text.contains("kauditd_printk_skb") => None,
         "kernel" if text.contains(" callbacks suppressed") => Some(Relevance::Lost(Some(Program::Kernel))),
         "kernel" if WORDS.kernel.iter().any(|row| row.matches(text)) => line(Program::Kernel),
         "systemd" | "init.scope" if WORDS.unit.matches(text) || is_failed_mount(text) => {

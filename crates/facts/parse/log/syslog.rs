@@ -56,7 +56,7 @@ impl<'a> Outer<'a> {
         if rest[..end].ends_with(':') {
             return Some(Self::tagged(stamp, None, rest));
         }
-        Some(Self::tagged(stamp, Some(&rest[..end]), rest[end..].trim_start_matches(' ')))
+        Some(Self::tagged(stamp, Some(&rest[..end]), without_priority(rest[end..].trim_start_matches(' '))))
     }
 
     /// `dockerd[1234]: text`: stamp and host were cut off before the log was sent.
@@ -114,6 +114,14 @@ impl<'a> Outer<'a> {
         let times = self.text.strip_prefix("last message repeated ")?;
         times.split(' ').next()?.parse().ok()
     }
+}
+
+/// BusyBox writes the facility and the level between the host and the tag: `daemon.err dockerd[12]: text`.
+fn without_priority(text: &str) -> &str {
+    const LEVELS: [&str; 10] =
+        ["emerg", "panic", "alert", "crit", "err", "warn", "warning", "notice", "info", "debug"];
+    let Some((word, rest)) = text.split_once(' ') else { return text };
+    if word.split_once('.').is_some_and(|(_, level)| LEVELS.contains(&level)) { rest } else { text }
 }
 
 /// `-` or `[id name="value"]…`, in which `\]` closes nothing (RFC 5424, 6.3).

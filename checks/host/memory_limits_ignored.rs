@@ -1,0 +1,49 @@
+use facts::TaskState;
+use facts::service::{Service, Task};
+use model::tasks::task_slots::listed;
+use model::{Evidence, Findings, Judged, View};
+
+check! {
+    /// A node runs tasks without the memory limits of their services, because its kernel cannot enforce them.
+    ///
+    /// ## Why it matters
+    /// The engine drops the limit and starts the task, while `docker service inspect` still shows it. One task can then use up the
+    /// memory of the node. Raspberry Pi OS boots with the memory controller turned off.
+    ///
+    /// ## How to fix it
+    /// Add `cgroup_enable=memory` to the kernel command line, and reboot. On Raspberry Pi OS it is in /boot/firmware/cmdline.txt.
+    ///
+    /// ## When it is wrong
+    /// The programs limit their memory themselves. Only a manager knows the limits, so a worker is judged only with `--all-nodes`.
+    ///
+    /// Source: moby `daemon/daemon_unix.go`, `verifyPlatformContainerResources`.
+    "host/memory-limits-ignored": Warning, "a node ignores the memory limits of its tasks";
+    healthy "the examined nodes enforce the memory limits of their tasks";
+    needs Info, Services, Tasks;
+    for each Cluster: run
+}
+
+fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+    for host in &view.snapshot.hosts {
+        let Some(info) = out.known(host, host.info.get()).filter(|info| info.ignores_memory_limits) else {
+            continue;
+        };
+        let services = view.snapshot.services.get()?;
+        view.snapshot.tasks.get()?;
+        let runs_here =
+            |task: &Task| task.state == TaskState::Running && task.node.as_ref() == Some(&info.swarm.node_id);
+        let is_affected =
+            |service: &&Service| service.limits.memory_bytes > 0 && view.tasks_of(service).any(runs_here);
+        let names: Vec<&str> =
+            services.iter().filter(is_affected).map(|service| service.name.as_str()).collect();
+        if names.is_empty() {
+            continue;
+        }
+        let summary =
+            format!("{} ignores memory limits because the memory controller of its kernel is off", host.name);
+        out.report(host, summary, Evidence::value(info, "MemoryLimit: false"))
+            .with(Evidence::value(services, format!("a memory limit is set for {}", listed(&names))))
+            .remedy(remedy!("host/enable-memory-controller", host));
+    }
+    Ok(())
+}
