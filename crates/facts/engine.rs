@@ -263,7 +263,8 @@ impl EngineService {
     }
 
     /// The command that asks the service manager to do this.
-    pub fn command(&self, action: EngineAction) -> String {
+    pub fn command(&self, action: impl Into<EngineAction>) -> String {
+        let action = action.into();
         let name = self.short_name();
         match (self.manager, action) {
             (ServiceManager::Snap, EngineAction::Status) => format!("snap services {name}"),

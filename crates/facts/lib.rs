@@ -35,6 +35,7 @@ pub mod parse;
 mod peers;
 pub mod program;
 pub mod redact;
+mod released;
 #[cfg(feature = "schema")]
 mod schema;
 pub mod service;

@@ -11,6 +11,8 @@ use std::net::IpAddr;
 pub struct Remedy {
     /// An imperative.
     pub title: Str,
+    /// What [`Self::risk()`] returns, in each remedy of a diagnosis. Code that changes the steps has to ask the method.
+    pub risk: Risk,
     /// What it breaks or exposes, in a sentence or two.
     pub impact: Str,
     /// In order.
@@ -20,6 +22,18 @@ pub struct Remedy {
 }
 
 impl Remedy {
+    /// One with the risk of its steps.
+    pub fn new(title: impl Into<Str>, impact: impl Into<Str>, steps: Vec<Step>) -> Self {
+        Self {
+            title: title.into(),
+            risk: Risk::Safe,
+            impact: impact.into(),
+            steps: Vec::new(),
+            relocation: None,
+        }
+        .then(steps)
+    }
+
     /// The gravest effect of its steps. An alternative is another way, with a risk of its own.
     pub fn effect(&self) -> Effect {
         self.steps.iter().filter(|step| !step.is_alternative()).map(Step::effect).max().unwrap_or_default()
@@ -41,6 +55,7 @@ impl Remedy {
     /// Adds steps that a check computes, or that `--fix` can apply.
     pub fn then(mut self, more: impl IntoIterator<Item = Step>) -> Self {
         self.steps.extend(more);
+        self.risk = self.risk();
         self
     }
 

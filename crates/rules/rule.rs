@@ -11,7 +11,6 @@ use facts::IntoOrdered as _;
 use facts::SmallMap;
 use facts::{Gap, Host, Need, NodeName, Snapshot, Source, Why};
 use model::{Check, Effect, Evidence, Findings, Meta, Subject, Target, View, shell_quote};
-use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 /// The most findings of one rule; the last one says how many more there are.
@@ -51,12 +50,8 @@ pub(super) struct Remedy {
 /// What a user wrote as the remedy. It is shown and never carried out.
 pub(super) fn by_hand(title: String, commands: Vec<String>, node: Target) -> model::Remedy {
     let text = if commands.is_empty() { title.clone() } else { "run these commands".to_owned() };
-    model::Remedy {
-        relocation: None,
-        title: Cow::Owned(title),
-        impact: Cow::Borrowed("The rule does not state the effect."),
-        steps: vec![model::Step::manual(node, Effect::Varies, text, commands)],
-    }
+    let step = model::Step::manual(node, Effect::Varies, text, commands);
+    model::Remedy::new(title, "The rule does not state the effect.", vec![step])
 }
 
 /// A check that a user wrote.

@@ -21,6 +21,7 @@ pub fn fit_remedies(found: &mut [Finding], snapshot: &Snapshot) {
             fit_service_manager(step, view);
         }
         state_impact(remedy, view);
+        remedy.risk = remedy.risk();
     }
 }
 

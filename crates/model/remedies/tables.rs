@@ -174,7 +174,7 @@ impl Call<'_> {
     }
 
     fn remedy(&self, title: &str, impact: &str, steps: Vec<Step>) -> Remedy {
-        Remedy { title: self.text(title).into(), impact: self.text(impact).into(), steps, relocation: None }
+        Remedy::new(self.text(title), self.text(impact), steps)
     }
 
     fn step(&self, step: &Written) -> Step {

@@ -145,11 +145,10 @@ fn stale(_: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let by_hand = |node: &str, text: &str, command: &str| {
         Step::manual(model::Target::Node(node.into()), Effect::ResetsMembership, text, [command.into()])
     };
-    let remedy = Remedy {
-        relocation: None,
-        title: "Rejoin the manager from its present address".into(),
-        impact: "the swarm has one manager fewer until the node has joined again".into(),
-        steps: vec![
+    let remedy = Remedy::new(
+        "Rejoin the manager from its present address",
+        "the swarm has one manager fewer until the node has joined again",
+        vec![
             by_hand("m1", "demote the node, from a manager that answers", "docker node demote m3"),
             by_hand("m3", "leave the swarm", "docker swarm leave"),
             by_hand(
@@ -158,7 +157,7 @@ fn stale(_: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 "docker swarm join --advertise-addr 10.0.0.3 --token TOKEN 10.0.0.1:2377",
             ),
         ],
-    };
+    );
     out.report(subject, "raft knows this manager as 192.0.2.3:2377, which no interface holds", first)
         .with(value(
             Need::Interfaces,
@@ -197,17 +196,16 @@ fn dns(_: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = source(Need::EngineLog, "logs/messages", "/var/log/messages");
     let first = Evidence::Line { source: log, line: 51_200, at: None, text: long_line() };
     let node = NodeName::from("m1");
-    let remedy = Remedy {
-        relocation: None,
-        title: "Name servers that answer".into(),
-        impact: "containers get the new servers when they start the next time".into(),
-        steps: vec![Step::manual(
+    let remedy = Remedy::new(
+        "Name servers that answer",
+        "containers get the new servers when they start the next time",
+        vec![Step::manual(
             node,
             Effect::Configures,
             "give the service name servers that answer",
             [LONG_COMMAND.into()],
         )],
-    };
+    );
     out.report(subject, "10.0.0.53 has not answered 41 questions since 02:10", first)
         .with(value(Need::ResolvConf, "/etc/resolv.conf", "nameserver 10.0.0.53"))
         .confidence(Confidence::Medium)
@@ -226,11 +224,10 @@ fn ipvs(_: &View<'_>, out: &mut Findings<'_>) -> Judged {
         "neither loaded nor built in is ip_vs, without which no VIP answers",
         first,
     )
-    .remedy(Remedy {
-        relocation: None,
-        title: "Load the module".into(),
-        impact: "services answer on their virtual addresses from then on".into(),
-        steps: vec![Step::LoadModule { node: model::Target::Node(node), module: "ip_vs".into() }],
-    });
+    .remedy(Remedy::new(
+        "Load the module",
+        "services answer on their virtual addresses from then on",
+        vec![Step::LoadModule { node: model::Target::Node(node), module: "ip_vs".into() }],
+    ));
     Ok(())
 }

@@ -65,7 +65,7 @@ impl Check for Hostile {
                 Step::LoadModule { node: node(), module: (*nasty).into() },
             ];
             let (title, impact) = ((*nasty).to_owned().into(), (*nasty).to_owned().into());
-            found.remedy(Remedy { title, impact, steps, relocation: None });
+            found.remedy(Remedy { title, impact, ..Remedy::new("", "", steps) });
             let why = Why::Malformed { line: 1, what: (*nasty).into() };
             out.inconclusive(Subject::Service((*nasty).into()), Gap { source: source(nasty), why });
         }

@@ -5,6 +5,7 @@
 
 mod formats;
 mod library;
+mod programs;
 
 use crate::support::fixtures;
 use clap::CommandFactory as _;
