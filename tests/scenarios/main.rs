@@ -14,8 +14,10 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs;
 use std::process::ExitCode;
-use support::{Scenario, fixtures, folders, report_by, scenario};
+use support::{Scenario, fixtures, folders, scenario};
+use swarm_doctor::examine::diagnose_by;
 use swarm_doctor::policy::{Policy, Selection};
+use swarm_doctor::report::{Format as _, Json};
 use swarm_doctor::rules::Catalogue;
 
 /// The keys of a finding that are reviewed. The others repeat these for readers of older releases.
@@ -44,7 +46,14 @@ fn test(check: &BuiltIn, scenario: &Scenario) -> Result<(), Failed> {
     } else {
         Selection::default()
     };
-    let report: Value = serde_json::from_str(&report_by(&scenario.bundle, &Policy::from(selection)))?;
+    let diagnosis = diagnose_by(&scenario.bundle, &Policy::from(selection));
+    let mut remedies = diagnosis.all_findings().flat_map(|finding| &finding.remedy);
+    if let Some(remedy) = remedies.find(|remedy| remedy.risk != remedy.risk()) {
+        return Err(format!("the field `risk` is out of date: {remedy:?}").into());
+    }
+    let mut json = Vec::new();
+    Json.render(&diagnosis, &mut json)?;
+    let report: Value = serde_json::from_slice(&json)?;
     let now = serde_json::to_string_pretty(&reviewed(&report, &scenario.check))? + "\n";
     let file = scenario.folder.join("report.json");
     if std::env::var_os("SWARM_DOCTOR_REWRITE").is_some() {

@@ -21,8 +21,6 @@ fn program(entries: &Entries) -> Option<()> {
     uses! { observation: condition, subject, state, basis, evidence, vantage, at }
     let step = &diagnosis.next[0];
     uses! { step: by_hand(), is_alternative(), logged(), effect() }
-    let timeline = diagnosis.timeline.as_ref()?;
-    uses! { timeline: window, nodes, episodes, holes }
     let host = &snapshot.hosts[0];
     uses! { host: withheld, request, usage, losses, details }
     let service = &snapshot.services.get().ok()?.value[0];
@@ -44,16 +42,8 @@ fn program(entries: &Entries) -> Option<()> {
     let finding = &cause.finding;
     uses! { finding: evidence, unsettled, gist, vantage, on_nodes, peers, flows, rests_on, needs,
     named_update, broken(), places(), is_past(any()) }
-    let condition = &observation.condition;
-    uses! { condition: fails_with(any()), is_certain(), is_narrow() }
     let effect = &step.effect();
     uses! { effect: risk(), needs_two_facts(), warning() }
-    let window = &timeline.window;
-    uses! { window: since, until }
-    let episode = &timeline.episodes[0];
-    uses! { episode: kind, subject, start, end, what, cause, effects, evidence }
-    let hole = &timeline.holes[0];
-    uses! { hole: node, what, at }
     let engine_process = &host.engine.get().ok()?.value;
     let interface = &host.interfaces.get().ok()?.value[0];
     uses! { interface: blocked }
@@ -85,15 +75,11 @@ fn program(entries: &Entries) -> Option<()> {
     let pattern = &fleet.nodes[0];
     uses! { pattern: length, regex(), words(), value("", ""), is_in(any()), values(any()) }
     let peer_answers_path = &peer_answers.paths[0];
-    uses! { peer_answers_path: reach, echoes, is_bad(any()), evidence(any()), bursts() }
+    uses! { peer_answers_path: is_bad(any()), evidence(any()) }
     let remedy = finding.remedy.as_ref()?;
     uses! { remedy: relocation, effect(), risk() }
     let flow = &finding.flows[0];
     uses! { flow: protocol, port }
-    let kind = &episode.kind;
-    uses! { kind: is_failure() }
-    let proof = &episode.evidence[0];
-    uses! { proof: at, source, text }
     let process = engine_process.process.as_ref()?;
     uses! { process: min_api_variable }
     let bulk = &disk.largest[0];

@@ -38,7 +38,7 @@ fn program(entries: &Entries) -> Option<()> {
     let step = &diagnosis.next[0];
     uses! { step: is_manual(), target(), kind(), text(), commands() }
     let timeline = diagnosis.timeline.as_ref()?;
-    uses! { timeline: from, until, verbose, source, fleet, bundle, save, output }
+    uses! { timeline: window, nodes, episodes, holes }
     let host = &snapshot.hosts[0];
     uses! { host: name, taken, os, ping, info, version, daemon_json, engine, swarm_state, remembered_managers,
     raft_log, certificate, root_certificate, hosts_file, resolv_conf, interfaces, routes, policy_rules,
@@ -117,10 +117,12 @@ fn program(entries: &Entries) -> Option<()> {
     uses! { status: as_str() }
     let excuse = &ignored.excuse;
     uses! { excuse: reason, until, by }
-    let moment = timeline.from.as_ref()?;
-    uses! { moment: resolve(any(), any(), any()) }
-    let table_output = &timeline.output;
-    uses! { table_output: format, color }
+    let window = &timeline.window;
+    uses! { window: since, until }
+    let episode = &timeline.episodes[0];
+    uses! { episode: kind, subject, start, end, what, cause, effects, evidence }
+    let hole = &timeline.holes[0];
+    uses! { hole: node, what, at }
     let os_release = &host.os.get().ok()?.value;
     uses! { os_release: hostname, pretty_name, id, id_like, kernel, in_container, container, kernel_replaced,
     machine_digest }
@@ -242,7 +244,7 @@ fn program(entries: &Entries) -> Option<()> {
     let fault = &catalogue.faults[0];
     uses! { fault: file, line, column, what, id }
     let path = &row.paths[0];
-    uses! { path: layer, state, says, refused, why }
+    uses! { path: reach, echoes, bursts() }
     let area = &change.area;
     uses! { area: name() }
     let app = &source.apps[0];
@@ -259,6 +261,8 @@ fn program(entries: &Entries) -> Option<()> {
     uses! { rule_folders: rules }
     let receipts = &fixing.receipts;
     uses! { receipts: state_dir }
+    let peer_answers_path = &peer_answers.paths[0];
+    uses! { peer_answers_path: layer, state, says, refused, why }
     let confidence = &finding.confidence;
     uses! { confidence: as_str() }
     let subject = &finding.subject;
@@ -267,6 +271,10 @@ fn program(entries: &Entries) -> Option<()> {
     uses! { remedy: title, risk, impact, steps }
     let finding_role = &finding.role;
     uses! { finding_role: shows, explains, may_rest_on }
+    let kind = &episode.kind;
+    uses! { kind: is_failure() }
+    let proof = &episode.evidence[0];
+    uses! { proof: at, source, text }
     let membership = &info.swarm;
     uses! { membership: state, control_available, node_id, node_addr, error, managers, cluster_id,
     manager_count, node_count }
