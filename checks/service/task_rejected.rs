@@ -39,8 +39,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
     let tasks = view.snapshot.tasks.get()?;
     view.snapshot.nodes.get()?;
-    // The position of the finding for each fault of the nodes themselves, however many services it stops.
-    let mut of_nodes = SmallMap::new();
+    // The positions of the findings for each fault of the nodes themselves.
+    let mut of_nodes: SmallMap<_, Vec<usize>> = SmallMap::new();
     for service in services.iter() {
         let slots = slots(service, view);
         let refused = slots.iter().flat_map(|slot| {
@@ -64,19 +64,24 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         if failure.is(Kind::EachNode) {
             let nodes = nodes_of(most.iter().copied(), view);
-            let place = listed(&nodes);
             let commands = start_step(failure, service, Target::AnyManager).commands();
-            let at = *of_nodes.entry((state.clone(), nodes, commands)).or_insert(out.found.len());
-            if let Some(first) = out.found.get_mut(at) {
-                let count = first.also_affects(service).places().count();
-                first.summary = format!("{place} cannot start {count} services{}", because(state));
-                first.with(Evidence::value(tasks, format!("{} fails for the same reason", service.name)));
-                continue;
-            }
+            of_nodes.entry((state.clone(), nodes, commands)).or_default().push(out.found.len());
         }
         let others = by_state.iter().filter(|(other, _)| *other != state);
         let others = others.filter_map(|(_, (_, tasks))| tasks.first().copied());
         report(service, failure, most, others, tasks, view, out);
+    }
+    for ((state, nodes, _), positions) in of_nodes {
+        if let [first, others @ ..] = &positions[..]
+            && !others.is_empty()
+        {
+            // One remedy helps all of them, so the first finding stands as the cause of the others.
+            out.found[*first].summary =
+                format!("{} cannot start {} services{}", listed(&nodes), positions.len(), because(&state));
+            for other in others {
+                out.found[*other].needs = Some(out.found[*first].subject.clone());
+            }
+        }
     }
     Ok(())
 }

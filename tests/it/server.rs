@@ -47,6 +47,7 @@ fn an_old_runc_is_one_cause_for_all_services() {
     for service in ["shop_app", "shop_redis", "shop_web"] {
         let output = doctor().args(["why", service, "--bundle"]).arg(&path).output().unwrap();
         let answer = String::from_utf8(output.stdout).unwrap();
-        assert!(answer.contains("runc is too old") && answer.contains("see the cause below"), "{answer}");
+        assert!(answer.contains("Cause: srv1 cannot start 3 services"), "{answer}");
+        assert!(service != "shop_app" || answer.contains("see the cause below"), "{answer}");
     }
 }
