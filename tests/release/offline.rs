@@ -34,11 +34,12 @@ const DOCUMENTS: &[(&str, &str)] = &[
 ];
 
 /// More such calls, by the file in which a set stores what they print.
-pub const SAMPLES: [(&str, &str); 5] = [
+pub const SAMPLES: [(&str, &str); 6] = [
     ("matrix.json", "matrix --bundle node1.tar.zst -o json"),
     ("matrices.json", "matrix --bundle node1.tar.zst --bundle node2.tar.zst -o json"),
     ("diff.json", "diff node1.tar.zst fixed.tar.zst -o json"),
     ("why.json", "why ended --bundle service.tar.zst -o json"),
+    ("show.json", "show ended --bundle service.tar.zst -o json"),
     ("timeline.json", "timeline --bundle service.tar.zst -o json"),
 ];
 

@@ -20,6 +20,13 @@ const FAILED_SERVICE: &str = "
 docker service create -q -d --no-resolve-image --name ended --constraint node.role==manager --restart-delay 1s --restart-max-attempts 2 lab/busybox:1 false
 until [ $(docker service ps ended | grep -c Failed) = 3 ]; do sleep 0.2; done";
 
+/// Leaves the state of notifications with a message that waits, because nothing listens at the URL.
+const NOTIFY: &str = r#"
+cd $1
+swarm-doctor serve --notify $2 --notify-after 1s --fresh 2s --state-dir notify >/dev/null 2>&1 &
+trap "kill $!" EXIT
+timeout 60 sh -c 'until grep -qs ended notify/notified-*.json; do sleep 0.2; done'"#;
+
 /// A configuration with every key. It ignores the finding of the bundle.
 const CONFIGURATION: &str = r#"checks = ["engine/live-restore", "host/disk-full"]
 fail-on = "warning"
@@ -66,6 +73,9 @@ pub fn record(binary: &Path, rules: &Path, folder: &Path) -> Result<()> {
         if interface.contains(&format!("command {command}")) {
             node.shell(&format!("cd {SET}; swarm-doctor {command} {script}"), &[])?;
         }
+    }
+    if interface.contains("option serve --notify VALUE") {
+        node.shell(NOTIFY, &[SET, crate::NOTIFY_URL])?;
     }
     for (file, call) in offline::SAMPLES {
         let printed = doctor(&call.split(' ').collect::<Vec<_>>())?.stdout;

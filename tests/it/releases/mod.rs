@@ -90,6 +90,8 @@ fn commands_options_ids_exit_codes_keys_and_metrics_of_each_release_work() {
     for set in sets() {
         let mut kept = release::offline_interface(&|words| Ok(doctor(&set, words))).unwrap();
         command_line("", &cli, &mut kept);
+        // The parser does not read this one. `live::one_manager` sets it.
+        kept.insert("variable SWARM_DOCTOR_NOTIFY".to_owned());
         kept.extend(checks::RENAMED.iter().map(|(old, _)| format!("check {old}")));
         let promised = promised(&set);
         let broken: Vec<_> = promised.difference(&kept).filter(|line| !release::is_live(line)).collect();

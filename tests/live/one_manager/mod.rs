@@ -18,6 +18,7 @@ fn releases_are_kept_and_rights_are_not_exceeded() {
     install(node);
     releases::routes_and_the_input_of_programs_are_kept(node);
     releases::receipts_block_no_fix_and_are_undone(node);
+    releases::waiting_notifications_are_sent(node);
     mounts::a_fix_is_refused_where_a_mount_hides_the_files_of_the_engine(node);
     blind::what_cannot_be_read_is_unknown(node);
     lab.start_ssh().unwrap();

@@ -63,3 +63,19 @@ fn copy(from: &Path, to: &str, node: &Node) {
         copy(&entry, &format!("{to}/{}", entry.file_name().unwrap().display()), node);
     }
 }
+
+pub(super) fn waiting_notifications_are_sent(node: &Node) {
+    const RECEIVE: &str = r#"
+        (sleep 30 | busybox nc -l -p 9788) > /root/received 2>&1 &
+        SWARM_DOCTOR_NOTIFY=$1 swarm-doctor serve --state-dir /root/notify >/dev/null 2>&1 &
+        trap "kill $!" EXIT
+        timeout 30 sh -c 'until grep -q ended /root/received; do sleep 0.2; done'"#;
+    let folders: Vec<_> =
+        sets().iter().map(|set| set.join("notify")).filter(|folder| folder.exists()).collect();
+    assert!(!folders.is_empty());
+    for state in folders.iter().flat_map(|folder| entries(folder)) {
+        let name = state.file_name().unwrap().display();
+        node.write_file(&format!("/root/notify/{name}"), fs::read(&state).unwrap()).unwrap();
+        node.shell(RECEIVE, &[release::NOTIFY_URL]).unwrap();
+    }
+}

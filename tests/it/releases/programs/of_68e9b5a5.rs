@@ -12,7 +12,6 @@ fn program(entries: &Entries) -> Option<()> {
     uses! { run: notify }
     let asked = &entries.asked;
     uses! { asked: is_offline() }
-    let header = &diagnosis.header;
     let service_map = diagnosis.services.as_ref()?;
     uses! { service_map: services, networks, trees() }
     let cause = &diagnosis.findings[0];
@@ -31,12 +30,10 @@ fn program(entries: &Entries) -> Option<()> {
     uses! { url: tls, host, port, path, path_alone(), is_for(""), authority() }
     let source = &run.source;
     uses! { source: request, request_at, focus }
-    let fleet = &run.fleet;
     let notify = &run.notify;
     uses! { notify: urls, notify_after }
     let stack_file = asked.stack.as_ref()?;
     uses! { stack_file: all() }
-    let peer_answers = &header.peers[0];
     let mapped = &service_map.services[0];
     uses! { mapped: name, tasks, wanted, ports, error, calls, state() }
     let finding = &cause.finding;
@@ -72,10 +69,6 @@ fn program(entries: &Entries) -> Option<()> {
     uses! { text: line(any()), line_of_key("") }
     let surroundings = &stack.surroundings.get().ok()?.value;
     uses! { surroundings: dotenv_flaw }
-    let pattern = &fleet.nodes[0];
-    uses! { pattern: length, regex(), words(), value("", ""), is_in(any()), values(any()) }
-    let peer_answers_path = &peer_answers.paths[0];
-    uses! { peer_answers_path: is_bad(any()), evidence(any()) }
     let remedy = finding.remedy.as_ref()?;
     uses! { remedy: relocation, effect(), risk() }
     let flow = &finding.flows[0];

@@ -244,15 +244,13 @@ fn program(entries: &Entries) -> Option<()> {
     let fault = &catalogue.faults[0];
     uses! { fault: file, line, column, what, id }
     let path = &row.paths[0];
-    uses! { path: reach, echoes, bursts() }
+    uses! { path: layer, state, says, refused, why }
     let area = &change.area;
     uses! { area: name() }
     let app = &source.apps[0];
     uses! { app: program, service }
     let connection = &source.connections[0];
     uses! { connection: client, host, port }
-    let pattern = &fleet.nodes[0];
-    uses! { pattern: written, phrases, matches("") }
     let format = &output.format;
     uses! { format: is_prose() }
     let wanted = &output.reports[0];
@@ -261,8 +259,6 @@ fn program(entries: &Entries) -> Option<()> {
     uses! { rule_folders: rules }
     let receipts = &fixing.receipts;
     uses! { receipts: state_dir }
-    let peer_answers_path = &peer_answers.paths[0];
-    uses! { peer_answers_path: layer, state, says, refused, why }
     let confidence = &finding.confidence;
     uses! { confidence: as_str() }
     let subject = &finding.subject;
