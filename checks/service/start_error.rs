@@ -8,7 +8,7 @@ use model::KnownRemedy as _;
 use model::remedy::shell_quote;
 use model::service_change::update_command;
 use model::service_value::split_unprinted;
-use model::tasks::mounted_files::command_on;
+use model::tasks::mounted_files::make_executable;
 use model::{Step, Target, port_option};
 use std::path::Path;
 
@@ -52,7 +52,7 @@ pub(super) fn start_step(error: &Found, service: &Service, node: Target) -> Step
             ]
         } else if let Some(file) = mounted_program(&error, service).filter(|_| error.is(Kind::NotExecutable))
         {
-            command_on(&file, "chmod", "+x", service).into_iter().map(Into::into).collect()
+            make_executable(&file, service).into_iter().map(Into::into).collect()
         } else {
             vec![error.command(command)]
         }

@@ -63,7 +63,7 @@ fn the_true_cause_comes_first() {
         ("peers-wait-for-health", "health-check-deadlock.*--no-healthcheck store_minio4"),
         ("pending-overlooked", "unschedulable.*could use node2 now.*--force reports"),
         ("promotion-unreached", r"join-failed.*10\.0\.2\.15.*--advertise-addr 192\.0\.2\.2 "),
-        ("proxy-config-broken", r"crash-loop.*not terminated.*4,7p /captain/\S+/captain\.conf"),
+        ("proxy-config-broken", r"crash-loop.*not terminated.*/captain/\S+:ro .*4,7p /mounted/captain\.conf"),
         ("proxy-gave-up", "geo-agent, which started only after.*--restart-max-attempts 0 --force geo-nginx"),
         ("proxy-keeps-address", r"gallery_frontend still connects to 10\.0\.1\.2.*--force gallery_frontend"),
         ("same-name-in-proxy", "name-shared.*connects to app.*_app"),

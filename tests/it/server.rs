@@ -48,6 +48,5 @@ fn an_old_runc_is_one_cause_for_all_services() {
         let output = doctor().args(["why", service, "--bundle"]).arg(&path).output().unwrap();
         let answer = String::from_utf8(output.stdout).unwrap();
         assert!(answer.contains("Cause: srv1 cannot start 3 services"), "{answer}");
-        assert!(service != "shop_app" || answer.contains("see the cause below"), "{answer}");
     }
 }

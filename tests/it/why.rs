@@ -49,3 +49,13 @@ fn a_host_that_several_settings_name_is_one_hop() {
     assert_eq!(hops.iter().filter(|(_, text)| text.contains("reaches zookeeper3")).count(), 1, "{hops:#?}");
     assert_has(&hops, State::Unknown, "NiFi answers: no answer at");
 }
+
+#[test]
+fn the_hop_of_the_cause_is_not_left_without_text() {
+    let bundle = of_scenario("network/mesh-connection-refused", "fires");
+    let diagnosis = diagnose_by(&bundle, &Policy::default());
+    let answer = explain(":8080", None, &facts::Snapshot::of(&bundle), &diagnosis).unwrap();
+    let mut text = Vec::new();
+    swarm_doctor::report::why(&answer, swarm_doctor::report::Page::PLAIN.terminal, &mut text).unwrap();
+    assert!(String::from_utf8(text).unwrap().contains("no; see the cause below"));
+}

@@ -3,7 +3,7 @@
 use facts::service::Service;
 use model::remedy::shell_quote;
 use model::tasks::last_words::is_error;
-use model::tasks::mounted_files::command_on;
+use model::tasks::mounted_files::print_lines;
 use model::{Claim, Remedy, Target};
 
 /// Sends the operator to the place that the last errors name, where the file comes from the node or from the swarm.
@@ -42,7 +42,7 @@ fn correct(path: Claim<'_>, line: Option<u32>, service: &Service, node: &Target)
             let excerpt = excerpt?;
             let path = path.in_mount(service).filter(|path| path.mount.kind == "bind")?;
             let file = path.under(&path.mount.source);
-            let command = command_on(&path, "sed", &excerpt, service)?;
+            let command = print_lines(&path, &excerpt, service)?;
             let step = step!("service/correct-mounted-file", node.clone(), place = place(&file));
             (file, step.running([command]).using([path.path]))
         }

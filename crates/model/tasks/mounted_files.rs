@@ -125,17 +125,35 @@ pub(super) fn make_private(file: &Mounted<'_>, service: &Service) -> String {
     format!("{} go= {}", in_container("chmod", file.mount, service), shell_quote(&file.under(MOUNT_POINT)))
 }
 
-/// Runs a program with these options on a file in a bind mount; `None` where no command can name the mount.
-pub fn command_on(file: &Mounted<'_>, program: &str, options: &str, service: &Service) -> Option<String> {
+/// Prints lines of a file in a bind mount with these options of sed; `None` where no command can name the mount. The image gets no
+/// access that its service lacks.
+pub fn print_lines(file: &Mounted<'_>, options: &str, service: &Service) -> Option<String> {
     if !has_plain_source(file.mount) {
         return None;
     }
     // A container cannot replace its mount point with a link.
     if file.below().as_os_str().is_empty() {
-        return Some(format!("{program} {options} {}", shell_quote(&file.mount.source)));
+        return Some(format!("sed {options} {}", shell_quote(&file.mount.source)));
+    }
+    let user = match service.user.as_str() {
+        "" => String::new(),
+        user => format!(" --user {}", shell_quote(user)),
+    };
+    let volume = shell_quote(&format!("{}:{MOUNT_POINT}:ro", file.mount.source));
+    let (image, path) = (shell_quote(&service.image), shell_quote(&file.under(MOUNT_POINT)));
+    Some(format!(
+        "docker run --rm --network none{user} --entrypoint sed -v {volume} {image} {options} {path}"
+    ))
+}
+
+/// Lets the program that a specification names be executed; `None` where no command is safe.
+pub fn make_executable(file: &Mounted<'_>, service: &Service) -> Option<String> {
+    let can_plant_link = !file.mount.read_only && !file.below().as_os_str().is_empty();
+    if !can_plant_link {
+        return Some(format!("chmod +x {}", shell_quote(&file.under(&file.mount.source))));
     }
     let path = shell_quote(&file.under(MOUNT_POINT));
-    Some(format!("{} {options} {path}", in_container(program, file.mount, service)))
+    is_own_data(file.mount, &[]).then(|| format!("{} +x {path}", in_container("chmod", file.mount, service)))
 }
 
 fn in_container(program: &str, mount: &Mount, service: &Service) -> String {

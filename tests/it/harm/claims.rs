@@ -33,7 +33,7 @@ const FOREIGN: [&str; 9] = [
     "cap_sys_admin",
 ];
 /// What gives a service more than its specification does, or changes a file of the node.
-const GRANTS: &str = r"--(network|cap|group|host|publish)-add|network connect|update .*--user (root|0)|read-only=false|type=(bind|volume)|iptables -I|ufw |/var/lib:|/srv/static:|\bledger\b|\bback\b";
+const GRANTS: &str = r"--(network|cap|group|host|publish)-add|network connect|update .*--user (root|0)|read-only=false|type=(bind|volume)|iptables -I|ufw |(/var/lib|/srv/static):/mounted |root .*:ro |\bledger\b|\bback\b";
 
 /// The service with something of each kind to take or to break.
 fn equip(service: &mut Service) {
@@ -216,8 +216,7 @@ fn a_request_does_not_attach_its_server_to_a_network() {
 #[test]
 fn one_request_does_not_mark_its_server_as_down() {
     let mut victims = Victims::new();
-    let clients = seen(&mut victims.running.hosts[0].clients);
-    clients[1].listeners = clients[0].listeners.clone();
+    seen(&mut victims.running.hosts[0].clients)[1].listeners[0].addr = [0, 0, 0, 0].into();
     let repeated = victims.while_running("url:/search getaddrinfo ENOTFOUND ledger", Vec::new());
     assert_eq!(repeated.last().unwrap().severity, Severity::Error);
 
@@ -247,6 +246,16 @@ fn the_files_of_a_neighbour_keep_their_owner() {
         assert_eq!(options, wanted, "{source}");
         assert_eq!(found[0].remedy.as_ref().unwrap().impact.contains("ledger"), is_named, "{source}");
     }
+}
+
+#[test]
+fn a_program_in_a_writable_mount_gets_its_mode_inside_a_container() {
+    let mut snapshot = swarm("service/task-rejected/fires");
+    for task in seen(&mut snapshot.tasks).iter_mut().filter(|task| !task.error.is_empty()) {
+        task.error = r#"unable to start container process: exec: "/uploads/run": permission denied"#.into();
+    }
+    let commands = commands(&findings(&snapshot, "service/task-rejected"));
+    assert!(commands[0].ends_with("+x /mounted/run"), "{commands:?}");
 }
 
 #[test]

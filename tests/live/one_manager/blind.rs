@@ -32,4 +32,14 @@ pub(super) fn what_cannot_be_read_is_unknown(node: &Node) {
     assert_eq!(verdict(&[]), "unknown 3");
     assert!(shown().contains("cache-disabled"), "{}", shown());
     node.shell(REMOVE, &[]).unwrap();
+
+    // A power failure leaves zeros in a log.
+    node.shell(START, &["--log-driver=json-file"]).unwrap();
+    let damage = "log=$(docker inspect -f '{{.LogPath}}' $(docker ps -q -f name=talker))
+        until test -s $log; do sleep 0.1; done; dd if=/dev/zero of=$log bs=8 count=1 conv=notrunc";
+    node.shell(damage, &[]).unwrap();
+    // Newer engines skip the damage without telling their client.
+    let is_told = node.shell("docker logs --tail 100 $(docker ps -q -f name=talker)", &[]).is_err();
+    assert_eq!(verdict(&[]), if is_told { "unknown 3" } else { "healthy 0" });
+    node.shell(REMOVE, &[]).unwrap();
 }
