@@ -66,7 +66,8 @@ fn copy(from: &Path, to: &str, node: &Node) {
 
 pub(super) fn waiting_notifications_are_sent(node: &Node) {
     const RECEIVE: &str = r#"
-        (sleep 30 | busybox nc -l -p 9788) > /root/received 2>&1 &
+        docker run --rm --network none -v /root:/out lab/busybox:1 cp /bin/busybox /out
+        (sleep 30 | /root/busybox nc -l -p 9788) > /root/received 2>&1 &
         SWARM_DOCTOR_NOTIFY=$1 swarm-doctor serve --state-dir /root/notify >/dev/null 2>&1 &
         trap "kill $!" EXIT
         timeout 30 sh -c 'until grep -q ended /root/received; do sleep 0.2; done'"#;
