@@ -4,7 +4,7 @@
 
 use crate::support::fixtures;
 use checks::what_if::Change;
-use diagnosis::bundles::judged;
+use diagnosis::judged;
 use facts::engine::{EngineProcess, UnitMistake, UnitMistakeKind};
 use facts::{Fact, SignedDuration, Snapshot};
 use model::{Check, Finding, Findings, Severity, Step, View};
