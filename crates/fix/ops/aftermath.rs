@@ -8,7 +8,7 @@ use super::{COPY, Operation, engine, items, swarm_state, text};
 use crate::FixContext;
 use crate::error::Result;
 use crate::journal::{Record, StepState};
-use facts::NodeName;
+use facts::{NodeName, Order as _};
 use model::shell_quote;
 use model::tasks::task_slots::listed;
 use serde_json::Value;
@@ -57,7 +57,7 @@ async fn aftermath(record: &Record, saved: &Path, context: &FixContext<'_>) -> R
         Some(Operation::NewCluster(_)) => {
             let mut all = other_nodes(false, context).await?;
             let way_back = write_way_back(saved, context).await;
-            all.push(way_back.unwrap_or_else(|error| format!("{WAY_BACK} was not written: {error}")).into());
+            all.push(way_back.unwrap_or_else(|error| format!("{WAY_BACK} was not written: {error}").into()));
             Ok(all)
         }
         _ => Ok(Vec::new()),
@@ -104,7 +104,9 @@ fn returning(managers: &[&Value], here: &NodeName) -> Vec<Advice> {
     if managers.is_empty() {
         return Vec::new();
     }
-    let names = listed(&managers.iter().map(|node| hostname(node)).collect::<Vec<_>>());
+    let mut names: Vec<&str> = managers.iter().map(|node| hostname(node)).collect();
+    names.order();
+    let names = listed(&names);
     let mut all = vec![Advice::from(format!(
         "You can switch {names} on at any time while {here} is running. A former manager rejoins by itself within a few \
          minutes, with its role and its labels. Do not run `docker swarm leave` there: the swarm would lose its quorum again."
@@ -155,8 +157,8 @@ fn after_move(managers: &[&Value], workers: &[&Value], addr: &str, here: &NodeNa
     all
 }
 
-/// Writes the script that replaces the swarm state with its copy, and returns the sentence that names it.
-async fn write_way_back(saved: &Path, context: &FixContext<'_>) -> Result<String> {
+/// Writes the script that replaces the swarm state with its copy, and says where it is.
+async fn write_way_back(saved: &Path, context: &FixContext<'_>) -> Result<Advice> {
     let quoted = |path: &Path| shell_quote(&path.to_string_lossy());
     let (place, copy) = (quoted(&swarm_state(&context.get("/info").await?)), quoted(&saved.join(COPY)));
     let command = |action| engine::argv(action, context).map(|argv| argv.join(" "));
@@ -171,10 +173,8 @@ async fn write_way_back(saved: &Path, context: &FixContext<'_>) -> Result<String
     if context.system.read(&path)?.is_none() {
         context.system.create(&path, script.as_bytes())?;
     }
-    Ok(format!(
-        "The old state is in the receipt. Until another manager joins, {} puts it back.",
-        path.display()
-    ))
+    let text = "Until another manager joins, this script can put the old state back:".to_owned();
+    Ok(Advice { text, commands: vec![quoted(&path)] })
 }
 
 #[cfg(test)]
