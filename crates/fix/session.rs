@@ -34,8 +34,11 @@ use terminal::{Console, MessageKind};
 const SETTLES: Duration = Duration::from_secs(15);
 /// How long new tasks are watched for a problem that the old ones had. Checks give a young task some time.
 const WARMS_UP: Duration = Duration::from_secs(30);
+/// How much longer a fix waits for a swarm that is still starting.
+const STARTING_GRACE: Duration = Duration::from_secs(100);
 /// The checks that find a running dockerd unable to start again.
-const NEXT_START: [&str; 4] = [
+const NEXT_START: [&str; 5] = [
+    "engine/unit-refused",
     "engine/daemon-json-malformed",
     "engine/daemon-json-refused",
     "engine/live-restore",
@@ -541,6 +544,8 @@ impl Session<'_> {
                 Verification::Fixed => returned(resolved, &diagnosis).unwrap_or(Verification::Fixed),
                 other => other,
             };
+            let is_too_early = matches!(verification, Verification::Unknown(_)) && diagnosis.is_starting();
+            let deadline = if is_too_early { deadline + STARTING_GRACE } else { deadline };
             if verification == Verification::Fixed || context.system.uptime() >= deadline {
                 return Ok(verification);
             }
@@ -630,7 +635,8 @@ impl Session<'_> {
                 && vanished(&tally.earlier, &diagnosis)
                     .iter()
                     .any(|old| matches!(old.subject, Subject::Service(_)));
-            if !may_return && (known || now >= deadline) {
+            let is_too_early = diagnosis.is_starting() && now < deadline + STARTING_GRACE;
+            if !may_return && !is_too_early && (known || now >= deadline) {
                 return Ok(diagnosis);
             }
             self.interrupts.unless_caught(context.system.sleep(PAUSE)).await?;

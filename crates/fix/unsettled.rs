@@ -72,6 +72,8 @@ impl OutOfSight {
                 unknown: vec![(Subject::Cluster, gap(outage.to_string()))],
                 took: Duration::ZERO,
             });
+        } else if diagnosis.is_starting() {
+            lines.push("Not finished: the swarm is still starting.".to_owned());
         }
         lines
     }
