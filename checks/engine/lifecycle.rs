@@ -3,7 +3,7 @@
 use facts::engine::{EngineProcess, Process, ServiceManager};
 use facts::log::{Line, Log, Program};
 use facts::{Seen, SignedDuration, Timestamp};
-use model::engine::history::idle_since_boot;
+use model::engine_history::idle_since_boot;
 
 /// How long a start may take without a line in the log, before the engine counts as hung.
 const SILENT_START: SignedDuration = SignedDuration::from_secs(60);

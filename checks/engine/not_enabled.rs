@@ -1,5 +1,5 @@
 use facts::Host;
-use model::engine::history::idle_since_boot;
+use model::engine_history::idle_since_boot;
 use model::phrase::minute;
 use model::{Confidence, Evidence, Findings, Judged, Role, Severity, Step, View};
 

@@ -180,7 +180,9 @@ fn count_recent(log: &Log, view: &View<'_>, groups: &mut SmallMap<String, Group<
     if groups.is_empty() {
         return;
     }
-    for line in log.lines.iter().filter(|line| is_error(line)) {
+    // What an engine logs at each stop or start is not repeated, however often the host reboots.
+    let ready = log.lines.iter().rposition(Line::is_engine_ready).unwrap_or(0);
+    for line in log.lines.iter().skip(ready).filter(|line| is_error(line)) {
         if let Some(group) = groups.get_mut(&shape_of(line)) {
             let since = group.last.at.zip(line.at).map(|(last, at)| last.duration_since(at));
             if since.is_none_or(|since| since <= OFTEN_WITHIN) {

@@ -1,4 +1,4 @@
-use model::members::local_addresses::is_public;
+use model::links::local_addresses::is_public;
 use model::{Evidence, Findings, Judged, Subject, Target, View};
 
 check! {

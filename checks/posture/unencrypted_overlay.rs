@@ -1,5 +1,5 @@
 use facts::network::Network;
-use model::members::local_addresses::is_public;
+use model::links::local_addresses::is_public;
 use model::remedies::remove_network::create_again_in_use;
 use model::{Evidence, Findings, Judged, Target, View};
 

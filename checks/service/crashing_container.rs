@@ -4,7 +4,7 @@ use facts::SmallMap;
 use facts::log::Line;
 use facts::{Host, SignedDuration};
 use model::KnownRemedy as _;
-use model::engine::history::engine_starts;
+use model::engine_history::engine_starts;
 use model::freshness;
 use model::phrase::because;
 use model::tasks::last_words::{exited, explained, last_lines, last_words};
@@ -48,8 +48,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let age = |line: &Line| line.at.map(|at| now.duration_since(at));
     let mut by_service: SmallMap<&str, (u32, &Line)> = SmallMap::new();
     let recent = |line: &&Line| is_exit(line) && age(line).is_some_and(|age| age.as_mins() <= MINUTES);
-    let since_start =
-        engine_starts(log).last().and_then(|start| start.started.checked_add(LOST_TASKS_REPORTED).ok());
+    let since_start = engine_starts(log)
+        .pop()
+        .filter(|start| start.as_member)
+        .and_then(|start| start.started.checked_add(LOST_TASKS_REPORTED).ok());
     for line in log.lines.iter().filter(recent).filter(|line| line.at > since_start) {
         let Some(service) = line.fields.get("service.id") else { continue };
         let (count, last) = by_service.entry(service).or_insert((0, line));

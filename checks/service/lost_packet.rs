@@ -7,7 +7,7 @@ use facts::container::Container;
 use facts::firewall::{Direction, Flow, Link, Outcome, Packet, Ruleset, evaluate, evaluate_before_routing};
 use facts::host::Protocol;
 use facts::loss::{Loss, Namespace, Obstacle};
-use model::members::local_addresses::OUTSIDE;
+use model::links::local_addresses::OUTSIDE;
 use model::paths::listening::Deaf;
 use model::paths::{Fault, Trace};
 use model::{Evidence, Finding, Target, View, shell_quote};

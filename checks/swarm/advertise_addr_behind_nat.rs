@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::overlay::Overlay;
 use facts::swarm::{LocalState, NodeState, saved_ip};
-use model::members::local_addresses::{is_private, private_side_of};
+use model::links::local_addresses::{is_private, private_side_of};
 use model::remedies::rejoin::rejoin;
 use model::{Confidence, Evidence, Findings, Judged, Severity, Target, View};
 use std::net::IpAddr;

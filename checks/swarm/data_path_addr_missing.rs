@@ -1,6 +1,6 @@
 use facts::Host;
 use facts::swarm::LocalState;
-use model::members::local_addresses::uplink_without_address;
+use model::links::local_addresses::uplink_without_address;
 use model::remedies::restore_address::restore_address;
 use model::{Confidence, Evidence, Findings, Judged, View};
 use std::net::{IpAddr, SocketAddr};

@@ -3,7 +3,7 @@ use facts::log::Line;
 use facts::swarm::LocalState;
 use facts::{Gap, Host, NodeName};
 use model::links::gossip::gossip_datagrams::member_without_udp;
-use model::members::local_addresses::{
+use model::links::local_addresses::{
     is_beside_own, is_docker_bridge, is_hidden_by_bridge, is_routable, local_holder, routable_address,
     uplink_address,
 };

@@ -3,8 +3,8 @@
 use facts::host::Address;
 use facts::link::Outcome;
 use facts::{Gap, Host};
+use model::links::local_addresses::{is_public, stopped_uplink};
 use model::members::identity::{Identity, Roster};
-use model::members::local_addresses::{is_public, stopped_uplink};
 use model::tasks::task_slots::listed;
 use model::{Confidence, Evidence, Finding, Findings, Subject};
 

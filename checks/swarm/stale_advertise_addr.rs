@@ -3,10 +3,10 @@ use facts::host::Interface;
 use facts::join_progress::since_start;
 use facts::swarm::{LocalState, saved_ip};
 use facts::{Host, Why};
-use model::members::identity::Roster;
-use model::members::local_addresses::{
+use model::links::local_addresses::{
     local_holder, private_side_of, stopped_uplink, uplink_address, uplink_without_address,
 };
+use model::members::identity::Roster;
 use model::members::managers::Managers;
 use model::members::moved_manager::moved_managers;
 use model::members::moved_worker::{MovedWorker, moved_workers};

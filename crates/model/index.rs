@@ -1,7 +1,7 @@
 //! Look-ups in the lists of a manager, built once, so that judging takes time in proportion to the swarm.
 
 use crate::View;
-use crate::tasks::ending::Restarts;
+use crate::engine_history::Restarts;
 use facts::app::Program;
 use facts::connection::Dependency;
 use facts::service::{Service, Task};

@@ -23,6 +23,7 @@ pub mod apps;
 pub mod conditions;
 pub mod data_root;
 pub mod engine;
+pub mod engine_history;
 pub mod freshness;
 pub mod links;
 pub mod members;

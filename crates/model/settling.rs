@@ -1,12 +1,12 @@
 //! The time after a reboot or a restart of an engine, in which the swarm mends itself and no verdict holds yet.
 
-use crate::engine::history::engine_starts;
+use crate::engine_history::engine_starts;
 use crate::links::gossip::gossip_members;
 use crate::links::reachability::{Reach, by_peer};
-use crate::{Condition, Finding, View};
+use crate::{Condition, Finding, Subject, View};
 use facts::link::Outcome;
-use facts::log::Log;
-use facts::swarm::{LocalState, NodeState};
+use facts::log::{Level, Log};
+use facts::swarm::{GOSSIP_PORT, LocalState, NodeState};
 use facts::{Fact, Gap, Host, NodeName, SignedDuration, Source, Timestamp, Why};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -17,6 +17,8 @@ const REJOIN_LIMIT: SignedDuration = SignedDuration::from_secs(90);
 const SETTLE_LIMIT: SignedDuration = SignedDuration::from_secs(30);
 /// How long the managers may go on listing the tasks that the node has lost.
 const REPORT_LIMIT: SignedDuration = SignedDuration::from_secs(8);
+/// How long an engine goes on creating bridges and rules after it has opened its API.
+const SET_UP_LIMIT: SignedDuration = SignedDuration::from_secs(3);
 /// Managers begin an election 10 to 20 s after they last heard from their leader.
 const ELECTION_LIMIT: SignedDuration = SignedDuration::from_secs(30);
 /// How long a restart is remembered, for tasks that start slowly.
@@ -49,6 +51,25 @@ const MENDS_ITSELF: &[Condition] = {
     ]
 };
 
+/// What an engine sets up in the kernel while it starts.
+const SET_UP_BY_ENGINE: &[Condition] = {
+    use Condition::*;
+    &[
+        Chains,
+        Forwarding,
+        Bridge,
+        GossipPort,
+        Ingress,
+        IngressSandbox,
+        MeshRules,
+        Balancer,
+        Vip,
+        Devices,
+        Overlay,
+        Egress,
+    ]
+};
+
 /// The return of a node to the swarm.
 #[derive(Clone, Debug)]
 pub struct Return {
@@ -65,6 +86,7 @@ pub struct Settling {
     /// As each examined node saw them.
     pub returns: Vec<Return>,
     election: Option<Gap>,
+    setting_up: Vec<Return>,
     now: Timestamp,
 }
 
@@ -78,7 +100,19 @@ struct GossipHistory<'a> {
     /// When it first left under that name, unless it is in gossip now. A path that comes and goes does not renew it.
     left: Option<Timestamp>,
     departures: u32,
-    first_suspected: Option<Timestamp>,
+    /// The first and the last line of the latest stretch in which it did not answer.
+    silent: Option<(Timestamp, Timestamp)>,
+}
+
+impl GossipHistory<'_> {
+    fn note_silence(&mut self, at: Timestamp) {
+        let ongoing = self.silent.filter(|(_, last)| at.duration_since(*last) < REJOIN_LIMIT);
+        self.silent = Some((ongoing.map_or(at, |(first, _)| first), at));
+    }
+
+    fn gone_since(&self) -> Option<Timestamp> {
+        self.left.or(self.silent.map(|(first, _)| first))
+    }
 }
 
 impl Settling {
@@ -89,28 +123,27 @@ impl Settling {
             view.snapshot.hosts.iter().flat_map(|host| seen_from(host, view)).collect();
         returns.retain(|back| back.at.is_none_or(|at| now.duration_since(at) < MAX_AGE));
         let election = view.snapshot.hosts.iter().find_map(|host| election(host, view));
-        Self { returns, election, now }
+        let setting_up = view.snapshot.hosts.iter().filter_map(setting_up).collect();
+        Self { returns, election, setting_up, now }
     }
 
     /// Whether nothing has happened that could postpone a cause.
     pub fn is_over(&self) -> bool {
-        self.election.is_none() && self.within(SETTLE_LIMIT).next().is_none()
+        self.election.is_none() && self.setting_up.is_empty() && self.within(SETTLE_LIMIT).next().is_none()
     }
 
     /// The reason why it is too early to call the services healthy.
     pub fn unfinished(&self, view: &View<'_>) -> Option<Gap> {
         let snapshot = view.snapshot;
-        let (has_services, limit) = match (snapshot.services.peek(), snapshot.nodes.peek()) {
-            (Some(services), Some(nodes)) => {
-                let awaits_node = nodes
-                    .iter()
-                    .any(|node| matches!(node.state, NodeState::Unknown | NodeState::Disconnected));
-                (!services.is_empty(), if awaits_node { SETTLE_LIMIT } else { REPORT_LIMIT })
-            }
+        let (has_services, limit) = match snapshot.services.peek() {
+            Some(services) => (!services.is_empty(), REPORT_LIMIT),
             // A worker does not know which tasks are still to come.
-            _ => (snapshot.hosts.iter().any(has_tasks), SETTLE_LIMIT),
+            None => (snapshot.hosts.iter().any(has_tasks), SETTLE_LIMIT),
         };
-        self.within(limit).next().filter(|_| has_services).map(Return::gap)
+        if !has_services {
+            return None;
+        }
+        self.within(limit).next().map(Return::gap).or_else(|| awaited_node(view))
     }
 
     /// The reason to wait instead of reporting this root cause: it names no reason of its own, and every node answers again.
@@ -118,6 +151,13 @@ impl Settling {
         let shows = cause.role.shows;
         if let (true, Some(election)) = (shows == [Condition::Quorum], &self.election) {
             return Some(election.clone());
+        }
+        if let Some(back) =
+            self.setting_up.iter().find(|back| cause.subject == Subject::Node(back.node.clone()))
+            && cause.role.broken().next().is_some()
+            && cause.role.broken().all(|condition| SET_UP_BY_ENGINE.contains(&condition))
+        {
+            return Some(back.gap());
         }
         let back = self.within(SETTLE_LIMIT).next()?;
         let is_symptom = cause.role.explains.is_empty()
@@ -169,7 +209,10 @@ fn seen_from(host: &Host, view: &View<'_>) -> Vec<Return> {
     }
     for reach in &peers {
         let Some(history) = gossip.get(&reach.peer.addr) else { continue };
-        match history.left {
+        // After a quick reboot, a manager may be back before gossip has given it up.
+        let is_gossiping = reach.gossip() == Some(&Outcome::Open);
+        let gone = if is_gossiping { history.left } else { history.gone_since() };
+        match gone {
             Some(left) if may_rejoin(left) => returns.push(back(view.name_of_peer(reach.peer), None)),
             None if history.had_other_name => {
                 returns.push(back(view.name_of_peer(reach.peer), history.joined))
@@ -178,6 +221,28 @@ fn seen_from(host: &Host, view: &View<'_>) -> Vec<Return> {
         }
     }
     returns
+}
+
+/// An engine that has finished its start only now. The kernel may have been read before that, and the API after it.
+fn setting_up(host: &Host) -> Option<Return> {
+    let (Fact::Seen(log), Some(_)) = (&host.log, host.ping.peek()) else { return None };
+    let engine = host.engine.peek()?;
+    let started = engine.running().map_or(engine.booted, |dockerd| dockerd.started)?;
+    let ready = log.lines.iter().rfind(|line| line.is_engine_ready()).and_then(|line| line.at);
+    let is_fresh = match ready.filter(|ready| *ready >= started) {
+        Some(ready) => host.taken.duration_since(ready) < SET_UP_LIMIT,
+        None => host.taken.duration_since(started) < REJOIN_LIMIT,
+    };
+    is_fresh.then(|| Return { node: host.name.clone(), at: Some(host.taken), source: log.source.clone() })
+}
+
+/// A node that a new leader has not heard from yet. Its tasks are listed as they were before.
+fn awaited_node(view: &View<'_>) -> Option<Gap> {
+    let Fact::Seen(nodes) = &view.snapshot.nodes else { return None };
+    let is_recent = |at| view.snapshot.taken.duration_since(at) < REJOIN_LIMIT;
+    let node =
+        nodes.iter().find(|node| node.state == NodeState::Unknown && node.updated.is_some_and(is_recent))?;
+    Some(nodes.starting(format!("the leader is new, and has not heard from {} yet", node.name)))
 }
 
 /// The election that follows when a manager has just gone, and a majority still answers.
@@ -191,7 +256,7 @@ fn election(host: &Host, view: &View<'_>) -> Option<Gap> {
     }
     let gossip = gossip_since_start(log);
     let has_just_gone = |reach: &&Reach<'_>| {
-        let gone = gossip.get(&reach.peer.addr).and_then(|history| history.left.or(history.first_suspected));
+        let gone = gossip.get(&reach.peer.addr).and_then(GossipHistory::gone_since);
         gone.is_some_and(|at| view.snapshot.taken.duration_since(at) < ELECTION_LIMIT)
     };
     let manager = view.name_of_peer(others.iter().find(has_just_gone)?.peer);
@@ -202,10 +267,16 @@ fn gossip_since_start(log: &Log) -> BTreeMap<IpAddr, GossipHistory<'_>> {
     let start = log.lines.iter().rposition(|line| line.is_engine_start()).unwrap_or(0);
     let mut by_address: BTreeMap<IpAddr, GossipHistory<'_>> = BTreeMap::new();
     for line in log.lines.iter().skip(start).filter(|line| line.at.is_some()) {
-        if let Some(name) = gossip_members::suspect(&line.message)
-            && let Some(history) = by_address.values_mut().find(|history| history.name == name)
-        {
-            history.first_suspected = history.first_suspected.or(line.at);
+        let silent = match gossip_members::suspect(&line.message) {
+            Some(name) => by_address.values_mut().find(|history| history.name == name),
+            None if line.level >= Level::Error => {
+                let manager = line.dialled().filter(|(to, _)| to.port() != GOSSIP_PORT);
+                manager.and_then(|(to, _)| by_address.get_mut(&to.ip()))
+            }
+            None => None,
+        };
+        if let (Some(history), Some(at)) = (silent, line.at) {
+            history.note_silence(at);
         }
         let Some(event) = gossip_members::event(&line.message) else { continue };
         let history = by_address.entry(event.addr).or_insert_with(|| GossipHistory {

@@ -35,8 +35,8 @@ const STATE: &str = r#"
     nft --stateless list ruleset | grep -v 'docker_gwbridge\|jump DOCKER-USER' | grep -vE "$idle" | sort -u
     cat /proc/sys/net/ipv4/ip_forward
     ip -brief -4 addr show dev eth0
-    # A worker would log an error for each request for services.
-    if [ "$(docker info --format '{{.Swarm.ControlAvailable}}' 2> /dev/null)" = true ]; then
+    # A worker would log an error for each request for services, and docker.socket would start a stopped engine.
+    if pgrep -x dockerd > /dev/null && [ "$(docker info --format '{{.Swarm.ControlAvailable}}' 2> /dev/null)" = true ]; then
         docker service ls -q | xargs -r docker service inspect --format '{{json .Spec}}'
     fi
 "#;

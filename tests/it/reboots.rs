@@ -18,7 +18,8 @@ fn examine(name: &str, edit: impl FnOnce(&mut Snapshot)) -> (Snapshot, Diagnosis
     let mut snapshot = Snapshot::of(&bundle);
     edit(&mut snapshot);
     // What is true of the hosts that they were recorded on.
-    let excluded = ["!host/ipvs-missing", "!host/out-of-memory"].map(str::to_owned);
+    let excluded =
+        ["!host/ipvs-missing", "!host/out-of-memory", "!host/clock-not-synchronised"].map(str::to_owned);
     let policy = Policy::from(Selection::of(&excluded, "a test", &Catalogue::default()).unwrap());
     let diagnosis = judged(&snapshot, &bundle.manifest, &policy);
     (snapshot, diagnosis)
@@ -83,9 +84,16 @@ fn a_boot_gets_time_to_start_an_enabled_engine_and_to_turn_on_forwarding() {
 
 #[test]
 fn a_swarm_that_is_still_settling_is_neither_broken_nor_healthy() {
-    for name in
-        ["reboots-as-crashes", "worker-booted", "worker-returned", "manager-returning", "leader-rebooting"]
-    {
+    for name in [
+        "reboots-as-crashes",
+        "worker-booted",
+        "worker-returned",
+        "manager-returning",
+        "leader-rebooting",
+        "leader-powerless",
+        "engine-setting-up",
+        "rebooted-twice",
+    ] {
         let (_, diagnosis) = examine(name, |_| {});
         assert_eq!(causes(&diagnosis), [""; 0], "{name}");
         assert!(diagnosis.is_starting(), "{name}");

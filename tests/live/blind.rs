@@ -38,7 +38,7 @@ const FAULTS: [(&str, &str, &str); 3] = [
     ),
     (
         "service/dependency-unreachable",
-        "docker service scale api=0; for request in 1 2 3; do curl -s -m 3 http://127.0.0.1/passwd || true; done",
+        "docker service scale api=0; until curl -s -m 3 http://127.0.0.1/passwd | grep 502; do sleep 0.5; done",
         "true",
     ),
 ];

@@ -8,7 +8,7 @@ use catalogue::{Kind, shows};
 use facts::engine::{EngineProcess, EngineService};
 use facts::log::{Line, Log, Program};
 use facts::{Gap, Host, Seen};
-use model::engine::history::{idle_since_boot, start_limit};
+use model::engine_history::{idle_since_boot, start_limit};
 use model::{Evidence, Findings, Judged, Remedy, Subject, View};
 
 pub(super) fn not_installed(host: &Host, gap: &Gap, engine: &Seen<EngineProcess>, out: &mut Findings<'_>) {

@@ -5,7 +5,7 @@ use facts::firewall::{Direction, Expr, Flow, Link, Packet, Ruleset, Xt};
 use facts::host::{Address, Interface, Protocol};
 use facts::network::MeshPort;
 use facts::{Gap, Host};
-use model::members::local_addresses::OUTSIDE;
+use model::links::local_addresses::OUTSIDE;
 use model::networks::gateway_bridge::GATEWAY;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};

@@ -3,7 +3,7 @@ use facts::Host;
 use facts::container::{Answer, Container, Netns, dns_query};
 use facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
 use facts::host::{Protocol, Route};
-use model::members::local_addresses::OUTSIDE;
+use model::links::local_addresses::OUTSIDE;
 use model::paths::listening::deaf;
 use model::paths::{Caller, Server, callers};
 use model::{Evidence, Findings, Judged, Subject, View};

@@ -2,7 +2,7 @@ use facts::Host;
 use facts::IntoOrdered as _;
 use facts::SmallMap;
 use facts::host::Address;
-use model::members::local_addresses::{is_beside_own, is_hidden_by_bridge};
+use model::links::local_addresses::{is_beside_own, is_hidden_by_bridge};
 use model::remedies::rejoin::rejoin;
 use model::{Evidence, Findings, Judged, Remedy, Subject, View};
 use std::net::IpAddr;

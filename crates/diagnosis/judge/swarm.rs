@@ -17,7 +17,7 @@ use facts::bundle::Manifest;
 use facts::log::Level;
 use facts::{Fact, Gap, Host, Need, NodeName, Snapshot, Source};
 use model::conditions::Observation;
-use model::engine::history::is_history;
+use model::engine_history::is_history;
 use model::links::gossip::gossip_members;
 use model::{Check, Confidence, Finding, Findings, Severity, Subject, View};
 use std::collections::BTreeSet;

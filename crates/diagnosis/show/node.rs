@@ -7,7 +7,7 @@ use facts::host::{Address, Owner, Route};
 use facts::swarm::Node;
 use facts::{Fact, Host, TaskState};
 use model::Subject;
-use model::members::local_addresses::OUTSIDE;
+use model::links::local_addresses::OUTSIDE;
 use model::phrase::bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;

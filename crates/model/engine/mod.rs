@@ -1,7 +1,6 @@
 //! The regressions of an engine, and its log.
 
 pub mod copied_log;
-pub mod history;
 pub mod ipvs_family;
 pub mod regression_scope;
 pub mod regressions;

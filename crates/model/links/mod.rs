@@ -4,6 +4,7 @@ pub mod blocked_port;
 pub mod bursts;
 pub mod extent;
 pub mod gossip;
+pub mod local_addresses;
 pub mod open_port;
 pub mod overlay_echo;
 pub mod path_tests;

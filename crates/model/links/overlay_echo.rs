@@ -214,10 +214,7 @@ impl<'a> Joins<'a> {
     pub fn too_early(&self, node: Option<IpAddr>) -> Option<Gap> {
         let joined = node.map_or(self.by_addr.values().min(), |node| self.by_addr.get(&node));
         let what = format!("the node joined gossip {} s ago", joined.copied().or(self.refuted)?);
-        Some(
-            self.log
-                .undecidable(format!("{what} and its overlay entries may still be on the way; run again")),
-        )
+        Some(self.log.starting(format!("{what} and its overlay entries may still be on the way; run again")))
     }
 }
 

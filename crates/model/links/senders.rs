@@ -1,7 +1,7 @@
 //! Who may send to a port that a remedy opens. VXLAN has no authentication, so it is never everyone.
 
 use crate::Flow;
-use crate::members::local_addresses::{is_docker_bridge, is_public, is_routable, uplink_address};
+use crate::links::local_addresses::{is_docker_bridge, is_public, is_routable, uplink_address};
 use facts::host::{Address, Interface, Protocol};
 use facts::join::Found;
 use facts::{Host, IntoOrdered as _};

@@ -3,7 +3,7 @@
 //! Addresses and hostnames do not identify a node: they change, are swapped, and are copied with a disk. So each node is known by
 //! its ID, with the address that the swarm has for it and the one that it has now.
 
-use super::local_addresses::{is_docker_bridge, uplink_address};
+use crate::links::local_addresses::{is_docker_bridge, uplink_address};
 use facts::IntoOrdered as _;
 use facts::host::Address;
 use facts::swarm::{LocalState, saved_ip};

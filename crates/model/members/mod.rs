@@ -3,7 +3,6 @@
 pub mod identity;
 pub mod join_evidence;
 pub mod join_failure;
-pub mod local_addresses;
 pub mod managers;
 pub mod moved_manager;
 pub mod moved_worker;

@@ -1,7 +1,7 @@
 //! Managers whose session comes from another address than the one that raft dials.
 
-use super::local_addresses::{is_docker_bridge, is_routable};
 use crate::View;
+use crate::links::local_addresses::{is_docker_bridge, is_routable};
 use facts::IntoOrdered as _;
 use facts::link::Outcome;
 use facts::swarm::{Node, NodeState};

@@ -1,6 +1,6 @@
 //! Entries of the node list that belong to the same host.
 
-use super::local_addresses::is_docker_bridge;
+use crate::links::local_addresses::is_docker_bridge;
 use facts::swarm::{LocalState, Node, NodeState, RemoteManager};
 use facts::{Gap, Host};
 

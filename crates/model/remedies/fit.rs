@@ -1,6 +1,6 @@
 //! Fits the remedies that checks write to the nodes that were examined.
 
-use crate::engine::history::has_unit_failed;
+use crate::engine_history::has_unit_failed;
 use crate::{Command, Effect, Finding, Remedy, Risk, ServiceChange, Step, Subject, Target, View};
 use facts::Snapshot;
 use facts::engine::EngineService;

@@ -1,6 +1,6 @@
 //! How a host gets an address back that it lost.
 
-use crate::members::local_addresses::uplink_address;
+use crate::links::local_addresses::uplink_address;
 use crate::remedy::shell_quote;
 use crate::{Evidence, Remedy, Step, View};
 use facts::Host;

@@ -2,7 +2,7 @@
 
 use super::rejoin::{demote, join_command, join_target, remove_old_entry};
 use crate::data_root::root;
-use crate::members::local_addresses::uplink_address;
+use crate::links::local_addresses::uplink_address;
 use crate::members::state_files::StateFile;
 use crate::{Remedy, View};
 use facts::Host;

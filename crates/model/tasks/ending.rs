@@ -2,10 +2,10 @@
 
 use super::last_words::unhealthy;
 use crate::View;
-use crate::engine::history::{EngineStart, engine_starts};
+use crate::engine_history::{Restarts, engine_starts};
 use catalogue::{Kind, shows};
 use facts::service::{Service, Task};
-use facts::{NodeId, SignedDuration, TaskState, Timestamp};
+use facts::{NodeId, SignedDuration, TaskState};
 use std::collections::HashMap;
 
 /// A node reports the tasks that it lost as soon as it has a new session.
@@ -24,15 +24,6 @@ pub enum EndedBy {
     Swarm,
     /// Its engine or its host went down.
     Shutdown,
-}
-
-/// What is known about the restarts of one node.
-#[derive(Default)]
-pub(crate) struct Restarts {
-    /// From the log of the node, if it was examined.
-    starts: Option<Vec<EngineStart>>,
-    /// From the node list: the latest time at which it may have got a new session.
-    last_session: Option<Timestamp>,
 }
 
 /// What ended this task of the service.

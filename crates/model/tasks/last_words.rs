@@ -2,7 +2,7 @@
 
 mod command;
 
-use crate::members::local_addresses::is_public;
+use crate::links::local_addresses::is_public;
 use crate::{Evidence, View};
 use catalogue::claim::{Claim, Writer};
 use catalogue::{Found, Kind, KnownErrors, Place, When, shows};

@@ -5,6 +5,9 @@ use facts::Timestamp;
 use facts::engine::EngineProcess;
 use facts::log::{Level, Line, Log, Program};
 
+/// The clock is set anew at each boot, so the last lines before a quick reboot may seem to come after it.
+const BOOT_TIME_ERROR_SECONDS: i64 = 10;
+
 /// One start of an engine.
 #[derive(Clone, Copy, Debug)]
 pub struct EngineStart {
@@ -14,6 +17,15 @@ pub struct EngineStart {
     pub started: Timestamp,
     /// Whether it was in a swarm already. The swarm component of such an engine starts before its API.
     pub as_member: bool,
+}
+
+/// What is known about the restarts of one node.
+#[derive(Default)]
+pub(crate) struct Restarts {
+    /// From the log of the node, if it was examined.
+    pub(crate) starts: Option<Vec<EngineStart>>,
+    /// From the node list: the latest time at which it may have got a new session.
+    pub(crate) last_session: Option<Timestamp>,
 }
 
 /// Whether the line tells of a stop or a start. Such lines stay when a log is cut down to its errors.
@@ -51,7 +63,9 @@ pub fn engine_starts(log: &Log) -> Vec<EngineStart> {
 pub fn idle_since_boot(engine: &EngineProcess, log: &Log) -> Option<Timestamp> {
     let booted = engine.booted?;
     let is_attempt = |line: &Line| match line.program {
-        Program::Engine => true,
+        Program::Engine if line.age(booted) < -BOOT_TIME_ERROR_SECONDS => true,
+        // An engine that fails at once writes its error without a level.
+        Program::Engine => line.is_engine_start() || line.level == Level::Unknown,
         Program::Systemd => {
             [Kind::UnitRefused, Kind::DependencyFailed, Kind::UnitFailed, Kind::EngineUnitFailed]
                 .iter()
@@ -59,8 +73,7 @@ pub fn idle_since_boot(engine: &EngineProcess, log: &Log) -> Option<Timestamp> {
         }
         Program::Containerd | Program::Kernel => false,
     };
-    // The time of the boot is cut to whole seconds, and a virtual machine may reboot within two.
-    let is_after_boot = |line: &&Line| line.age(booted) < -1;
+    let is_after_boot = |line: &&Line| line.age(booted) < 0;
     let was_tried = engine.running().is_some() || log.lines.iter().filter(is_after_boot).any(is_attempt);
     (!was_tried).then_some(booted)
 }
