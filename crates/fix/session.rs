@@ -131,6 +131,13 @@ impl Session<'_> {
             diagnosis = self.examine().await?;
             context.renew(&diagnosis).await;
         }
+        let has_work = |plan: &Plan| self.wanted(plan) && !plan.here.is_empty();
+        if diagnosis.is_starting() && !Plan::all(&diagnosis, &context.here).iter().any(has_work) {
+            self.console
+                .say(MessageKind::Plain, "The swarm is still starting. Waiting to see what stays broken...");
+            diagnosis = self.after_start(&context).await?;
+            context.renew(&diagnosis).await;
+        }
         let familiar: BTreeSet<_> = Plan::all(&diagnosis, &context.here).iter().map(Plan::key).collect();
         tally.earlier = diagnosis.findings.iter().map(|cause| cause.finding.clone()).collect();
         while let Some(plan) = self.next(&diagnosis, &context, &tally) {
@@ -203,6 +210,18 @@ impl Session<'_> {
 
     async fn examine(&self) -> Expected<Diagnosis> {
         Ok(self.examine_all().await?.0)
+    }
+
+    /// The diagnosis once the swarm has started, or at the time limit.
+    async fn after_start(&self, context: &FixContext<'_>) -> Expected<Diagnosis> {
+        let deadline = context.system.uptime() + STARTING_GRACE;
+        loop {
+            let diagnosis = self.examine().await?;
+            if !diagnosis.is_starting() || context.system.uptime() >= deadline {
+                return Ok(diagnosis);
+            }
+            self.interrupts.unless_caught(context.system.sleep(PAUSE)).await?;
+        }
     }
 
     /// Prints all plans, or writes them as a script. Nothing else is touched.
@@ -627,7 +646,7 @@ impl Session<'_> {
     ) -> Expected<Diagnosis> {
         let deadline = context.system.uptime() + SETTLES;
         loop {
-            let diagnosis = self.examine().await?;
+            let diagnosis = self.after_start(context).await?;
             let plans = Plan::all(&diagnosis, &context.here);
             let known = plans.iter().all(|plan| familiar.contains(&plan.key()));
             let now = context.system.uptime();
@@ -635,8 +654,7 @@ impl Session<'_> {
                 && vanished(&tally.earlier, &diagnosis)
                     .iter()
                     .any(|old| matches!(old.subject, Subject::Service(_)));
-            let is_too_early = diagnosis.is_starting() && now < deadline + STARTING_GRACE;
-            if !may_return && !is_too_early && (known || now >= deadline) {
+            if !may_return && (known || now >= deadline) {
                 return Ok(diagnosis);
             }
             self.interrupts.unless_caught(context.system.sleep(PAUSE)).await?;

@@ -417,13 +417,18 @@ impl System for FakeSystem {
     }
 
     fn run(&self, argv: &[String], _limit: Duration) -> Result<String> {
-        if argv.iter().any(|word| word == "start" || word == "restart") && !self.may_start.take() {
+        let is_of_engine = argv.iter().any(|word| word.contains("docker"));
+        if is_of_engine
+            && argv.iter().any(|word| word == "start" || word == "restart")
+            && !self.may_start.take()
+        {
             return Err(program_failed(argv, 1));
         }
         if argv.iter().any(|word| word == "restart") {
             self.ports_held.take();
         }
-        let asks = ["--query-", "--list-all", "--get-", "-C", "-S", "--stateless", "show", "--validate"];
+        let asks =
+            ["is-", "--query-", "--list-all", "--get-", "-C", "-S", "--stateless", "show", "--validate"];
         let only_asks = argv.iter().any(|word| asks.iter().any(|ask| word.starts_with(ask)));
         if only_asks {
             return self.see(|state| state.clone().run(argv))?;
