@@ -131,7 +131,8 @@ fn is_coming_up(
     settling: &Settling,
     view: &View<'_>,
 ) -> bool {
-    if service.job || slot.running().is_some() {
+    let runs_once = service.job || service.restart == RestartCondition::None && service.ports.is_empty();
+    if runs_once || slot.running().is_some() {
         return false;
     }
     // A service that does its work, exits and waits for a long restart delay is meant to pause.

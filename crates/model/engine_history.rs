@@ -66,11 +66,9 @@ pub fn idle_since_boot(engine: &EngineProcess, log: &Log) -> Option<Timestamp> {
         Program::Engine if line.age(booted) < -BOOT_TIME_ERROR_SECONDS => true,
         // An engine that fails at once writes its error without a level.
         Program::Engine => line.is_engine_start() || line.level == Level::Unknown,
-        Program::Systemd => {
-            [Kind::UnitRefused, Kind::DependencyFailed, Kind::UnitFailed, Kind::EngineUnitFailed]
-                .iter()
-                .any(|kind| shows(*kind, &line.message))
-        }
+        Program::Systemd => [Kind::UnitRefused, Kind::DependencyFailed, Kind::EngineUnitFailed]
+            .iter()
+            .any(|kind| shows(*kind, &line.message)),
         Program::Containerd | Program::Kernel => false,
     };
     let is_after_boot = |line: &&Line| line.age(booted) < 0;

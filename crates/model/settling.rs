@@ -1,15 +1,12 @@
 //! The time after a reboot or a restart of an engine, in which the swarm mends itself and no verdict holds yet.
 
 use crate::engine_history::engine_starts;
-use crate::links::gossip::gossip_members;
+use crate::links::gossip::history::{GossipHistory, gossip_since_start};
 use crate::links::reachability::{Reach, by_peer};
 use crate::{Condition, Finding, Subject, View};
 use facts::link::Outcome;
-use facts::log::{Level, Log};
-use facts::swarm::{GOSSIP_PORT, LocalState, NodeState};
+use facts::swarm::{LocalState, NodeState};
 use facts::{Fact, Gap, Host, NodeName, SignedDuration, Source, Timestamp, Why};
-use std::collections::BTreeMap;
-use std::net::IpAddr;
 
 /// How long a node may stay out of gossip. Workers try to rejoin a restarted manager once a minute.
 const REJOIN_LIMIT: SignedDuration = SignedDuration::from_secs(90);
@@ -88,31 +85,6 @@ pub struct Settling {
     election: Option<Gap>,
     setting_up: Vec<Return>,
     now: Timestamp,
-}
-
-/// What the log of one node says about an address in gossip. An engine takes a new name there at each start.
-#[derive(Default)]
-struct GossipHistory<'a> {
-    name: &'a str,
-    /// When it joined under its present name.
-    joined: Option<Timestamp>,
-    had_other_name: bool,
-    /// When it first left under that name, unless it is in gossip now. A path that comes and goes does not renew it.
-    left: Option<Timestamp>,
-    departures: u32,
-    /// The first and the last line of the latest stretch in which it did not answer.
-    silent: Option<(Timestamp, Timestamp)>,
-}
-
-impl GossipHistory<'_> {
-    fn note_silence(&mut self, at: Timestamp) {
-        let ongoing = self.silent.filter(|(_, last)| at.duration_since(*last) < REJOIN_LIMIT);
-        self.silent = Some((ongoing.map_or(at, |(first, _)| first), at));
-    }
-
-    fn gone_since(&self) -> Option<Timestamp> {
-        self.left.or(self.silent.map(|(first, _)| first))
-    }
 }
 
 impl Settling {
@@ -209,15 +181,17 @@ fn seen_from(host: &Host, view: &View<'_>) -> Vec<Return> {
     }
     for reach in &peers {
         let Some(history) = gossip.get(&reach.peer.addr) else { continue };
-        // After a quick reboot, a manager may be back before gossip has given it up.
-        let is_gossiping = reach.gossip() == Some(&Outcome::Open);
-        let gone = if is_gossiping { history.left } else { history.gone_since() };
-        match gone {
-            Some(left) if may_rejoin(left) => returns.push(back(view.name_of_peer(reach.peer), None)),
-            None if history.had_other_name => {
-                returns.push(back(view.name_of_peer(reach.peer), history.joined))
-            }
-            _ => {}
+        let was_away = if reach.gossip() == Some(&Outcome::Open) {
+            // A hung engine also drops out of gossip with its ports open, but no connection to it has failed.
+            history.left.and(history.last_failed_dial)
+        } else {
+            // After a quick reboot, a manager may be back before gossip has given it up.
+            history.gone_since()
+        };
+        if was_away.is_some_and(may_rejoin) {
+            returns.push(back(view.name_of_peer(reach.peer), None));
+        } else if history.had_other_name && history.left.is_none() {
+            returns.push(back(view.name_of_peer(reach.peer), history.joined));
         }
     }
     returns
@@ -250,59 +224,24 @@ fn election(host: &Host, view: &View<'_>) -> Option<Gap> {
     let (Fact::Seen(log), Fact::Unseen(_)) = (&host.log, &view.snapshot.nodes) else { return None };
     let mut others = by_peer(host.probes.peek()?);
     others.retain(|reach| reach.peer.manager_port.is_some());
-    let answering = 1 + others.iter().filter(|reach| answers(reach)).count();
+    let gossip = gossip_since_start(log);
+    let is_recent = |at| view.snapshot.taken.duration_since(at) < ELECTION_LIMIT;
+    // The log may have been read in the second before gossip noticed. The end of the session shows first.
+    let failures = log.within(view.snapshot.taken, ELECTION_LIMIT.as_secs());
+    let mut failures = failures.filter(|line| line.message == "agent: session failed");
+    let session_just_ended =
+        failures.next().is_some_and(|first| first.age(view.snapshot.taken) < REPORT_LIMIT.as_secs());
+    let has_just_gone =
+        |reach: &&Reach<'_>| match gossip.get(&reach.peer.addr).and_then(GossipHistory::gone_since) {
+            Some(at) => is_recent(at),
+            None => session_just_ended && !reach.engine_answers(),
+        };
+    let answering = 1 + others.iter().filter(|reach| answers(reach) && !has_just_gone(reach)).count();
     if answering * 2 <= 1 + others.len() || host.certificate.peek()?.as_ref()?.unit != "swarm-manager" {
         return None;
     }
-    let gossip = gossip_since_start(log);
-    let has_just_gone = |reach: &&Reach<'_>| {
-        let gone = gossip.get(&reach.peer.addr).and_then(GossipHistory::gone_since);
-        gone.is_some_and(|at| view.snapshot.taken.duration_since(at) < ELECTION_LIMIT)
-    };
     let manager = view.name_of_peer(others.iter().find(has_just_gone)?.peer);
     Some(log.starting(format!("manager {manager} has just gone, and the others are electing a leader")))
-}
-
-fn gossip_since_start(log: &Log) -> BTreeMap<IpAddr, GossipHistory<'_>> {
-    let start = log.lines.iter().rposition(|line| line.is_engine_start()).unwrap_or(0);
-    let mut by_address: BTreeMap<IpAddr, GossipHistory<'_>> = BTreeMap::new();
-    for line in log.lines.iter().skip(start).filter(|line| line.at.is_some()) {
-        let silent = match gossip_members::suspect(&line.message) {
-            Some(name) => by_address.values_mut().find(|history| history.name == name),
-            None if line.level >= Level::Error => {
-                let manager = line.dialled().filter(|(to, _)| to.port() != GOSSIP_PORT);
-                manager.and_then(|(to, _)| by_address.get_mut(&to.ip()))
-            }
-            None => None,
-        };
-        if let (Some(history), Some(at)) = (silent, line.at) {
-            history.note_silence(at);
-        }
-        let Some(event) = gossip_members::event(&line.message) else { continue };
-        let history = by_address.entry(event.addr).or_insert_with(|| GossipHistory {
-            name: event.member,
-            joined: line.at,
-            ..GossipHistory::default()
-        });
-        match (event.member == history.name, event.joined) {
-            (true, true) => history.left = None,
-            (true, false) => {
-                history.departures += 1;
-                history.left = line.at.filter(|_| history.departures == 1);
-            }
-            (false, true) => {
-                *history = GossipHistory {
-                    name: event.member,
-                    joined: line.at,
-                    had_other_name: true,
-                    ..GossipHistory::default()
-                };
-            }
-            // The old name of a node that has already returned.
-            (false, false) => {}
-        }
-    }
-    by_address
 }
 
 /// Whether the engine of a peer answers. A manager opens its own port first, and that of gossip once it has a session.

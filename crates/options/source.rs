@@ -82,7 +82,7 @@ pub struct Source {
     /// A URL whose secret parts are taken out of logs
     #[arg(long = "mask-url", value_name = "URL", hide = true)]
     pub masked_urls: Vec<facts::connection::request::Url>,
-    /// Contact only the swarm and the hosts in the settings of its services, as `mcp` does
+    /// Contact only the swarm and hosts that its services name
     #[arg(long, hide = true)]
     pub swarm_only: bool,
     /// Also collect the details of this service or stack

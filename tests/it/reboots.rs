@@ -91,7 +91,9 @@ fn a_swarm_that_is_still_settling_is_neither_broken_nor_healthy() {
         "manager-returning",
         "leader-rebooting",
         "leader-powerless",
+        "leader-just-lost",
         "engine-setting-up",
+        "before-the-engine",
         "rebooted-twice",
     ] {
         let (_, diagnosis) = examine(name, |_| {});

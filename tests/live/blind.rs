@@ -11,7 +11,7 @@ const SITE: &str = r#"
 docker tag lab/busybox:1 "$1/api:1"; docker push -q "$1/api:1"
 docker config create nginx - <<'END'
 user root; pid /tmp/nginx.pid; error_log stderr; daemon off; events {}
-http { access_log /dev/stdout; resolver 127.0.0.11 valid=1s ipv6=off;
+http { access_log /dev/stdout; resolver 127.0.0.11 valid=1s ipv6=off; resolver_timeout 1s; proxy_connect_timeout 1s;
   server { listen 80; set $api api; location / { proxy_pass http://$api:8000; } } }
 END
 docker network create -d overlay app

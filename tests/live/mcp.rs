@@ -27,7 +27,7 @@ fn a_conversation_shows_no_secret_and_changes_nothing() {
     let lab = Lab::builder().managers(1).nodes(1).up().unwrap();
     let (node, outsider) = (lab.node("node1"), lab.node("node2").address());
     install(node);
-    node.shell(SERVICE, &[&outsider.to_string()]).unwrap();
+    node.shell(SERVICE, &[outsider]).unwrap();
     let calls = [
         ("run", json!({}), Ok("web")),
         ("cancel", json!({}), Ok("cancelled: True")),

@@ -3,4 +3,5 @@
 pub mod gossip_datagrams;
 pub mod gossip_keys;
 pub mod gossip_members;
+pub(crate) mod history;
 pub mod service_discovery;
