@@ -29,7 +29,10 @@ const FLAGS: &str = r#"["-Ctarget-feature=+crt-static", "-Clink-arg=-Wl,-z,pack-
 /// Builds a static binary with the given profile. `--target` keeps the flags from build scripts and macros,
 /// which are loaded by a compiler that is not static.
 pub(crate) fn build(profile: &str) -> anyhow::Result<PathBuf> {
+    // The tests optimise this crate, which takes minutes. This build only has to start.
+    let unoptimised = ["--config", "profile.dev.package.swarm-facts.opt-level=0"];
     let status = crate::cargo()
+        .args(unoptimised)
         .args(["build", "--package", "swarm-doctor", "--profile", profile, "--target", TARGET])
         // These join the flags of .cargo/config.toml, which RUSTFLAGS would replace.
         .args(["--config", &format!("target.{TARGET}.rustflags={FLAGS}")])
