@@ -115,7 +115,7 @@ impl Settling {
         if !has_services {
             return None;
         }
-        self.within(limit).next().map(Return::gap).or_else(|| awaited_node(view))
+        self.within(limit).chain(&self.setting_up).next().map(Return::gap).or_else(|| awaited_node(view))
     }
 
     /// The reason to wait instead of reporting this root cause: it names no reason of its own, and every node answers again.
@@ -182,8 +182,8 @@ fn seen_from(host: &Host, view: &View<'_>) -> Vec<Return> {
     for reach in &peers {
         let Some(history) = gossip.get(&reach.peer.addr) else { continue };
         let was_away = if reach.gossip() == Some(&Outcome::Open) {
-            // A hung engine also drops out of gossip with its ports open, but no connection to it has failed.
-            history.left.and(history.last_failed_dial)
+            // A hung engine also drops out of gossip with its ports open, but it refuses no connection and gets no new session.
+            history.left.and_then(|left| history.last_failed_dial.max(new_session(reach, left, view)))
         } else {
             // After a quick reboot, a manager may be back before gossip has given it up.
             history.gone_since()
@@ -195,6 +195,13 @@ fn seen_from(host: &Host, view: &View<'_>) -> Vec<Return> {
         }
     }
     returns
+}
+
+/// When the managers listed a peer as Ready again, if that was after it left gossip.
+fn new_session(reach: &Reach<'_>, left: Timestamp, view: &View<'_>) -> Option<Timestamp> {
+    let mut ready = view.snapshot.nodes.peek()?.iter().filter(|node| node.state == NodeState::Ready);
+    let updated = ready.find(|node| reach.peer.node_id.as_ref() == Some(&node.id))?.updated?;
+    (updated > left && view.snapshot.taken.duration_since(updated) < REPORT_LIMIT).then_some(updated)
 }
 
 /// An engine that has finished its start only now. The kernel may have been read before that, and the API after it.

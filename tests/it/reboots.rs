@@ -92,6 +92,8 @@ fn a_swarm_that_is_still_settling_is_neither_broken_nor_healthy() {
         "leader-rebooting",
         "leader-powerless",
         "leader-just-lost",
+        "worker-registered",
+        "log-read-early",
         "engine-setting-up",
         "before-the-engine",
         "rebooted-twice",
@@ -113,8 +115,13 @@ fn what_does_not_mend_itself_becomes_an_error() {
 
 #[test]
 fn a_booting_peer_that_gossip_still_lists_has_no_blocked_port() {
-    let causes = causes(&examine("worker-booting", |_| {}).1);
-    assert!(matches!(&causes[..], [cause] if cause.starts_with("network/peer-unreachable")), "{causes:#?}");
+    for name in ["worker-booting", "manager-booting"] {
+        let causes = causes(&examine(name, |_| {}).1);
+        assert!(
+            matches!(&causes[..], [cause] if cause.starts_with("network/peer-unreachable")),
+            "{causes:#?}"
+        );
+    }
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The probes of one peer, taken together.
 
 use crate::links::gossip::gossip_members;
+use crate::links::gossip::history::{GossipHistory, gossip_since_start};
 use crate::{Findings, View};
 use facts::errno::EPERM;
 use facts::host::Protocol;
@@ -137,13 +138,11 @@ pub fn engine_runs(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> Result<bo
     Ok(logged == Some(true))
 }
 
-/// Whether the peer has just failed to answer gossip, which goes on listing it for about 10 s.
+/// Whether the peer has only just stopped answering. Gossip goes on listing it for about 10 s.
 fn is_suspected(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> bool {
     let Ok(log) = host.log.get() else { return false };
-    let addresses = gossip_members::addresses(host, &[]);
-    let recent = log.lines.iter().rev().take_while(|line| line.age(view.snapshot.taken) <= SUSPICION_SECONDS);
-    let mut suspects = recent.filter_map(|line| gossip_members::suspect(&line.message));
-    suspects.any(|member| addresses.get(&member) == Some(&reach.peer.addr))
+    let gone = gossip_since_start(log).get(&reach.peer.addr).and_then(GossipHistory::gone_since);
+    gone.is_some_and(|at| view.snapshot.taken.duration_since(at).as_secs() <= SUSPICION_SECONDS)
 }
 
 /// Whether gossip still lists the peer. Some seconds after a node went down it does not.

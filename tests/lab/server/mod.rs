@@ -119,7 +119,9 @@ impl Node {
     /// Starts the unit of the engine. Its flags go where Debian's unit reads them.
     pub(crate) fn start_engine_unit(&self, flags: &[&str]) -> Result<()> {
         self.write_file("/etc/default/docker", format!("DOCKER_OPTS=\"{}\"\n", flags.join(" ")))?;
-        let started = self.shell("systemctl reset-failed 'docker.*'; systemctl start docker", &[]);
+        // systemd may be in the middle of another try with the old flags.
+        let script = "systemctl is-active docker || systemctl stop docker; systemctl reset-failed docker || true; systemctl start docker";
+        let started = self.shell(script, &[]);
         started.map(drop).with_context(|| self.log_tail())
     }
 }
