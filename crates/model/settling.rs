@@ -110,7 +110,9 @@ impl Settling {
         let (has_services, limit) = match snapshot.services.peek() {
             Some(services) => (!services.is_empty(), REPORT_LIMIT),
             // A worker does not know which tasks are still to come.
-            None => (snapshot.hosts.iter().any(has_tasks), SETTLE_LIMIT),
+            None => {
+                (snapshot.hosts.iter().any(|host| has_tasks(host) || awaits_assignments(host)), SETTLE_LIMIT)
+            }
         };
         if !has_services {
             return None;
@@ -156,7 +158,10 @@ impl Return {
 
 /// The last return of this node itself, and of each of its peers.
 fn seen_from(host: &Host, view: &View<'_>) -> Vec<Return> {
-    let (Fact::Seen(log), Some(_)) = (&host.log, host.ping.peek()) else { return Vec::new() };
+    // A manager opens its API only once it has a session.
+    let runs =
+        host.ping.peek().is_some() || host.engine.peek().is_some_and(|engine| engine.running().is_some());
+    let (Fact::Seen(log), true) = (&host.log, runs) else { return Vec::new() };
     if host
         .info
         .peek()
@@ -257,6 +262,12 @@ fn answers(reach: &Reach<'_>) -> bool {
         (reach.manager(), reach.gossip()),
         (None, Some(Outcome::Open)) | (Some(Outcome::Open), Some(Outcome::Open | Outcome::Refused { .. }))
     )
+}
+
+/// Whether a member has not even got its ingress network from the managers.
+fn awaits_assignments(host: &Host) -> bool {
+    host.info.peek().is_some_and(|info| info.swarm.state == LocalState::Active)
+        && host.networks.peek().is_some_and(|networks| !networks.iter().any(|network| network.ingress))
 }
 
 /// Whether a worker runs tasks, has just lost some, or has the network for one.

@@ -5,11 +5,13 @@ use crate::View;
 use crate::engine_history::{Restarts, engine_starts};
 use catalogue::{Kind, shows};
 use facts::service::{Service, Task};
-use facts::{NodeId, SignedDuration, TaskState};
+use facts::{NodeId, SignedDuration, TaskState, Timestamp};
 use std::collections::HashMap;
 
 /// A node reports the tasks that it lost as soon as it has a new session.
 const REPORT_DELAY: SignedDuration = SignedDuration::from_secs(5);
+/// A task that ends sooner is more likely in a crash loop than caught by a reboot.
+const MIN_LIFE: SignedDuration = SignedDuration::from_secs(15);
 
 /// What ended a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,7 +32,7 @@ pub enum EndedBy {
 pub fn ended_by(task: &Task, service: &Service, view: &View<'_>) -> EndedBy {
     if unhealthy(task) {
         EndedBy::HealthCheck
-    } else if ended_with_engine(task, view) {
+    } else if ended_with_engine(task, service, view) {
         EndedBy::Shutdown
     } else if task.state == TaskState::Shutdown {
         EndedBy::Swarm
@@ -41,7 +43,7 @@ pub fn ended_by(task: &Task, service: &Service, view: &View<'_>) -> EndedBy {
     }
 }
 
-fn ended_with_engine(task: &Task, view: &View<'_>) -> bool {
+fn ended_with_engine(task: &Task, service: &Service, view: &View<'_>) -> bool {
     let all = view.index.restarts.get_or_init(|| restarts(view));
     let of_node = task.node.as_ref().and_then(|node| all.get(node));
     let (Some(restarts), Some(created), Some(ended)) = (of_node, task.created, task.since) else {
@@ -55,9 +57,18 @@ fn ended_with_engine(task: &Task, view: &View<'_>) -> bool {
     // A program obeys SIGTERM with 0 or 143, or gets SIGKILL. After a power failure the engine records 255.
     let fits_shutdown =
         matches!(task.exit_code, Some(0 | 137 | 143 | 255)) || shows(Kind::ContainerGone, &task.error);
-    let is_reported_on_return =
-        |session| created < session && ended.duration_since(session).abs() <= REPORT_DELAY;
-    fits_shutdown && restarts.last_session.is_some_and(is_reported_on_return)
+    // Swarm replaces a task as soon as it learns of its end. A node that was away tells it only with its next session.
+    let of_slot = view
+        .tasks_of(service)
+        .filter(|other| other.slot == task.slot && (task.slot != 0 || other.node == task.node));
+    let replaced = of_slot.filter_map(|other| other.created).filter(|at| *at > created).min();
+    let is_reported_on_return = |session| {
+        let is_near = |at: Timestamp| at.duration_since(session).abs() <= REPORT_DELAY;
+        is_near(ended) || replaced.is_some_and(is_near)
+    };
+    fits_shutdown
+        && ended.duration_since(created) >= MIN_LIFE
+        && restarts.last_session.is_some_and(is_reported_on_return)
 }
 
 fn restarts(view: &View<'_>) -> HashMap<NodeId, Restarts> {
