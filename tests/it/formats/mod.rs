@@ -41,10 +41,13 @@ fn diagnoses() -> Vec<(String, Diagnosis)> {
     let demo = swarm_doctor::examine::diagnose(&swarm_doctor::demo::bundle().unwrap());
     let no_leader = [crate::support::fixtures().join("no-leader.tar.zst")];
     let (_, no_leader) = swarm_doctor::examine::offline(&no_leader, &Policy::default()).unwrap();
+    let booted = [crate::support::fixtures().join("servers/worker-returned.tar.zst")];
+    let (_, starting) = swarm_doctor::examine::offline(&booted, &Policy::default()).unwrap();
     let mut all = vec![
         ("demo".to_owned(), demo),
         ("no-leader".to_owned(), no_leader),
         ("hostile".to_owned(), hostile::diagnosis()),
+        ("starting".to_owned(), starting),
     ];
     for (name, bundle) in crate::support::healthy().into_iter().take(2) {
         all.push((name, swarm_doctor::examine::diagnose(&bundle)));
