@@ -151,7 +151,8 @@ fn stuck<'a>(service: &Service, slot: &Slot<'a>, view: &View<'_>) -> Option<&'a 
     }
     let Some(task) = slot.current() else {
         // Swarm creates the next task at once, or never.
-        return slot.ended().next().filter(|task| seconds_since(task.since, view) > 30);
+        let is_given_up = service.restart == RestartCondition::None && !service.ports.is_empty();
+        return slot.ended().next().filter(|task| is_given_up || seconds_since(task.since, view) > 30);
     };
     let limit = match (&task.desired, &task.state) {
         // It waits for the restart delay, which is only long where it was set.

@@ -5,6 +5,7 @@ use crate::links::gossip::history::{GossipHistory, gossip_since_start};
 use crate::links::reachability::{Reach, by_peer};
 use crate::{Condition, Finding, Subject, View};
 use facts::link::Outcome;
+use facts::service::RestartCondition;
 use facts::swarm::{LocalState, NodeState};
 use facts::{Fact, Gap, Host, NodeName, SignedDuration, Source, Timestamp, Why};
 
@@ -134,6 +135,9 @@ impl Settling {
             return Some(back.gap());
         }
         let back = self.within(SETTLE_LIMIT).next()?;
+        if shows == [Condition::Replicas] && is_never_restarted(&cause.subject, view) {
+            return None;
+        }
         let is_symptom = cause.role.explains.is_empty()
             && !shows.is_empty()
             && shows.iter().all(|condition| MENDS_ITSELF.contains(condition));
@@ -154,6 +158,11 @@ impl Return {
         let what = format!("the engine of {} has just started, and {waits_for}", self.node);
         Gap { source: self.source.clone(), why: Why::Starting { what } }
     }
+}
+
+fn is_never_restarted(subject: &Subject, view: &View<'_>) -> bool {
+    let Subject::Service(name) = subject else { return false };
+    view.service_meant(name).is_some_and(|service| service.restart == RestartCondition::None)
 }
 
 /// The last return of this node itself, and of each of its peers.
@@ -248,7 +257,9 @@ fn election(host: &Host, view: &View<'_>) -> Option<Gap> {
             Some(at) => is_recent(at),
             None => session_just_ended && !reach.engine_answers(),
         };
-    let answering = 1 + others.iter().filter(|reach| answers(reach) && !has_just_gone(reach)).count();
+    // The kernel accepts connections for a hung engine too, so only a handshake counts.
+    let can_vote = |reach: &&Reach<'_>| answers(reach) && reach.has_shaken_hands() && !has_just_gone(reach);
+    let answering = 1 + others.iter().filter(can_vote).count();
     if answering * 2 <= 1 + others.len() || host.certificate.peek()?.as_ref()?.unit != "swarm-manager" {
         return None;
     }

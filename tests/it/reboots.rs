@@ -117,8 +117,17 @@ fn what_does_not_mend_itself_becomes_an_error() {
 }
 
 #[test]
+fn managers_that_hang_elect_no_leader() {
+    let (_, diagnosis) = examine("leader-rebooting", |snapshot| {
+        let Fact::Seen(probes) = &mut snapshot.hosts[0].probes else { unreachable!("the bundle has probes") };
+        probes.value.iter_mut().for_each(|probe| probe.answered_by = None);
+    });
+    assert!(diagnosis.all_findings().any(|finding| finding.check == "swarm/lost-quorum"));
+}
+
+#[test]
 fn a_booting_peer_that_gossip_still_lists_has_no_blocked_port() {
-    for name in ["worker-booting", "manager-booting"] {
+    for name in ["worker-booting", "manager-booting", "worker-not-missed-yet"] {
         let causes = causes(&examine(name, |_| {}).1);
         assert!(
             matches!(&causes[..], [cause] if cause.starts_with("network/peer-unreachable")),

@@ -30,7 +30,7 @@ check! {
     /// Source: docker/for-linux#1473; moby `daemon/cluster/noderunner.go`.
     "network/peer-unreachable": Error, "another node does not answer";
     healthy "every other node answers";
-    needs Probes, Neighbours, Nodes, Networks, SwarmState, EngineLog;
+    needs Probes, Neighbours, Nodes, Networks, SwarmState, EngineLog, Overlays;
     shows Peer;
     for each Host: run
 }

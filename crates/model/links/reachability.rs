@@ -7,6 +7,7 @@ use facts::errno::EPERM;
 use facts::host::Protocol;
 use facts::join_progress::since_gossip_start;
 use facts::link::{Attempt, Burst, Outcome, Peer, Probe};
+use facts::overlay::Echo;
 use facts::swarm::GOSSIP_PORT;
 use facts::{Gap, Host, Seen};
 use std::net::SocketAddr;
@@ -73,6 +74,11 @@ impl<'a> Reach<'a> {
         self.probes.iter().any(|probe| probe.attempt != Attempt::Echo && probe.outcome == Outcome::Open)
     }
 
+    /// Whether its manager completed a TLS handshake. That is tried only while this node has no working swarm.
+    pub fn has_shaken_hands(&self) -> bool {
+        self.probes.iter().any(|probe| probe.answered_by.is_some())
+    }
+
     /// The outcome of every probe.
     pub fn outcomes(&self) -> impl Iterator<Item = &'a Outcome> + '_ {
         self.probes.iter().map(|probe| &probe.outcome)
@@ -113,7 +119,7 @@ pub fn note_untested(
 ///
 /// A worker has no other port, and the peers of networks may lack it while it is in gossip. The log decides then.
 pub fn engine_runs(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> Result<bool, Gap> {
-    if !reach.engine_answers() && is_suspected(host, reach, view) {
+    if !reach.engine_answers() && (is_suspected(host, reach, view) || has_just_booted(host, reach, view)) {
         return Ok(false);
     }
     if reach.engine_answers() || is_in_gossip(host, reach)? {
@@ -143,6 +149,29 @@ fn is_suspected(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> bool {
     let Ok(log) = host.log.get() else { return false };
     let gone = gossip_since_start(log).get(&reach.peer.addr).and_then(GossipHistory::gone_since);
     gone.is_some_and(|at| view.snapshot.taken.duration_since(at).as_secs() <= SUSPICION_SECONDS)
+}
+
+/// Whether the peer is back from a reboot that gossip has not noticed yet: its host answers, and all its overlays are gone.
+///
+/// A firewall that rejects every port looks the same, but then gossip keeps the peer in spite of earlier refusals.
+fn has_just_booted(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> bool {
+    let (Ok(overlays), Ok(log)) = (host.overlays.get(), host.log.get()) else { return false };
+    let probed = overlays.iter().flat_map(|overlay| &overlay.data_plane).flat_map(|plane| &plane.peers);
+    let echoes: Vec<&Echo> =
+        probed.filter(|peer| peer.node == reach.peer.addr).map(|peer| &peer.small).collect();
+    if echoes.is_empty() || echoes.iter().any(|echo| **echo != Echo::Lost) {
+        return false;
+    }
+    let gossip_port = SocketAddr::new(reach.peer.addr, GOSSIP_PORT);
+    let Some(joined) = gossip_since_start(log).get(&reach.peer.addr).map(|history| history.joined) else {
+        return false;
+    };
+    let was_refused_earlier = log.lines.iter().any(|line| {
+        line.at > joined
+            && line.age(view.snapshot.taken) > SUSPICION_SECONDS
+            && line.dialled().is_some_and(|(to, _)| to == gossip_port)
+    });
+    !was_refused_earlier
 }
 
 /// Whether gossip still lists the peer. Some seconds after a node went down it does not.
