@@ -134,7 +134,8 @@ impl Settling {
         {
             return Some(back.gap());
         }
-        let back = self.within(SETTLE_LIMIT).next()?;
+        // The log of an engine that is still setting up may not show yet that it is a member.
+        let back = self.within(SETTLE_LIMIT).chain(&self.setting_up).next()?;
         if shows == [Condition::Replicas] && is_never_restarted(&cause.subject, view) {
             return None;
         }

@@ -94,6 +94,7 @@ fn a_swarm_that_is_still_settling_is_neither_broken_nor_healthy() {
         "leader-just-lost",
         "worker-registered",
         "log-read-early",
+        "manager-log-read-early",
         "worker-without-networks",
         "manager-without-session",
         "power-lost-twice",
