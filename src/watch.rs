@@ -2,7 +2,6 @@
 
 use diagnosis::judge::{Diagnosis, Sighting};
 use diagnosis::policy::Policy;
-use facts::SmallMap;
 use model::{Finding, Severity};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -79,8 +78,8 @@ pub async fn watch(
 /// The identity of a finding: its check, its subject, and its number among those with the same two.
 type Key = (String, String, usize);
 
-fn keyed(diagnosis: &Diagnosis) -> SmallMap<Key, &Finding> {
-    let mut keyed = SmallMap::new();
+fn keyed(diagnosis: &Diagnosis) -> BTreeMap<Key, &Finding> {
+    let mut keyed = BTreeMap::new();
     for finding in diagnosis.all_findings() {
         let mut key = (finding.check.to_string(), finding.subject.to_string(), 0);
         while keyed.contains_key(&key) {
@@ -126,7 +125,7 @@ impl Unresolved {
 fn changed_gaps(before: &Diagnosis, now: &Diagnosis) -> Vec<(MessageKind, String)> {
     let at = now.header.taken.strftime("%H:%M:%S");
     let mut changes = Vec::new();
-    let open = |diagnosis: &Diagnosis| -> SmallMap<String, String> {
+    let open = |diagnosis: &Diagnosis| -> BTreeMap<String, String> {
         let gaps = diagnosis.verdicts.iter().filter_map(|verdict| {
             let (_, gap) = verdict.open().next()?;
             Some((verdict.check.to_string(), gap.why.to_string()))

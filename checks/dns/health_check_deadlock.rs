@@ -1,4 +1,3 @@
-use facts::IntoOrdered as _;
 use facts::app::Apps;
 use facts::connection::Error;
 use facts::service::{Service, Task};
@@ -61,7 +60,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
     }
     for ring in &deadlocks {
-        let names = ring.iter().map(|(it, _)| it.service.name.as_str()).into_set();
+        let names = ring.iter().map(|(it, _)| it.service.name.as_str()).collect::<BTreeSet<_>>();
         report(ring, &names, services, tasks, out);
     }
     // The names may be only in the output of the containers.

@@ -1,4 +1,3 @@
-use facts::IntoOrdered as _;
 use facts::Seen;
 use facts::connection::{Dependency, Origin};
 use facts::service::Service;
@@ -41,7 +40,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let active = || services.iter().filter(is_active);
     let aliases = active().flat_map(|it| &it.network_aliases).filter(|(_, alias)| !alias.contains('{'));
     let candidates: BTreeSet<_> =
-        aliases.map(|(network, alias)| (network.as_str(), alias.as_str())).into_set();
+        aliases.map(|(network, alias)| (network.as_str(), alias.as_str())).collect();
     for (network, name) in candidates {
         let owners: Vec<_> =
             view.services_called(name).filter(is_active).filter(|it| it.goes_by(name, network)).collect();

@@ -1,4 +1,3 @@
-use facts::IntoOrdered as _;
 use facts::container::{Answer, Container, Netns};
 use facts::service::{Service, Task};
 use facts::{Host, NetworkId, Seen};
@@ -63,7 +62,7 @@ fn resolvable<'a>(
     expected: &Expected<'a>,
 ) -> Vec<(&'a Task, Vec<IpAddr>)> {
     let own: BTreeSet<&NetworkId> =
-        container.attachments.iter().map(|attachment| &attachment.network).into_set();
+        container.attachments.iter().map(|attachment| &attachment.network).collect();
     let of_service = expected.settled(host).filter(|task| task.service == service.id);
     let on_own = |task: &'a Task| {
         // Names do not resolve to addresses on the ingress network.

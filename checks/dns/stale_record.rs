@@ -1,4 +1,3 @@
-use facts::IntoOrdered as _;
 use facts::container::{Container, Netns};
 use facts::service::{Service, Task};
 use facts::{Host, Seen, TaskState};
@@ -61,7 +60,7 @@ fn stale_addresses<'a>(
     if live().any(is_unknown) {
         return None;
     }
-    let live: BTreeSet<IpAddr> = live().flat_map(|task| task.addresses.iter().copied()).into_set();
+    let live: BTreeSet<IpAddr> = live().flat_map(|task| task.addresses.iter().copied()).collect();
     let answer = netns.addresses_of(&format!("tasks.{}", service.name));
     Some((service, answer.iter().copied().filter(|addr| !live.contains(addr)).collect()))
 }

@@ -1,6 +1,4 @@
 use catalogue::{Found, Kind, sign};
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::container::{Container, NameServer, Netns};
 use facts::log::{Line, Log, Program};
 use facts::network::Network;
@@ -9,7 +7,7 @@ use model::freshness;
 use model::phrase::joined;
 use model::remedy::shell_quote;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Target, View};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
 check! {
@@ -214,7 +212,7 @@ fn without_egress(
 fn asks_itself(host: &Host, log: &Seen<Log>, failures: &Failures<'_>, out: &mut Findings<'_>) -> Judged {
     let containers = host.containers.get()?;
     let configured = containers.iter().filter(|container| container.dns.contains(&EMBEDDED));
-    let services: BTreeSet<&str> = configured.map(|container| container.service_name.as_str()).into_set();
+    let services: BTreeSet<&str> = configured.map(|container| container.service_name.as_str()).collect();
     let place = if services.is_empty() {
         "\"dns\" of daemon.json".to_owned()
     } else {
@@ -250,8 +248,8 @@ fn remedy(host: &Host, servers: &[IpAddr], fallback: bool) -> Remedy {
 }
 
 /// The failed questions for external names, by server.
-fn failures(log: &Seen<Log>, now: Timestamp) -> SmallMap<IpAddr, Failures<'_>> {
-    let mut servers: SmallMap<IpAddr, Failures<'_>> = SmallMap::new();
+fn failures(log: &Seen<Log>, now: Timestamp) -> BTreeMap<IpAddr, Failures<'_>> {
+    let mut servers: BTreeMap<IpAddr, Failures<'_>> = BTreeMap::new();
     for line in log.within(now, freshness::RECENT.as_secs()).filter(|line| line.program == Program::Engine) {
         let counts = |(server, name): &(IpAddr, String)| *server == EMBEDDED || is_external(name);
         let Some((server, name)) = question(line).filter(counts) else { continue };

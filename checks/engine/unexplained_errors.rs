@@ -1,9 +1,6 @@
 use super::exit_reason::is_exit_message;
 use super::known_errors::{Known, known};
 use catalogue::{Kind, shows};
-use facts::IntoOrdered as _;
-use facts::Order as _;
-use facts::SmallMap;
 use facts::link::{Attempt, Outcome, Probe};
 use facts::log::{Level, Line, Log, Program};
 use facts::{Host, Need, Seen, SignedDuration, Timestamp};
@@ -11,6 +8,7 @@ use model::conditions::Layer;
 use model::freshness;
 use model::phrase::{counted, second};
 use model::{Condition, Evidence, Finding, Findings, Judged, Severity, Subject, View};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 check! {
@@ -73,7 +71,7 @@ fn run(host: &Host, view: &View<'_>, found: &[Finding], out: &mut Findings<'_>) 
     let log = host.log.get()?;
     let explained = quoted_shapes(found);
     let of_tasks = quoted_task_errors(found);
-    let mut groups: SmallMap<String, Group<'_>> = SmallMap::new();
+    let mut groups: BTreeMap<String, Group<'_>> = BTreeMap::new();
     let failed = failed_starts(log);
     let lines = log.lines.iter().enumerate().filter(|(at, _)| !failed.iter().any(|range| range.contains(at)));
     // Where the tasks are known, `service/crash-loop` judges programs that exit. A worker knows none of them, and an application
@@ -176,7 +174,7 @@ fn failed_starts(log: &Log) -> Vec<std::ops::RangeInclusive<usize>> {
     failed
 }
 
-fn count_recent(log: &Log, view: &View<'_>, groups: &mut SmallMap<String, Group<'_>>) {
+fn count_recent(log: &Log, view: &View<'_>, groups: &mut BTreeMap<String, Group<'_>>) {
     if groups.is_empty() {
         return;
     }
@@ -209,7 +207,7 @@ fn report(
     highest: Layer,
     out: &mut Findings<'_>,
 ) {
-    groups.order_by_key(|group| (!group.fatal, std::cmp::Reverse(group.recent), group.last.at));
+    groups.sort_by_key(|group| (!group.fatal, std::cmp::Reverse(group.recent), group.last.at));
     let Some(worst) = groups.first() else { return };
     let lines: u32 = groups.iter().map(|group| group.count).sum();
     let kinds = match groups.len() {
@@ -281,7 +279,7 @@ fn quoted_shapes(found: &[Finding]) -> std::collections::BTreeSet<String> {
     // A message explains its kind with any error.
     let shapes =
         |text: String| [shape_of_text(&text), shape_of_text(text.split(": ").next().unwrap_or_default())];
-    quoted.filter_map(text).flat_map(shapes).into_set()
+    quoted.filter_map(text).flat_map(shapes).collect()
 }
 
 fn shape_of(line: &Line) -> String {

@@ -4,11 +4,11 @@
 use super::{Known, known_line};
 use crate::built_in;
 use catalogue::KnownErrors;
-use facts::IntoOrdered as _;
 use facts::log::{Level, Log, Program};
 use facts::{Host, Need, Seen};
 use model::freshness;
 use model::{Confidence, Evidence, Finding, Findings, Severity, Target};
+use std::collections::BTreeMap;
 
 /// Reports the last line for each such check.
 pub(super) fn report(host: &Host, log: &Seen<Log>, found: &[Finding], out: &mut Findings<'_>) {
@@ -22,7 +22,7 @@ pub(super) fn report(host: &Host, log: &Seen<Log>, found: &[Finding], out: &mut 
                 _ => None,
             },
         );
-    for (check, line) in judged.into_small_map() {
+    for (check, line) in judged.collect::<BTreeMap<_, _>>() {
         let Some(meta) = built_in().map(|it| &it.meta).find(|meta| meta.id == check) else { continue };
         let evidence = Evidence::log(log, line);
         // A check that only shows a failure has other checks that read the log for it.

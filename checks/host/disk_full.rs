@@ -1,5 +1,4 @@
 use catalogue::{Kind, shows};
-use facts::IntoOrdered as _;
 use facts::host::{Bulk, ContainerLog, Disk};
 use facts::log::{Level, Line, Log, Program};
 use facts::{Gap, Host};
@@ -117,7 +116,7 @@ fn emptied(log: &ContainerLog, disk: &Disk) -> String {
 
 fn limit_logs(host: &Host, disk: &Disk, logs: &[&ContainerLog]) -> Remedy {
     let services: BTreeSet<&str> =
-        logs.iter().map(|log| owner(log, host)).filter(|it| it.1).map(|it| it.0).into_set();
+        logs.iter().map(|log| owner(log, host)).filter(|it| it.1).map(|it| it.0).collect();
     let limit = |service: &&str| {
         let options = "--log-driver json-file --log-opt max-size=10m --log-opt max-file=3";
         format!("docker service update -d {options} {}", shell_quote(service))

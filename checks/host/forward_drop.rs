@@ -2,7 +2,6 @@ use super::firewall::forwarding::{Forwarding, on_bridge};
 use super::firewall::published::{Block, Published, published_ports};
 use super::firewall::remedy::{iptables_delete, iptables_insert, nft_chain, nft_insert};
 use super::firewall::rule_owner::{BanProgram, RuleOwner, render};
-use facts::IntoOrdered as _;
 use facts::firewall::{Direction, Flow, Location, Outcome, Ruleset, evaluate, evaluate_on_bridge};
 use facts::host::Protocol;
 use facts::{Host, Seen};
@@ -191,7 +190,7 @@ fn inward(
 
 /// The engine writes the rules for a port in host mode when it starts the container.
 fn publish_again(ports: &[Published<'_>]) -> Remedy {
-    let services: BTreeSet<&str> = ports.iter().map(|port| port.service).into_set();
+    let services: BTreeSet<&str> = ports.iter().map(|port| port.service).collect();
     remedy!(
         "host/restore-task-rules",
         Target::AnyManager,

@@ -2,7 +2,6 @@ use super::firewall::engine_rules::{RuleBackend, has_chain, jumps, rule_backend,
 use super::firewall::forwarding::{Forwarding, published};
 use super::firewall::rule_owner::render;
 use facts::Host;
-use facts::IntoOrdered as _;
 use facts::balancer::Sandbox;
 use facts::firewall::{Expr, Field, Outcome, Rule, Ruleset, Table, Verdict, conditions, evaluate};
 use facts::host::Protocol;
@@ -44,7 +43,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let networks = host.networks.get()?;
     let attached = networks.iter().any(|network| network.ingress && !network.endpoints.is_empty());
-    let ports: BTreeSet<u16> = published(host)?.into_iter().map(|port| port.published).into_set();
+    let ports: BTreeSet<u16> = published(host)?.into_iter().map(|port| port.published).collect();
     if !attached || ports.is_empty() {
         return Ok(());
     }

@@ -1,8 +1,7 @@
 use facts::Host;
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use model::phrase::joined;
 use model::{Evidence, Findings, Judged, Step, Subject, View};
+use std::collections::BTreeMap;
 
 check! {
     /// `vm.max_map_count` is too low for Elasticsearch or OpenSearch on this node.
@@ -44,8 +43,8 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let line = app.log.iter().rfind(|line| line.contains(LOGGED) && line.contains("too low"))?;
         Some((app, line))
     });
-    let lines: SmallMap<&str, (&str, &String)> =
-        logged.map(|(app, line)| (app.service_name.as_str(), (app.name.as_str(), line))).into_small_map();
+    let lines: BTreeMap<&str, (&str, &String)> =
+        logged.map(|(app, line)| (app.service_name.as_str(), (app.name.as_str(), line))).collect();
     if lines.is_empty() {
         return Ok(());
     }

@@ -1,8 +1,8 @@
 use super::kernel_log::recent_kernel;
 use facts::Host;
-use facts::SmallMap;
 use facts::log::Line;
 use model::{Evidence, Findings, Judged, View};
+use std::collections::BTreeMap;
 
 check! {
     /// An NFS server whose shares this node has mounted does not answer.
@@ -33,7 +33,7 @@ const RECENT_MINUTES: i64 = 120;
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     // The newest line of a server decides.
-    let mut last: SmallMap<&str, (&Line, bool)> = SmallMap::new();
+    let mut last: BTreeMap<&str, (&Line, bool)> = BTreeMap::new();
     for line in recent_kernel(log, view, RECENT_MINUTES) {
         if let Some((server, answers)) = state(&line.message) {
             last.entry(server).or_insert((line, answers));

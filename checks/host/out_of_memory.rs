@@ -1,10 +1,10 @@
 use super::kernel_log::recent_kernel;
 use facts::Host;
-use facts::SmallMap;
 use facts::log::Line;
 use model::freshness;
 use model::phrase::joined;
 use model::{Evidence, Findings, Judged, Remedy, Severity, View};
+use std::collections::BTreeMap;
 
 check! {
     /// The out-of-memory (OOM) killer of the kernel killed dockerd, containerd or another process on this node.
@@ -69,7 +69,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     for (engine, by_limit) in [(true, false), (false, false), (false, true)] {
         let of_kind =
             |killed: &Killed<'_>| killed.is_engine() == engine && (engine || killed.by_limit == by_limit);
-        let mut seen: SmallMap<&str, usize> = SmallMap::new();
+        let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
         let mut lines = Vec::new();
         for (line, killed) in kills.iter().filter(|(_, killed)| of_kind(killed)) {
             *seen.entry(killed.name).or_default() += 1;

@@ -1,9 +1,9 @@
 use super::ephemeral_ports::{DEFAULT_START, EphemeralPorts, RANGE, RESERVED};
 use facts::Host;
-use facts::SmallMap;
 use facts::swarm::LocalState;
 use model::phrase::joined;
 use model::{Evidence, Findings, Judged, Severity, Step, View};
+use std::collections::BTreeMap;
 
 check! {
     /// The ephemeral port range of the host was extended into the ports that swarm publishes.
@@ -36,7 +36,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     let networks = host.networks.get()?;
-    let mut ports: SmallMap<u16, &str> = SmallMap::new();
+    let mut ports: BTreeMap<u16, &str> = BTreeMap::new();
     for port in networks.iter().filter(|network| network.ingress).flat_map(|network| &network.ports) {
         // From the default start on, a port is exposed to the range of every host.
         if (start..=end.min(DEFAULT_START - 1)).contains(&port.published)

@@ -2,11 +2,11 @@ use super::kernel_log::contains;
 use super::packages::missing_module_steps;
 use catalogue::{Kind, first_sign, shows};
 use facts::Host;
-use facts::SmallMap;
 use facts::join_progress::since_start;
 use facts::log::{Line, Program};
 use model::freshness;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Step, View};
+use std::collections::BTreeMap;
 
 check! {
     /// iptables refuses a rule that dockerd adds for a service.
@@ -93,7 +93,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let now = log.now(view.snapshot.taken);
     // The rules on the host show which of them exist now: `host/ingress-rules-missing` reads them.
     let host_rules_known = host.firewall.get().is_ok();
-    let mut found: SmallMap<Effect, (Refused, &Line)> = SmallMap::new();
+    let mut found: BTreeMap<Effect, (Refused, &Line)> = BTreeMap::new();
     for line in since_start(log).iter().filter(|line| line.age(now) <= WINDOW_SECONDS) {
         let Some(refused) = Refused::of(line) else { continue };
         if !(host_rules_known && matches!(refused.effect, Effect::Port(_))) {

@@ -1,7 +1,6 @@
 use super::start_error::start_step;
 use catalogue::{Found, Kind, Place, first_sign};
 use facts::Host;
-use facts::SmallMap;
 use facts::log::Line;
 use facts::service::Service;
 use model::freshness;
@@ -9,7 +8,7 @@ use model::phrase::because;
 use model::tasks::missing_image::is_missing_image;
 use model::tasks::present::got_to_its_image;
 use model::{Effect, Evidence, Findings, Judged, Step, Subject, Target, View};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 check! {
     /// The engine of a node fails again and again to start containers of tasks.
@@ -62,7 +61,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let starts = |line: &Line| {
         line.message == "pulling image failed" && !without_image.contains(&line.fields.get("task.id"))
     };
-    let mut by_state: SmallMap<String, (Failure, u32, &Line)> = SmallMap::new();
+    let mut by_state: BTreeMap<String, (Failure, u32, &Line)> = BTreeMap::new();
     for line in recent().filter(|line| !starts(line)) {
         let Some(failure) = failure(line, host, view) else { continue };
         let (_, count, last) = by_state.entry(failure.state.clone()).or_insert((failure, 0, line));
@@ -95,7 +94,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// The IDs of the tasks that were rejected for their image, or that log the error of their pull again and again.
 fn tasks_without_image<'a>(lines: impl Iterator<Item = &'a Line>) -> BTreeSet<Option<&'a String>> {
-    let mut pulls: SmallMap<&String, u32> = SmallMap::new();
+    let mut pulls: BTreeMap<&String, u32> = BTreeMap::new();
     let mut tasks = BTreeSet::new();
     for line in lines {
         let lacks_image = match (line.message.as_str(), line.fields.get("task.id")) {

@@ -1,6 +1,5 @@
 use catalogue::claim::Writer;
 use catalogue::{Kind, shows};
-use facts::SmallMap;
 use facts::log::Line;
 use facts::{Host, SignedDuration};
 use model::KnownRemedy as _;
@@ -9,6 +8,7 @@ use model::freshness;
 use model::phrase::because;
 use model::tasks::last_words::{exited, explained, last_lines, last_words};
 use model::{Condition, Confidence, Evidence, Finding, Findings, Judged, Subject, Target, View};
+use std::collections::BTreeMap;
 
 check! {
     /// The containers of a service exit again and again on a node.
@@ -46,7 +46,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let now = log.now(view.snapshot.taken);
     let age = |line: &Line| line.at.map(|at| now.duration_since(at));
-    let mut by_service: SmallMap<&str, (u32, &Line)> = SmallMap::new();
+    let mut by_service: BTreeMap<&str, (u32, &Line)> = BTreeMap::new();
     let recent = |line: &&Line| is_exit(line) && age(line).is_some_and(|age| age.as_mins() <= MINUTES);
     let since_start = engine_starts(log)
         .pop()

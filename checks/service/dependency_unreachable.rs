@@ -1,11 +1,10 @@
-use facts::Order as _;
-use facts::SmallMap;
 use facts::app::Program;
 use facts::connection::{Origin, Proxy, sockets};
 use facts::service::Service;
 use model::paths::listening::Deaf;
 use model::paths::{Fault, Trace, callers, is_internal, report};
 use model::{Findings, Judged, Severity, Subject, View};
+use std::collections::BTreeMap;
 
 check! {
     /// A service or container cannot reach what it connects to.
@@ -55,7 +54,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         gaps.filter(|gap| gap.why.leaves_open())
             .for_each(|gap| out.inconclusive(Subject::Node(host.name.clone()), gap));
     }
-    let mut reported = SmallMap::new();
+    let mut reported = BTreeMap::new();
     let dependencies =
         callers.iter().flat_map(|caller| caller.dependencies.iter().map(move |it| (caller, it)));
     // Settings name many hosts outside the swarm, which only a failure makes interesting.
@@ -69,7 +68,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     });
     let mut traces: Vec<_> =
         of_interest.map(|(caller, dependency)| Trace::of(caller, dependency, view)).collect();
-    traces.order_by_key(|trace| (!trace.is_tried(), trace.caller.name));
+    traces.sort_by_cached_key(|trace| (!trace.is_tried(), trace.caller.name));
     for trace in &traces {
         let Some((fault, severity)) =
             trace.fault.as_ref().and_then(|it| Some((it, severity(trace, it, view)?)))

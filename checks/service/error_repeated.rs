@@ -1,7 +1,6 @@
 use super::reasons::{reason, refusing, with_reason};
 use catalogue::Kind;
 use catalogue::claim::Writer;
-use facts::Order as _;
 use facts::SignedDuration;
 use facts::connection::{Client, Failure};
 use model::apps::workload::is_stateful;
@@ -38,7 +37,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let tasks = callers.iter().filter_map(|it| Some((it, it.read?.0))).filter(|(it, _)| !it.is_plain());
     let mut tasks: Vec<_> =
         tasks.filter(|(_, it)| !it.repeated.is_empty() || !it.errors.is_empty()).collect();
-    tasks.order_by_key(|(caller, client)| (caller.name, client.repeated.is_empty()));
+    tasks.sort_by_key(|(caller, client)| (caller.name, client.repeated.is_empty()));
     tasks.dedup_by_key(|(caller, _)| caller.name);
     let repeating = || tasks.iter().filter(|(_, client)| !client.repeated.is_empty());
     let mut explained = Vec::new();

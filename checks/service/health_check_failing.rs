@@ -1,4 +1,3 @@
-use facts::Order as _;
 use facts::connection::{Error, has_failure, host_and_port};
 use facts::host::Listener;
 use facts::service::Service;
@@ -58,7 +57,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
     }
     // The sockets of a running container say most.
-    all.order_by_key(|it| (it.name, it.listeners.is_none()));
+    all.sort_by_key(|it| (it.name, it.listeners.is_none()));
     let mut reported = BTreeSet::new();
     for failing in &all {
         if !reported.contains(failing.name) && judge(failing, view, out) {

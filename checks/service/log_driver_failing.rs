@@ -1,8 +1,8 @@
 use facts::Host;
-use facts::SmallMap;
 use facts::log::Line;
 use model::freshness;
 use model::{Evidence, Findings, Judged, Subject, View};
+use std::collections::BTreeMap;
 
 check! {
     /// A log driver cannot deliver the messages of containers.
@@ -33,7 +33,7 @@ const PRESENT_SECONDS: i64 = freshness::CONTINUOUS.as_secs();
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
-    let mut failures: SmallMap<String, (u32, &Line, String)> = SmallMap::new();
+    let mut failures: BTreeMap<String, (u32, &Line, String)> = BTreeMap::new();
     for line in &log.lines {
         let recent = line.at.is_some_and(|at| now.duration_since(at).as_mins() <= MINUTES);
         if let Some((driver, error)) = failure(line).filter(|_| recent) {

@@ -1,6 +1,5 @@
 use super::reasons::{correct_file, reason, refusing, with_reason};
 use catalogue::claim::Writer;
-use facts::Order as _;
 use facts::connection::Client;
 use model::paths::{Caller, callers};
 use model::remedies::roll_back::or_roll_back;
@@ -33,7 +32,7 @@ check! {
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let mut callers = callers(view, |subject, gap| out.inconclusive(subject, gap));
     callers.retain(|it| !it.is_plain() && it.fails_to_listen(view));
-    callers.order_by_key(|it| it.name);
+    callers.sort_by_key(|it| it.name);
     callers.dedup_by_key(|it| it.name);
     for caller in &callers {
         // `service/error-repeated` has a program that tries again.

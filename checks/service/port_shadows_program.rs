@@ -1,10 +1,10 @@
-use facts::SmallMap;
 use facts::host::{Listener, Owner, Protocol};
 use facts::join_progress::since_start;
 use facts::network::{MeshPort, Network};
 use facts::{Gap, Host};
 use model::port_option::{added_at, free_port, in_mesh, replace};
 use model::{Evidence, Findings, Judged, Remedy, Severity, Subject, Target, View};
+use std::collections::BTreeMap;
 
 check! {
     /// A published port hides a program that listens on the same port of the node.
@@ -78,7 +78,7 @@ fn publish_another_port(port: &MeshPort, ingress: &Network) -> Remedy {
 /// `failed to create proxy for port 8080: listen tcp :8080: bind: address already in use`.
 fn by_the_log(host: &Host, ingress: &Network, gap: Gap, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
-    let mut taken = SmallMap::new();
+    let mut taken = BTreeMap::new();
     for line in since_start(log) {
         let rest = line.message.strip_prefix("failed to create proxy for port ");
         let port = rest

@@ -1,4 +1,3 @@
-use facts::IntoOrdered as _;
 use facts::connection::Client;
 use facts::container::{Attachment, Container, Netns};
 use facts::host::Protocol;
@@ -82,7 +81,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 /// A container outside any service, such as the proxy of a panel, none of whose published ports leads to one of its sockets.
 fn judge_plain(host: &Host, client: &Client, clients: &Seen<Vec<Client>>, out: &mut Findings<'_>) {
     let own: BTreeSet<u16> =
-        sockets(&client.listeners).filter(|it| it.addr.is_unspecified()).map(|it| it.port).into_set();
+        sockets(&client.listeners).filter(|it| it.addr.is_unspecified()).map(|it| it.port).collect();
     let is_served = |target: &u16| client.listeners.iter().any(|it| it.port == *target);
     if own.is_empty() || client.published.is_empty() || client.published.values().any(is_served) {
         return;

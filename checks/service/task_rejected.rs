@@ -1,13 +1,13 @@
 use super::port_holder::Holder;
 use super::start_error::start_step;
 use catalogue::{Found, Kind, Place, When};
-use facts::SmallMap;
 use facts::service::{Service, Task};
 use facts::{NodeName, Seen, TaskState};
 use model::phrase::because;
 use model::remedies::roll_back::or_roll_back;
 use model::tasks::task_slots::{is_superseded, lacks_image, listed, nodes_of, slots};
 use model::{Evidence, Findings, Judged, Remedy, Subject, Target, View};
+use std::collections::BTreeMap;
 
 check! {
     /// Nodes cannot start a container for the service.
@@ -40,14 +40,14 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let tasks = view.snapshot.tasks.get()?;
     view.snapshot.nodes.get()?;
     // The positions of the findings for each fault of the nodes themselves.
-    let mut of_nodes: SmallMap<_, Vec<usize>> = SmallMap::new();
+    let mut of_nodes: BTreeMap<_, Vec<usize>> = BTreeMap::new();
     for service in services.iter() {
         let slots = slots(service, view);
         let refused = slots.iter().flat_map(|slot| {
             let all = slot.refused(view);
             all.clone().into_iter().filter(move |task| !lacks_image(task) && !is_superseded(task, &all))
         });
-        let mut by_state: SmallMap<String, (Found, Vec<&Task>)> = SmallMap::new();
+        let mut by_state: BTreeMap<String, (Found, Vec<&Task>)> = BTreeMap::new();
         for task in refused {
             let Some(failure) = view.errors.find(Place::TaskStart, &task.error) else { continue };
             // A mount may be what has the program on the other nodes.

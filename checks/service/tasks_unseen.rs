@@ -1,5 +1,4 @@
 use super::traefik_proxy::Traefik;
-use facts::IntoOrdered as _;
 use facts::Seen;
 use facts::connection::Origin;
 use facts::service::Service;
@@ -10,6 +9,7 @@ use model::paths::{Caller, Server};
 use model::placement::constrain;
 use model::tasks::task_slots::listed;
 use model::{Evidence, Findings, Judged, ServiceChange, Severity, Step, Subject, Target, View};
+use std::collections::BTreeSet;
 
 check! {
     /// A proxy or a collector of metrics does not see the tasks of a service.
@@ -73,7 +73,9 @@ fn out_of_reach<'a>(
     view: &View<'a>,
     out: &mut Findings<'_>,
 ) {
-    let nodes = |of| Server::of(of, &[], view).instances.into_iter().filter_map(|it| it.node).into_set();
+    let nodes = |of| {
+        Server::of(of, &[], view).instances.into_iter().filter_map(|it| it.node).collect::<BTreeSet<_>>()
+    };
     let (own, of_proxy) = (nodes(service), nodes(proxy));
     let Some(node) = of_proxy.first().filter(|_| !own.is_empty() && service.id != proxy.id) else { return };
     let (name, by) = (&service.name, &proxy.name);

@@ -2,7 +2,6 @@
 
 use super::traefik_proxy::Traefik;
 use super::traefik_remedy::set_labels;
-use facts::IntoOrdered as _;
 use facts::Seen;
 use facts::service::Service;
 use model::apps::traefik::is_routed;
@@ -36,7 +35,7 @@ impl Defined {
         let options = proxies.next().filter(|_| proxies.next().is_none())?;
         let below = |prefix: &str| {
             let names = options.iter().filter_map(|(name, _)| name.strip_prefix(prefix)?.split('.').next());
-            names.map(str::to_owned).into_set()
+            names.map(str::to_owned).collect::<BTreeSet<_>>()
         };
         let defined = |name: &String| {
             let [_, _, kind, name] = *name.split('.').take(4).collect::<Vec<_>>() else { return None };
@@ -49,7 +48,7 @@ impl Defined {
             needs_enable: options
                 .iter()
                 .any(|(name, value)| name.ends_with("exposedbydefault") && value == "false"),
-            in_labels: labels.filter(|name| name.starts_with("traefik.")).filter_map(defined).into_set(),
+            in_labels: labels.filter(|name| name.starts_with("traefik.")).filter_map(defined).collect(),
         })
     }
 

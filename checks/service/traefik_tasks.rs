@@ -1,7 +1,6 @@
 //! Problems of Traefik's routes that only running tasks show.
 
 use super::traefik_remedy::set_labels;
-use facts::IntoOrdered as _;
 use facts::TaskState;
 use facts::host::Protocol;
 use facts::service::Service;
@@ -57,7 +56,7 @@ pub(super) fn closed_port(service: &Service, view: &View<'_>, out: &mut Findings
                 .listeners
                 .iter()
                 .filter(|listener| listener.protocol == Protocol::Tcp && !listener.addr.is_loopback());
-            let open: BTreeSet<String> = reachable.map(|listener| listener.port.to_string()).into_set();
+            let open: BTreeSet<String> = reachable.map(|listener| listener.port.to_string()).collect();
             if !open.is_empty() {
                 found = Some((container, netns, Vec::from_iter(open)));
             }

@@ -1,9 +1,9 @@
 use facts::Host;
-use facts::SmallMap;
 use facts::log::Line;
 use model::freshness;
 use model::members::refused_requests::{refused_requests, within_minutes};
 use model::{Evidence, Findings, Judged, Subject, Target, View};
+use std::collections::BTreeMap;
 
 check! {
     /// The managers refused an update because the object had changed since it was read.
@@ -28,7 +28,7 @@ check! {
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
-    let mut refusals = SmallMap::new();
+    let mut refusals = BTreeMap::new();
     for refused in
         refused_requests(log).filter(|refused| within_minutes(refused.at, now, freshness::RECENT.as_mins()))
     {

@@ -1,13 +1,12 @@
 use super::{compose, files, line, subject};
-use facts::IntoOrdered as _;
 use facts::Seen;
-use facts::SmallMap;
 use facts::stack::{Compose, Kind, Stack, StackMount, StackResource, StackService};
 use facts::swarm::Node;
 use model::apps::workload::is_stateful;
 use model::phrase::joined;
 use model::placement::{is_open, satisfies};
 use model::{Confidence, Evidence, Findings, Judged, Severity, View};
+use std::collections::BTreeMap;
 
 check! {
     /// A service has its data in a volume of one node, and its tasks may run on other nodes.
@@ -83,7 +82,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// Reports two programs that mount the same local volume and can never run on the same node.
 fn never_shared(stack: &Seen<Stack>, compose: &Compose, out: &mut Findings<'_>) {
-    let mut first_users: SmallMap<&str, &StackService> = SmallMap::new();
+    let mut first_users: BTreeMap<&str, &StackService> = BTreeMap::new();
     for service in &compose.services {
         for mount in service.mounts.iter().filter(|mount| is_local(&mount.value, compose)) {
             let volume = &mount.value.source;
@@ -112,7 +111,7 @@ fn are_apart(one: &StackService, other: &StackService) -> bool {
     let all = one.constraints.iter().chain(&other.constraints);
     let all: Vec<String> = all.map(|text| text.value.replace(' ', "").to_lowercase()).collect();
     let equal = || all.iter().filter_map(|text| text.split_once("=="));
-    let required: SmallMap<&str, &str> = equal().into_small_map();
+    let required: BTreeMap<&str, &str> = equal().collect();
     equal().any(|(key, value)| required.get(key) != Some(&value))
         || all
             .iter()

@@ -1,12 +1,10 @@
 use super::{file_and_line, is_offline, line, place, surroundings, unset_variables};
 use catalogue::engine_version::EngineVersion;
 use catalogue::programs::PROGRAMS;
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::stack::{At, Compose, Kind, Refused, Stack};
 use facts::{Host, Seen};
 use model::{Finding, Findings, Judged, Severity, Subject, View};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 check! {
     /// `docker stack deploy` refuses the file.
@@ -171,7 +169,7 @@ fn not_in_checkout(stack: &Seen<Stack>, files: &[Missing<'_>], out: &mut Finding
 /// The lines of `env_file`s in which docker finds no name of a variable: it reads them without a shell.
 fn malformed_variables(stack: &Stack, compose: &Compose) -> Vec<Problem> {
     let named = compose.services.iter().flat_map(|service| &service.env_files);
-    let named: SmallMap<&str, u32> = named.map(|file| (file.value.as_str(), file.line)).into_small_map();
+    let named: BTreeMap<&str, u32> = named.map(|file| (file.value.as_str(), file.line)).collect();
     let wrong = named.into_iter().filter_map(|(file, line)| {
         let path = stack.path(file);
         let found = stack.files.iter().find(|found| found.path == path)?;

@@ -44,7 +44,6 @@ mod variable_unset;
 mod volume_changed;
 mod volume_unmountable;
 
-use facts::IntoOrdered as _;
 use facts::service::Service;
 use facts::stack::{Compose, Kind, Stack, StackService, Surroundings, Variable};
 use facts::{Gap, Seen, Why};
@@ -187,8 +186,7 @@ fn deployed<'a>(
             .all(|service| find(namespace, &service.name.value).is_some_and(|other| is_same(service, other)))
     };
     let namespace = stack.name.as_deref().or_else(|| {
-        let candidates: BTreeSet<&str> =
-            services.iter().filter_map(Service::stack).filter(has_all).into_set();
+        let candidates: BTreeSet<&str> = services.iter().filter_map(Service::stack).filter(has_all).collect();
         candidates.first().copied().filter(|_| candidates.len() == 1)
     });
     compose.services.iter().filter_map(move |service| Some((service, find(namespace?, &service.name.value)?)))

@@ -1,11 +1,11 @@
 use super::{compose, file_and_line, line, place, subject};
 use facts::Host;
-use facts::SmallMap;
 use facts::host::{Listener, Owner, Protocol};
 use facts::service::{PublishedPort, Service};
 use facts::stack::{At, Stack, StackPort, StackService};
 use model::links::swarm_ports::is_swarm_port;
 use model::{Evidence, Findings, Judged, Severity, View};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 check! {
@@ -55,14 +55,14 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let stack = view.snapshot.stack.get()?;
     let services = view.snapshot.services.get();
     let listeners = host.listeners.get();
-    let mut deployed: SmallMap<u16, Vec<(&Service, &PublishedPort)>> = SmallMap::new();
+    let mut deployed: BTreeMap<u16, Vec<(&Service, &PublishedPort)>> = BTreeMap::new();
     for service in services.iter().flat_map(|all| all.iter()) {
         service
             .ports
             .iter()
             .for_each(|port| deployed.entry(port.published).or_default().push((service, port)));
     }
-    let mut seen = SmallMap::new();
+    let mut seen = BTreeMap::new();
     for service in &compose(stack)?.services {
         let name = service.name.value.as_str();
         let mut conflicts: Vec<Conflict<'_>> = Vec::new();

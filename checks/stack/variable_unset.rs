@@ -1,5 +1,4 @@
 use super::{compose, line, place, surroundings, unset_variables};
-use facts::IntoOrdered as _;
 use facts::Seen;
 use facts::dotenv::DotenvFlaw;
 use facts::stack::{Compose, Kind, Stack, Variable};
@@ -43,13 +42,12 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let mut unset: Vec<&Variable> = unset_variables(compose, known).collect();
     // `stack/value-lost` reports the parts of a secret that look like variables.
     unset.retain(|it| !it.is_part_of_secret());
-    let required: BTreeSet<&str> =
-        unset.iter().filter(|it| it.required).map(|it| it.name.as_str()).into_set();
+    let required: BTreeSet<&str> = unset.iter().filter(|it| it.required).map(|it| it.name.as_str()).collect();
     let (required, others): (Vec<_>, Vec<_>) =
         unset.iter().partition(|it| required.contains(it.name.as_str()));
     report(stack, &required, Severity::Error, "docker refuses the file", out)?;
     // Without its value docker refuses the line, as it does an image without a tag behind the colon.
-    let lines: BTreeSet<u32> = others.iter().map(|it| it.line).into_set();
+    let lines: BTreeSet<u32> = others.iter().map(|it| it.line).collect();
     let refused = compose.faults.iter().find(|fault| lines.contains(&fault.line));
     let prefixes = volume_lines(compose);
     let others = others.into_iter().filter(|it| !(it.is_prefix && prefixes.contains(&it.line)));
@@ -57,7 +55,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let has_defaults = compose.variables.iter().any(|it| it.has_default);
     let values = compose.services.iter().flat_map(|service| service.env.values());
     let passed_on: BTreeSet<u32> =
-        values.filter(|it| it.value.replace("***", "").is_empty()).map(|it| it.line).into_set();
+        values.filter(|it| it.value.replace("***", "").is_empty()).map(|it| it.line).collect();
     let (optional, empty): (Vec<&Variable>, Vec<_>) = others.partition(|it| {
         let has = |words: &[&str]| it.name.split('_').any(|word| words.contains(&word));
         let is_optional =
@@ -79,10 +77,10 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 /// The lines that mount a volume which the file defines. `${PREFIX}data:/data` there is a bind mount for those who set the prefix.
 fn volume_lines(compose: &Compose) -> BTreeSet<u32> {
     let volumes = compose.resources.iter().filter(|it| it.kind == Kind::Volume);
-    let volumes: BTreeSet<&str> = volumes.map(|it| it.key.value.as_str()).into_set();
+    let volumes: BTreeSet<&str> = volumes.map(|it| it.key.value.as_str()).collect();
     let mounts = compose.services.iter().flat_map(|service| &service.mounts);
     let mounts = mounts.filter(|it| volumes.contains(it.value.source.as_str())).map(|it| it.line);
-    mounts.filter(|line| compose.faults.iter().all(|fault| fault.line != *line)).into_set()
+    mounts.filter(|line| compose.faults.iter().all(|fault| fault.line != *line)).collect()
 }
 
 fn report(
@@ -95,7 +93,7 @@ fn report(
     // They are sorted by name and line.
     let firsts: Vec<&Variable> =
         unset.chunk_by(|a, b| a.name == b.name).filter_map(|it| it.first().copied()).collect();
-    let lines: BTreeSet<u32> = firsts.iter().map(|it| it.line).into_set();
+    let lines: BTreeSet<u32> = firsts.iter().map(|it| it.line).collect();
     let mut lines = lines.into_iter().map(|number| line(stack, number));
     let Some(first) = lines.next() else { return Ok(()) };
     let names: Vec<&str> = firsts.iter().map(|it| it.name.as_str()).collect();

@@ -1,11 +1,11 @@
 use catalogue::engine_version::EngineVersion;
 use facts::Host;
-use facts::SmallMap;
 use facts::log::{Line, split_at_part};
 use facts::swarm::NodeState;
 use model::engine::copied_log::is_copy;
 use model::members::moved_manager::addresses;
 use model::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
 check! {
@@ -50,7 +50,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let now = log.now(view.snapshot.taken);
     let ago = |line: &Line| line.at.map(|at| now.duration_since(at).as_secs_f64());
     let recent = |line: &&Line| ago(line).is_some_and(|seconds| seconds <= RECENT_SECONDS);
-    let mut by_peer: SmallMap<IpAddr, (u32, &Line)> = SmallMap::new();
+    let mut by_peer: BTreeMap<IpAddr, (u32, &Line)> = BTreeMap::new();
     for line in log.lines.iter().filter(recent) {
         let Some(peer) = peer(&line.message) else { continue };
         let entry = by_peer.entry(peer).or_insert((0, line));

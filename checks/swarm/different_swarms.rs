@@ -1,8 +1,8 @@
-use facts::SmallMap;
 use facts::engine::Info;
 use facts::swarm::RemoteManager;
 use facts::{Gap, Host, Seen};
 use model::{Evidence, Findings, Judged, Remedy, Subject, Target, View};
+use std::collections::BTreeMap;
 
 check! {
     /// The examined hosts are members of different swarms, or the state of one host mixes two swarms.
@@ -35,7 +35,7 @@ struct Membership {
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     split(view, out);
-    let mut by_swarm: SmallMap<String, Vec<(&Host, Evidence)>> = SmallMap::new();
+    let mut by_swarm: BTreeMap<String, Vec<(&Host, Evidence)>> = BTreeMap::new();
     for host in &view.snapshot.hosts {
         let (by_engine, by_certificate) = (engine_swarm(host), certificate_swarm(host));
         if let (Ok(Some(engine)), Ok(Some(certificate))) = (&by_engine, &by_certificate)

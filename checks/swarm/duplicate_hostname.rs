@@ -1,8 +1,7 @@
-use facts::Order as _;
-use facts::SmallMap;
 use facts::swarm::{Node, NodeState};
 use model::phrase::joined;
 use model::{Evidence, Findings, Judged, Subject, View};
+use std::collections::BTreeMap;
 
 check! {
     /// Two nodes of the swarm have the same hostname.
@@ -26,12 +25,12 @@ check! {
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let nodes = view.snapshot.nodes.get()?;
-    let mut by_name: SmallMap<&str, Vec<&Node>> = SmallMap::new();
+    let mut by_name: BTreeMap<&str, Vec<&Node>> = BTreeMap::new();
     for node in nodes.iter().filter(|node| node.state == NodeState::Ready) {
         by_name.entry(node.name.as_str()).or_default().push(node);
     }
     for (name, mut same) in by_name.into_iter().filter(|(_, same)| same.len() > 1) {
-        same.order_by(|one, other| one.id.cmp(&other.id));
+        same.sort_by(|one, other| one.id.cmp(&other.id));
         let one = |node: &&Node| match node.addr {
             Some(addr) => format!("{} ({addr})", node.id),
             None => node.id.to_string(),

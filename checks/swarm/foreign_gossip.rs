@@ -1,5 +1,4 @@
 use facts::Host;
-use facts::IntoOrdered as _;
 use facts::log::Line;
 use model::links::gossip::gossip_keys::undecrypted;
 use model::members::moved_manager::addresses;
@@ -37,7 +36,7 @@ const RECENT_SECONDS: f64 = 60.0;
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let nodes = view.snapshot.nodes.get()?;
     let log = host.log.get()?;
-    let known: BTreeSet<IpAddr> = nodes.iter().flat_map(addresses).into_set();
+    let known: BTreeSet<IpAddr> = nodes.iter().flat_map(addresses).collect();
     let recent = |line: &&Line| {
         let ago = line.at.map(|at| view.snapshot.taken.duration_since(at).as_secs_f64());
         ago.is_some_and(|seconds| seconds <= RECENT_SECONDS)
@@ -50,7 +49,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         .filter(|(addr, _)| !known.contains(addr))
         .collect();
     let Some((_, last)) = foreign.last() else { return Ok(()) };
-    let senders: BTreeSet<IpAddr> = foreign.iter().map(|(addr, _)| *addr).into_set();
+    let senders: BTreeSet<IpAddr> = foreign.iter().map(|(addr, _)| *addr).collect();
     let list = joined(senders.iter());
     let summary = match senders.len() {
         1 => format!("{list} sends gossip with the keys of another swarm and is not a node of this one"),

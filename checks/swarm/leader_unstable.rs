@@ -1,6 +1,5 @@
 use catalogue::{Kind, sign};
 use facts::Host;
-use facts::IntoOrdered as _;
 use facts::log::{Line, Program};
 use model::engine::copied_log::may_be_manager;
 use model::freshness;
@@ -49,7 +48,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         })
         .collect();
     let elections = elections(&recent);
-    let terms: BTreeSet<u64> = elections.iter().map(|(term, _)| *term).into_set();
+    let terms: BTreeSet<u64> = elections.iter().map(|(term, _)| *term).collect();
     let wedged = recent.iter().rev().find(|line| line.message.starts_with("data store lock held too long"));
     let (summary, line) = match (elections.last(), wedged) {
         (Some((_, last)), _) if terms.len() >= ENOUGH => {

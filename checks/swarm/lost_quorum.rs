@@ -1,5 +1,4 @@
 use catalogue::{Kind, shows};
-use facts::Order as _;
 use facts::artifact::{Artifact as _, Info};
 use facts::join_progress::since_start;
 use facts::log::{Line, Log};
@@ -123,7 +122,7 @@ fn from_log(host: &Host, gap: Gap, now: Option<Timestamp>, out: &mut Findings<'_
     let is_fresh = |line: &&&Line| now.is_none_or(|now| line.age(now) <= FRESH_SECONDS);
     let Some(last) = lines.first().filter(is_fresh) else { return Err(gap) };
     let mut refused: Vec<String> = lines.iter().filter_map(|line| unreached(line)).collect();
-    refused.order();
+    refused.sort();
     refused.dedup();
     let others = match refused.as_slice() {
         [] => String::new(),

@@ -1,7 +1,6 @@
 //! The safe order of the steps of a change.
 
 use super::Change;
-use facts::Order as _;
 use facts::service::Task;
 use facts::swarm::Node;
 use facts::{Availability, Gap, TaskState};
@@ -12,7 +11,7 @@ use model::{Effect, Step, Target, View, shell_quote};
 pub(super) fn steps(change: &Change, view: &View<'_>) -> Result<Vec<Step>, Gap> {
     let mut nodes = change.nodes(view)?;
     // Managers before workers, and the leader last of them, so that there is one election.
-    nodes.order_by_key(|node| (node.manager.as_ref().map_or(2, |it| u8::from(it.leader)), &node.name));
+    nodes.sort_by_cached_key(|node| (node.manager.as_ref().map_or(2, |it| u8::from(it.leader)), &node.name));
     let Some(node) = nodes.first() else { return Ok(Vec::new()) };
     Ok(match change {
         Change::Drain(_) => vec![drain(node, view)?],

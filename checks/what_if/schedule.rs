@@ -4,7 +4,6 @@
 
 use super::images::Images;
 use super::restarts;
-use facts::IntoOrdered as _;
 use facts::host::Protocol;
 use facts::service::{Resources, RestartCondition, Service};
 use facts::swarm::Node;
@@ -52,7 +51,7 @@ pub(super) fn without<'a>(gone: &Node, view: &View<'a>) -> Result<Vec<Fate<'a>>,
     let (nodes, services) = (view.snapshot.nodes.get()?, view.snapshot.services.get()?);
     let images = Images::from_tasks(&view.snapshot.tasks.get()?.value);
     let open = nodes.value.iter().filter(|node| node.id != gone.id && is_open(node));
-    let mut candidates: Candidates<'a> = open.map(|node| (&node.id, Candidate::new(node))).into_map();
+    let mut candidates: Candidates<'a> = open.map(|node| (&node.id, Candidate::new(node))).collect();
     let mut leaving = Vec::new();
     for service in &services.value {
         let mut fate =
@@ -90,7 +89,7 @@ pub(super) fn without<'a>(gone: &Node, view: &View<'a>) -> Result<Vec<Fate<'a>>,
 fn place<'a>(fate: &mut Fate<'a>, count: usize, candidates: &mut Candidates<'a>, images: &Images<'_>) {
     let service = fate.service;
     let mut queue: BTreeMap<_, _> =
-        candidates.values_mut().map(|candidate| (candidate.rank(service), candidate)).into_map();
+        candidates.values_mut().map(|candidate| (candidate.rank(service), candidate)).collect();
     let mut closest = Obstacle::NoOtherNode;
     while fate.moved.len() < count
         && let Some((_, best)) = queue.pop_first()

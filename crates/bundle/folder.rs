@@ -1,7 +1,6 @@
 //! A bundle that was unpacked into a folder. It is packed again in memory, and read as any other.
 
 use super::{FOLDER, MANIFEST, MOST_OF_ARTIFACT};
-use facts::Order as _;
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
@@ -21,7 +20,7 @@ pub(super) fn packed(path: &Path) -> io::Result<Vec<u8>> {
 /// Adds the files of a folder, then those of the folders in it: the files of one machine have to stand together.
 fn add(archive: &mut tar::Builder<impl Write>, folder: &Path, name: &str) -> io::Result<()> {
     let mut entries = std::fs::read_dir(folder)?.collect::<io::Result<Vec<_>>>()?;
-    entries.order_by_key(|entry| (entry.path().is_dir(), entry.file_name()));
+    entries.sort_by_cached_key(|entry| (entry.path().is_dir(), entry.file_name()));
     for entry in entries {
         let (path, kind) = (entry.path(), entry.file_type()?);
         let name = format!("{name}/{}", entry.file_name().to_string_lossy());

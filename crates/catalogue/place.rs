@@ -1,7 +1,6 @@
 //! Where a text occurs, and the files with the rows of each place.
 
 use super::{Row, embedded};
-use rows::{include_packed, unpack};
 use serde::Deserialize;
 use std::sync::LazyLock;
 
@@ -10,8 +9,8 @@ struct File {
     error: Vec<Row>,
 }
 
-fn read(files: &[&[u8]]) -> Vec<Row> {
-    files.iter().flat_map(|packed| embedded::<File>(&unpack(packed)).error).collect()
+fn read(files: &[&str]) -> Vec<Row> {
+    files.iter().flat_map(|text| embedded::<File>(text).error).collect()
 }
 
 /// Declares the places: `Name "what begins its ids" "what the text is" [values that the check adds] [files, in order];`
@@ -44,7 +43,7 @@ macro_rules! places {
             pub fn rows(self) -> &'static [Row] {
                 match self { $(Self::$place => {
                     static ROWS: LazyLock<Vec<Row>> = LazyLock::new(|| {
-                        read(&[$(include_packed!("errors/", $file, ".toml")),*])
+                        read(&[$(include_str!(concat!("errors/", $file, ".toml"))),*])
                     });
                     &ROWS
                 })* }

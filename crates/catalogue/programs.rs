@@ -7,8 +7,7 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-pub static PROGRAMS: LazyLock<Programs> =
-    LazyLock::new(|| super::embedded(&rows::unpack(rows::include_packed!("programs.toml"))));
+pub static PROGRAMS: LazyLock<Programs> = LazyLock::new(|| super::embedded(include_str!("programs.toml")));
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]

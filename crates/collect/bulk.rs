@@ -1,6 +1,5 @@
 //! What fills a file system.
 
-use facts::Order as _;
 use facts::host::Bulk;
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
@@ -64,6 +63,6 @@ pub(super) fn largest(directory: &Path, mountinfo: &str, at_least: u64) -> Vec<B
     };
     let mut largest: Vec<Bulk> =
         sizes.into_iter().filter(|(_, bytes)| *bytes >= at_least).map(bulk).collect();
-    largest.order_by_key(|bulk| std::cmp::Reverse(bulk.bytes));
+    largest.sort_by_key(|bulk| std::cmp::Reverse(bulk.bytes));
     largest
 }

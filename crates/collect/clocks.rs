@@ -3,11 +3,10 @@
 
 use super::ip::{self, word};
 use super::{Artifact, Session, why};
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::artifact;
 use facts::link::PeerClock;
 use socket2::{Domain, Protocol, Socket, Type};
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddrV4, UdpSocket};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -28,7 +27,7 @@ pub(super) async fn clocks(session: &Session) -> Vec<Artifact> {
 fn ask(peers: &[IpAddr], patience: Duration) -> io::Result<Vec<PeerClock>> {
     let socket = UdpSocket::from(Socket::new(Domain::IPV4, Type::RAW, Some(Protocol::ICMPV4))?);
     let identifier = u16::try_from(std::process::id() & 0xffff).unwrap_or_default();
-    let mut open: SmallMap<IpAddr, Option<i64>> = peers.iter().map(|addr| (*addr, None)).into_small_map();
+    let mut open: BTreeMap<IpAddr, Option<i64>> = peers.iter().map(|addr| (*addr, None)).collect();
     let until = Instant::now() + patience;
     let mut waiting = 0;
     for addr in peers {

@@ -1,10 +1,7 @@
 //! Doing several things at once.
-//!
-//! Each function boxes its work, so that the machinery of threads and streams is compiled once and not for each caller.
 
 use crate::why;
 use facts::Why;
-use futures_util::future::LocalBoxFuture;
 use futures_util::stream::{self, StreamExt as _};
 
 /// Runs blocking work on a separate thread, so that a hanging read, for example from a dead NFS server, delays neither other
@@ -13,7 +10,7 @@ pub(crate) async fn apart<T: Send + 'static>(
     read: impl FnOnce() -> Result<T, Why> + Send + 'static,
 ) -> Result<T, Why> {
     let (send, received) = tokio::sync::oneshot::channel();
-    let work: Box<dyn FnOnce() + Send> = Box::new(move || drop(send.send(read())));
+    let work = move || drop(send.send(read()));
     std::thread::Builder::new().spawn(work).map_err(|error| why(&error, "start a thread"))?;
     received.await.unwrap_or_else(|_| Err(Why::Unreachable { what: "the thread that read it died".into() }))
 }
@@ -28,19 +25,10 @@ pub(crate) async fn join_at_most<F: Future>(
     limit: usize,
     futures: impl IntoIterator<Item = F>,
 ) -> Vec<F::Output> {
-    let (mut boxed, mut results) = (Vec::<LocalBoxFuture<'_, F::Output>>::new(), Vec::new());
-    for future in futures {
-        boxed.push(Box::pin(future));
-        results.push(None);
-    }
-    let mut work = Vec::<LocalBoxFuture<'_, ()>>::new();
-    for (future, result) in boxed.into_iter().zip(&mut results) {
-        work.push(Box::pin(async move { *result = Some(future.await) }));
-    }
-    finish(limit, work).await;
-    results.into_iter().flatten().collect()
-}
-
-async fn finish(limit: usize, work: Vec<LocalBoxFuture<'_, ()>>) {
-    stream::iter(work).buffer_unordered(limit).collect().await
+    // With `buffered`, one slow future would keep the later ones from starting.
+    let numbered =
+        futures.into_iter().enumerate().map(|(index, future)| async move { (index, future.await) });
+    let mut results: Vec<_> = stream::iter(numbered).buffer_unordered(limit).collect().await;
+    results.sort_by_key(|(index, _)| *index);
+    results.into_iter().map(|(_, result)| result).collect()
 }

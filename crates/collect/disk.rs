@@ -2,8 +2,6 @@
 
 use super::files::{self, Mount};
 use super::{Artifact, Place, Session, apart, why};
-use facts::IntoOrdered as _;
-use facts::Order as _;
 use facts::host::{ContainerLog, Disk};
 use facts::{Why, artifact};
 use nix::errno::Errno;
@@ -48,7 +46,7 @@ pub(super) async fn other_disks(session: &Session) -> Vec<Artifact> {
     let data_root = session.path(files::data_root(session).await);
     let read = move || {
         let device = |path: &Path| path.metadata().ok().map(|metadata| metadata.dev());
-        let mut devices: BTreeSet<_> = device(&data_root).into_iter().into_set();
+        let mut devices: BTreeSet<_> = device(&data_root).into_iter().collect();
         let separate =
             paths.into_iter().filter(|(path, _)| device(path).is_some_and(|it| devices.insert(it)));
         let disks = separate.filter_map(|(path, shown)| free_space(&path, shown, shared).transpose());
@@ -106,7 +104,7 @@ fn largest_logs(data_root: &Path) -> Vec<ContainerLog> {
     };
     let containers = std::fs::read_dir(data_root.join("containers")).into_iter().flatten().flatten();
     let mut logs: Vec<ContainerLog> = containers.take(5000).filter_map(log_of).collect();
-    logs.order_by_key(|log| std::cmp::Reverse(log.bytes));
+    logs.sort_by_key(|log| std::cmp::Reverse(log.bytes));
     logs.truncate(3);
     logs
 }

@@ -1,7 +1,6 @@
 //! The service that starts the engine, read from the files of its service manager.
 
 use super::files;
-use facts::Order as _;
 use facts::Timestamp;
 use facts::engine::{EngineService, ServiceManager, UnitMistake, UnitMistakeKind};
 use std::collections::BTreeMap;
@@ -90,7 +89,7 @@ fn drop_ins(root: &Path, unit: &str) -> Vec<String> {
         })
         .flatten()
         .collect();
-    found.order();
+    found.sort();
     found
 }
 

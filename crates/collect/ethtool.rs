@@ -1,6 +1,5 @@
 //! The driver and the offload features of network interfaces, from sysfs and over ethtool netlink.
 
-use facts::Order as _;
 use facts::host::Interface;
 use netlink_sys::{Socket, SocketAddr, protocols::NETLINK_GENERIC};
 use nix::sys::{socket::setsockopt, socket::sockopt::ReceiveTimeout, time::TimeVal};
@@ -68,7 +67,7 @@ fn features(family: u16, name: &str) -> io::Result<Vec<String>> {
     };
     let names = bits.into_iter().flat_map(|(_, bits)| attributes(bits)).filter_map(|(_, bit)| name_of(bit));
     let mut names: Vec<_> = names.filter(|name| KEPT.iter().any(|kept| name.starts_with(kept))).collect();
-    names.order();
+    names.sort();
     Ok(names)
 }
 

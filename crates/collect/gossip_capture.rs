@@ -10,11 +10,10 @@ mod packet;
 use super::{Artifact, Session, why};
 use crate::bpf;
 use count::{Listened, count};
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::gossip_capture::{GossipCapture, PeerCapture};
 use facts::{Why, artifact};
 use socket2::Type;
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, UdpSocket};
 use std::time::{Duration, Instant};
@@ -45,8 +44,8 @@ fn hear(peers: &[IpAddr], window: Duration) -> io::Result<GossipCapture> {
     // The type is that of the standard library's for all sockets with datagrams.
     let socket = UdpSocket::from(socket);
     let began = Instant::now();
-    let mut heard: SmallMap<IpAddr, Listened> =
-        peers.iter().map(|addr| (*addr, Listened::default())).into_small_map();
+    let mut heard: BTreeMap<IpAddr, Listened> =
+        peers.iter().map(|addr| (*addr, Listened::default())).collect();
     let mut packet = vec![0; usize::from(filter::SNAP)];
     while heard.values().any(|peer| !peer.proven()) {
         let left = window.saturating_sub(began.elapsed());

@@ -48,7 +48,6 @@ mod trace;
 mod usage;
 
 use concurrency::{apart, join_all, join_at_most};
-use facts::IntoOrdered as _;
 use facts::artifact::{self, Id};
 use facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest};
 use facts::connection::request::{Request, Url};
@@ -258,7 +257,7 @@ impl Session {
 
     /// The artifacts of one kind, collected at the first call.
     ///
-    /// The future is boxed, because each caller would compile an `async fn` again.
+    /// The future is boxed, because collectors call this for the facts that they need.
     pub fn artifacts(&self, need: Need) -> LocalBoxFuture<'_, &[Artifact]> {
         Box::pin(async move {
             let cell = Need::ALL.iter().position(|other| *other == need).and_then(|at| self.kept.get(at));
@@ -323,7 +322,7 @@ impl Session {
 
     /// The addresses of nodes that are not probed, because the swarm is large.
     async fn not_probed(&self) -> BTreeSet<IpAddr> {
-        self.sample().await.1.iter().map(|peer| peer.addr).into_set()
+        self.sample().await.1.iter().map(|peer| peer.addr).collect()
     }
 
     /// Their addresses.

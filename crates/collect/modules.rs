@@ -2,7 +2,6 @@
 
 use super::namespaces::Scope;
 use super::{Artifact, Session, why};
-use facts::IntoOrdered as _;
 use facts::artifact;
 use facts::host::{Module, ModuleState, Modules};
 use flate2::read::GzDecoder;
@@ -199,7 +198,7 @@ fn names(list: &Path) -> BTreeSet<&'static str> {
         };
         KNOWN.iter().map(|known| known.name).find(|known| is(known))
     };
-    text.split(|byte| *byte == b'\n').filter_map(name).into_set()
+    text.split(|byte| *byte == b'\n').filter_map(name).collect()
 }
 
 #[cfg(test)]

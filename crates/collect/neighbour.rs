@@ -1,7 +1,6 @@
 //! Reads the neighbour table of the kernel.
 
 use super::{Artifact, Session, netlink};
-use facts::Order as _;
 use facts::host::{Neighbour, NeighbourState as State};
 use facts::{Need, artifact};
 use netlink_packet_route::RouteNetlinkMessage;
@@ -47,7 +46,7 @@ pub(crate) fn table(wanted: &[IpAddr]) -> io::Result<Vec<Neighbour>> {
     };
     let mut found: Vec<_> =
         rows()?.into_iter().filter(|row| wanted.contains(&row.addr)).filter_map(named).collect();
-    found.order_by(|one, other| (one.addr, &one.interface).cmp(&(other.addr, &other.interface)));
+    found.sort_by(|one, other| (one.addr, &one.interface).cmp(&(other.addr, &other.interface)));
     Ok(found)
 }
 

@@ -4,9 +4,6 @@
 //! uses the same functions.
 
 use super::{Artifact, Session, why};
-use facts::IntoOrdered as _;
-use facts::Order as _;
-use facts::SmallMap;
 use facts::host::{Address, Interface, PolicyRule, Route, RouteKind, RouteTable};
 use facts::{Why, artifact};
 use netlink_packet_core::{
@@ -25,6 +22,7 @@ use netlink_packet_route::rule::{RuleAction, RuleAttribute, RuleFlags, RuleHeade
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
 use netlink_sys::{Socket, SocketAddr, protocols::NETLINK_ROUTE};
 use nix::sys::{socket::setsockopt, socket::sockopt::ReceiveTimeout, time::TimeVal};
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -71,8 +69,8 @@ pub(super) fn spelled(bytes: &[u8]) -> String {
 
 /// The interfaces of the network namespace of this thread, by index.
 pub(super) fn links() -> io::Result<Vec<Interface>> {
-    let mut interfaces: SmallMap<_, _> =
-        link_messages()?.into_iter().map(|link| (link.header.index, interface(link))).into_small_map();
+    let mut interfaces: BTreeMap<_, _> =
+        link_messages()?.into_iter().map(|link| (link.header.index, interface(link))).collect();
     for message in dump(NETLINK_ROUTE, RouteNetlinkMessage::GetAddress(AddressMessage::default()))? {
         if let RouteNetlinkMessage::NewAddress(message) = message
             && let Some(interface) = interfaces.get_mut(&message.header.index)
@@ -85,8 +83,8 @@ pub(super) fn links() -> io::Result<Vec<Interface>> {
 }
 
 /// The names of these interfaces, by index.
-pub(super) fn link_names() -> io::Result<SmallMap<u32, String>> {
-    Ok(link_messages()?.into_iter().map(interface).map(|link| (link.index, link.name)).into_small_map())
+pub(super) fn link_names() -> io::Result<BTreeMap<u32, String>> {
+    Ok(link_messages()?.into_iter().map(interface).map(|link| (link.index, link.name)).collect())
 }
 
 /// These interfaces as the kernel lists them, with the attributes of [`Link`].
@@ -194,9 +192,9 @@ pub(super) fn main_table() -> io::Result<Vec<Route>> {
 }
 
 /// The routes in the network namespace of this thread, by the number of their table.
-fn tables() -> io::Result<SmallMap<u32, Vec<Route>>> {
+fn tables() -> io::Result<BTreeMap<u32, Vec<Route>>> {
     let names = link_names()?;
-    let mut tables: SmallMap<u32, Vec<Route>> = SmallMap::new();
+    let mut tables: BTreeMap<u32, Vec<Route>> = BTreeMap::new();
     for message in dump(NETLINK_ROUTE, RouteNetlinkMessage::GetRoute(RouteMessage::default()))? {
         if let RouteNetlinkMessage::NewRoute(message) = message
             && let Some(kind) = kind(message.header.kind)
@@ -206,7 +204,7 @@ fn tables() -> io::Result<SmallMap<u32, Vec<Route>>> {
         }
     }
     for (_, routes) in tables.iter_mut() {
-        routes.order_by(|a: &Route, b: &Route| {
+        routes.sort_by(|a: &Route, b: &Route| {
             (a.network, a.prefix, a.gateway, &a.interface).cmp(&(
                 b.network,
                 b.prefix,
@@ -242,7 +240,7 @@ pub(super) fn plain_rules() -> io::Result<Vec<PolicyRule>> {
             table.routes = tables.get(&table.number).cloned().unwrap_or_default();
         }
     }
-    rules.order_by_key(|rule| rule.priority);
+    rules.sort_by_key(|rule| rule.priority);
     Ok(rules)
 }
 
@@ -294,7 +292,7 @@ fn kind(kind: RouteType) -> Option<RouteKind> {
 }
 
 /// One route for each next hop of a message.
-fn hops(message: &RouteMessage, names: &SmallMap<u32, String>) -> Vec<Route> {
+fn hops(message: &RouteMessage, names: &BTreeMap<u32, String>) -> Vec<Route> {
     let network = match message.header.address_family {
         AddressFamily::Inet => IpAddr::from(Ipv4Addr::UNSPECIFIED),
         AddressFamily::Inet6 => Ipv6Addr::UNSPECIFIED.into(),

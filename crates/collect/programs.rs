@@ -4,7 +4,6 @@
 
 use super::{Artifact, Place, Session, apart, millis, why};
 use crate::join_at_most;
-use facts::IntoOrdered as _;
 use facts::program::{HOST, Program};
 use facts::program::{ProgramEnd, ProgramRun};
 use facts::{Fact, FactVisitor, Need, NodeName, Snapshot, Timestamp, Why, artifact};
@@ -41,7 +40,7 @@ pub(super) async fn programs(session: &Session) -> Vec<Artifact> {
     if let Some(why) = session.other_host() {
         return vec![place.missed(why)];
     }
-    let needs: BTreeSet<Need> = session.options.programs.iter().flat_map(Program::needs).into_set();
+    let needs: BTreeSet<Need> = session.options.programs.iter().flat_map(Program::needs).collect();
     let needs: Vec<Need> = needs.into_iter().collect();
     let snapshot = facts::Snapshot::of(&session.partial(&needs).await);
     let run = |program: &Program| {
@@ -100,9 +99,7 @@ impl FactVisitor for Wanted<'_> {
         }
         match fact {
             Fact::Seen(seen) => {
-                // By way of the text that an artifact is, so that each fact is compiled for one serializer less.
-                let text = serde_json::to_vec_pretty(&seen.value).unwrap_or_default();
-                self.found.insert(name, serde_json::from_slice(&text).unwrap_or_default());
+                self.found.insert(name, serde_json::to_value(&seen.value).unwrap_or_default());
             }
             Fact::Unseen(gap) => drop(self.missing.get_or_insert_with(|| gap.why.clone())),
         }

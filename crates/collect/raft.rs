@@ -2,7 +2,6 @@
 //! encrypted, and not read.
 
 use super::{Artifact, Place, Session, apart, files, millis, why};
-use facts::Order as _;
 use facts::swarm::RaftLog;
 use facts::{Why, artifact};
 use std::fs::{self, File};
@@ -48,7 +47,7 @@ pub fn raft_log(swarm: &Path) -> io::Result<Option<RaftLog>> {
     let mut paths = listed.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "wal"));
     // Their names count up.
-    paths.order();
+    paths.sort();
     paths.iter().try_fold(None, |end, path| end_of(BufReader::new(File::open(path)?), end))
 }
 

@@ -3,7 +3,6 @@
 use super::firewall::Reader;
 use super::netns::connect_all;
 use super::{Artifact, Place, Session, apart, files, kernel_stats, netlink, why};
-use facts::Order as _;
 use facts::balancer::{Backend, Rules, Sandbox};
 use facts::host::Protocol;
 use facts::network::Network;
@@ -61,7 +60,7 @@ fn names(directory: &Path) -> Result<Vec<(String, PathBuf)>, Why> {
         entries.flatten().filter_map(|entry| Some((entry.file_name().into_string().ok()?, entry.path())));
     let mut names: Vec<_> =
         named.filter(|(name, _)| name == "ingress_sbox" || name.starts_with("lb_")).collect();
-    names.order();
+    names.sort();
     names.truncate(LIMIT);
     Ok(names)
 }
@@ -170,7 +169,7 @@ fn backends(table: &str) -> Vec<Backend> {
             _ => mark = None,
         }
     }
-    backends.order();
+    backends.sort();
     backends
 }
 

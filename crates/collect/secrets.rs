@@ -2,7 +2,6 @@
 
 use super::netns::Process;
 use super::{Session, apart};
-use facts::SmallMap;
 use facts::artifact::{self, Artifact as _};
 use facts::bundle::Bundle;
 use facts::connection::request::Url;
@@ -13,6 +12,7 @@ use redaction::{Secrets, redact, redact_tokens};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ const READ_WITHIN: Duration = Duration::from_secs(1);
 /// The secrets that were seen so far.
 pub(super) struct KnownSecrets {
     /// By the id of a service or of a container.
-    by_owner: Mutex<SmallMap<String, Secrets>>,
+    by_owner: Mutex<BTreeMap<String, Secrets>>,
     /// Any program on the way of a request may log its URL.
     of_urls: Secrets,
 }
@@ -87,7 +87,7 @@ impl KnownSecrets {
         self.by_owner().entry(owner.to_owned()).or_default().extend(&secrets);
     }
 
-    fn by_owner(&self) -> MutexGuard<'_, SmallMap<String, Secrets>> {
+    fn by_owner(&self) -> MutexGuard<'_, BTreeMap<String, Secrets>> {
         self.by_owner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,9 +1,6 @@
 //! Listening TCP sockets, bound UDP sockets, and the processes that own them.
 
 use super::{Artifact, Session, netlink, why};
-use facts::IntoOrdered as _;
-use facts::Order as _;
-use facts::SmallMap;
 use facts::artifact;
 use facts::host::{Listener, Owner, Protocol};
 use netlink_packet_core::Nla as _;
@@ -11,7 +8,7 @@ use netlink_packet_sock_diag::SockDiagMessage;
 use netlink_packet_sock_diag::inet::nlas::Nla;
 use netlink_packet_sock_diag::inet::{ExtensionFlags, InetRequest, SocketId, StateFlags};
 use netlink_sys::protocols::NETLINK_SOCK_DIAG;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::{fs, io};
 
@@ -96,7 +93,7 @@ fn owners(bound: Vec<Bound>, engine: Option<u32>) -> io::Result<Vec<Listener>> {
     let open = |socket: &Bound| socket.protocol == Protocol::Tcp && !socket.addr.is_loopback();
     let matter =
         |socket: &&Bound| (PORTS_THAT_MATTER.contains(&socket.port) || open(socket)) && !socket.tunnel;
-    let sought: BTreeSet<_> = bound.iter().filter(matter).map(|socket| socket.inode).into_set();
+    let sought: BTreeSet<_> = bound.iter().filter(matter).map(|socket| socket.inode).collect();
     let mut search = Search::new(&bound);
     // The engine owns most relevant sockets, so it is examined first, which often avoids a search in all processes.
     let engine_seen = engine.is_some_and(|pid| search.examine(pid).is_ok());
@@ -104,7 +101,7 @@ fn owners(bound: Vec<Bound>, engine: Option<u32>) -> io::Result<Vec<Listener>> {
     // A socket of no process belongs to the kernel. This needs a search in all processes of the host, which is
     // complete if the engine was found, and a second list, because sockets change.
     let still_there = match engine_seen && all_seen {
-        true => self::bound()?.into_iter().map(|socket| socket.inode).into_set(),
+        true => self::bound()?.into_iter().map(|socket| socket.inode).collect::<BTreeSet<_>>(),
         false => BTreeSet::new(),
     };
     Ok(search.listeners(bound, &still_there))
@@ -113,13 +110,13 @@ fn owners(bound: Vec<Bound>, engine: Option<u32>) -> io::Result<Vec<Listener>> {
 /// A search for the processes that own sockets.
 struct Search {
     sought: BTreeSet<u64>,
-    found: SmallMap<u64, Owner>,
+    found: BTreeMap<u64, Owner>,
     files: usize,
 }
 
 impl Search {
     fn new(bound: &[Bound]) -> Self {
-        Self { sought: bound.iter().map(|socket| socket.inode).into_set(), found: SmallMap::new(), files: 0 }
+        Self { sought: bound.iter().map(|socket| socket.inode).collect(), found: BTreeMap::new(), files: 0 }
     }
 
     /// Examines the other processes until every socket has an owner. Returns whether all processes could be read.
@@ -190,7 +187,7 @@ impl Search {
 fn bound() -> io::Result<Vec<Bound>> {
     let mut bound = asked().or_else(|_| read())?;
     bound.retain(|socket| socket.port != 0);
-    bound.order();
+    bound.sort();
     Ok(bound)
 }
 

@@ -2,7 +2,6 @@
 
 use super::{Artifact, Place, Session, apart, engine_api};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use facts::IntoOrdered as _;
 use facts::dotenv;
 use facts::encoding::{Encoding, decode, unix_lines};
 use facts::parse::{compose_files, redact_compose_in_shell};
@@ -103,16 +102,16 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
     let is_node = !file.offline && session.elsewhere().is_none();
     // Elsewhere an absolute path is not that of the node, but a relative one is a file of the stack.
     let binds = binds.filter(|mount| is_node || !mount.value.source.starts_with('/'));
-    let paths: BTreeSet<String> = binds.map(|mount| resolved(&directory, &mount.value.source)).into_set();
+    let paths: BTreeSet<String> = binds.map(|mount| resolved(&directory, &mount.value.source)).collect();
     let env_files = compose.services.iter().flat_map(|service| &service.env_files);
-    let env_files: BTreeSet<String> = env_files.map(|file| resolved(&directory, &file.value)).into_set();
+    let env_files: BTreeSet<String> = env_files.map(|file| resolved(&directory, &file.value)).collect();
     // Of config files only the content matters.
     let configs =
         compose.resources.iter().filter(|it| it.kind == Kind::Config).filter_map(|it| it.file.as_ref());
-    let configs: BTreeSet<String> = configs.map(|file| resolved(&directory, &file.value)).into_set();
+    let configs: BTreeSet<String> = configs.map(|file| resolved(&directory, &file.value)).collect();
     let secrets = compose.resources.iter().filter(|it| it.kind == Kind::Secret && !it.external);
     let secrets = secrets.filter_map(|it| it.file.as_ref());
-    let secrets: BTreeSet<String> = secrets.map(|file| resolved(&directory, &file.value)).into_set();
+    let secrets: BTreeSet<String> = secrets.map(|file| resolved(&directory, &file.value)).collect();
     let mut surroundings = Surroundings {
         name: file.name.clone(),
         directory,
@@ -138,7 +137,7 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
     }
     if is_node {
         let volumes = compose.resources.iter().filter_map(|it| it.server());
-        let names: BTreeSet<String> = volumes.map(|(server, _)| server.to_owned()).into_set();
+        let names: BTreeSet<String> = volumes.map(|(server, _)| server.to_owned()).collect();
         surroundings.servers = resolved_servers(names).await;
     }
     let (secrets, configs) =

@@ -11,7 +11,6 @@ use catalogue::Place;
 use diagnosis::judge::{Diagnosis, Member, Profile};
 use diagnosis::matrix::Matrix;
 use diagnosis::policy::Policy;
-use facts::Order as _;
 use facts::Snapshot;
 use model::Check;
 use options::{Run, Source};
@@ -131,7 +130,7 @@ fn matrices(mut members: Vec<Member>) -> Vec<Matrix> {
         return members.iter().map(one).collect();
     }
     let names = diagnosis::judge::names(&members.iter().map(Profile::of).collect::<Vec<_>>());
-    members.order_by(|one, other| one.manifest.host.cmp(&other.manifest.host));
+    members.sort_by(|one, other| one.manifest.host.cmp(&other.manifest.host));
     let one = |member: &Member| Matrix::of(&member.snapshot, member.manifest.took_ms).named(&names);
     members.iter().map(one).collect()
 }

@@ -11,8 +11,6 @@ use std::path::Path;
 use terminal::error::ExpectedError;
 
 /// Examines what the options name. No finding is ignored: one that a gate accepts may still be the answer.
-///
-/// The future is boxed, because each crate that calls an `async fn` compiles it again.
 pub fn examination<'a>(
     scope: &'a Scope,
     save: Option<&'a Path>,

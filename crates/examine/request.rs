@@ -2,7 +2,6 @@
 
 use collect::{Endpoint, EndpointError, Options, Session, StackFile, Target};
 use diagnosis::policy::Policy;
-use facts::IntoOrdered as _;
 use facts::Need;
 use facts::bundle::Bundle;
 use model::Check as _;
@@ -95,7 +94,7 @@ pub fn options(source: &Source, asked: Asked) -> Result<Options, ExpectedError> 
             .filter(|need| asked.wants(*need) && (*need != Need::GossipCapture || source.listen.is_some()))
             .collect(),
         join: asked.join,
-        apps: source.apps.iter().map(|app| (app.service.clone(), app.program.clone())).into_map(),
+        apps: source.apps.iter().map(|app| (app.service.clone(), app.program.clone())).collect(),
         connections: source.connections.clone(),
         request: source.request.clone(),
         request_at: source.request_at,

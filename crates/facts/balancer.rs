@@ -1,17 +1,16 @@
 //! The load balancers of a node: the network namespaces that hold its VIPs and its routing mesh.
 
-use crate::IntoOrdered as _;
 use crate::container::Connect;
 use crate::firewall::{Expr, Field, Ruleset, conditions};
 use crate::host::{ConntrackStats, Interface, Protocol};
 use crate::network::{Network, VirtualServer};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// A network namespace that the engine makes for load balancing.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Sandbox {
     /// Its name, such as `ingress_sbox` or `lb_abcdef123`.
     pub name: String,
@@ -44,8 +43,7 @@ pub struct Sandbox {
 }
 
 /// A real server of IPVS.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct Backend {
     /// The firewall mark of the virtual server.
     pub mark: u32,
@@ -56,8 +54,7 @@ pub struct Backend {
 }
 
 /// What a load balancer needs besides its IPVS table.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Rules {
     /// The destinations whose packets get a firewall mark.
     pub marked_addrs: BTreeSet<IpAddr>,
@@ -123,7 +120,7 @@ impl Sandbox {
     pub fn differences<'a>(&self, network: &'a Network) -> Vec<Difference<'a>> {
         let Some(backends) = &self.backends else { return Vec::new() };
         // While its ports change, a service has tasks under two marks.
-        let known: BTreeSet<IpAddr> = backends.iter().map(|it| it.addr).into_set();
+        let known: BTreeSet<IpAddr> = backends.iter().map(|it| it.addr).collect();
         let compare = |server: &'a VirtualServer| {
             let active = self.backends_of(server).filter(|it| it.weight > 0).map(|it| it.addr);
             let stale = active.filter(|addr| !server.tasks.contains(addr)).collect();

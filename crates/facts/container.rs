@@ -6,12 +6,12 @@ use crate::link::Outcome;
 use crate::service::PublishedPort;
 use crate::{ContainerId, Fact, NetworkId, ServiceId, TaskId};
 use jiff::Timestamp;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
 /// A container of a task on this node.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct Container {
     /// Its id.
     pub id: ContainerId,
@@ -50,8 +50,7 @@ pub struct Container {
 }
 
 /// The health check of a running container.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Health {
     /// `CMD` or `CMD-SHELL`, and the command.
     pub test: Vec<String>,
@@ -62,8 +61,7 @@ pub struct Health {
 }
 
 /// The endpoint of a container on one network.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Attachment {
     /// The network's id.
     pub network: NetworkId,
@@ -76,8 +74,7 @@ pub struct Attachment {
 }
 
 /// The network namespace of a container.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Netns {
     /// Interfaces and addresses.
     pub interfaces: Vec<Interface>,
@@ -105,7 +102,7 @@ pub struct Netns {
     pub routes: Option<Vec<Route>>,
     /// Its firewall tables, where one of them may drop packets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schemars(with = "Option<serde_json::Value>"))]
+    #[schemars(with = "Option<serde_json::Value>")]
     pub firewall: Option<Ruleset>,
     /// Whether a signal has stopped the first process of the container (SIGSTOP).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -113,8 +110,7 @@ pub struct Netns {
 }
 
 /// A DNS server, and whether it answers from inside a container.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NameServer {
     /// Its address.
     pub addr: IpAddr,
@@ -123,8 +119,7 @@ pub struct NameServer {
 }
 
 /// A TCP connection to an address of a service, from inside a container or a load balancer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Connect {
     /// The VIP of the service, or the address of a task.
     pub addr: IpAddr,
@@ -158,8 +153,7 @@ pub fn dns_query() -> Packet {
 }
 
 /// One question to the embedded DNS server, 127.0.0.11, and its answer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Answer {
     /// The name in the question.
     pub name: String,
@@ -188,13 +182,11 @@ impl Answer {
 }
 
 /// A hosts file.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct HostsFile(pub Vec<HostsLine>);
 
 /// One entry of a hosts file.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct HostsLine {
     /// Its number, from 1.
     pub number: u32,
@@ -214,8 +206,7 @@ impl HostsFile {
 }
 
 /// A resolv.conf.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ResolvConf {
     /// The DNS servers.
     pub servers: Vec<String>,

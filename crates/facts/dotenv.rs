@@ -1,13 +1,12 @@
 //! The `.env` file beside a stack. Compose reads it, `docker stack deploy` does not, and a shell reads only some. No value is kept.
 
-use crate::IntoOrdered as _;
 use crate::encoding::{decode, unix_lines};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// Why a shell cannot load the file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum DotenvFlaw {
     /// It has carriage returns, a byte order mark, or is UTF-16.
@@ -19,7 +18,7 @@ pub enum DotenvFlaw {
 /// The names of its variables.
 pub fn names(content: &[u8]) -> BTreeSet<String> {
     let name = |line: &str| Some(line.split_once('=')?.0.trim_start_matches("export ").trim().to_owned());
-    unix_lines(&decode(content).0).lines().filter_map(name).into_set()
+    unix_lines(&decode(content).0).lines().filter_map(name).collect()
 }
 
 /// The first reason why a shell cannot load it.

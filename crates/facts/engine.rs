@@ -3,11 +3,11 @@
 use crate::Text;
 use crate::swarm::Membership;
 use jiff::Timestamp;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The answer to `GET /_ping`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Ping {
     /// The header `Api-Version`: the newest API version of the engine.
     pub api_version: Option<String>,
@@ -16,8 +16,7 @@ pub struct Ping {
 }
 
 /// The used parts of `GET /info`.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct Info {
     /// `ID` of the engine, made at its first start; hosts from one disk image may share it.
     pub id: String,
@@ -55,8 +54,7 @@ impl Info {
 }
 
 /// The proxy settings of dockerd.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Proxy {
     /// The proxy for `http` addresses; empty where there is none.
     pub http: String,
@@ -67,8 +65,7 @@ pub struct Proxy {
 }
 
 /// The used parts of `GET /version`, or of the headers of `GET /_ping`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Version {
     /// The engine version, such as `20.10.24`.
     pub engine: String,
@@ -81,8 +78,7 @@ pub struct Version {
 }
 
 /// The content of `daemon.json`.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct DaemonJson {
     /// The path it was read from.
     pub path: String,
@@ -102,8 +98,7 @@ impl DaemonJson {
 }
 
 /// Where a text is not valid JSON, or valid JSON is not an object.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Fault {
     /// The line, from 1.
     pub line: u32,
@@ -114,8 +109,7 @@ pub struct Fault {
 }
 
 /// The engine as the operating system reports it, without its API.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EngineProcess {
     /// The endpoint of the engine, such as `unix:///var/run/docker.sock`.
     pub endpoint: String,
@@ -160,8 +154,7 @@ impl EngineProcess {
 }
 
 /// The service that starts the engine.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EngineService {
     /// What starts and stops it.
     pub manager: ServiceManager,
@@ -182,8 +175,7 @@ pub struct EngineService {
 }
 
 /// An `ExecStart=` line after which a unit does not have exactly one command.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct UnitMistake {
     /// What is wrong.
     pub kind: UnitMistakeKind,
@@ -194,8 +186,7 @@ pub struct UnitMistake {
 }
 
 /// What is wrong with the commands of a unit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum UnitMistakeKind {
     /// The line adds a command without clearing the one before it.
@@ -205,8 +196,7 @@ pub enum UnitMistakeKind {
 }
 
 /// What starts and stops services on a host.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ServiceManager {
     /// systemd.
@@ -302,8 +292,7 @@ impl EngineService {
 }
 
 /// The file of a unix socket.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SocketFile {
     /// Its path.
     pub path: String,
@@ -318,8 +307,7 @@ pub struct SocketFile {
 }
 
 /// A process.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Process {
     /// Its pid.
     pub pid: u32,

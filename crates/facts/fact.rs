@@ -1,5 +1,6 @@
 //! A fact is a value with its source, or the reason why it is missing.
 
+use schemars::JsonSchema;
 use serde::ser::{Error as _, SerializeMap as _, Serializer};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -73,8 +74,7 @@ impl<T> Deref for Seen<T> {
 }
 
 /// Where a fact comes from: the artifact in the bundle, and its origin in words.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct Source {
     /// The kind of artifact.
     pub need: Need,
@@ -94,8 +94,7 @@ pub struct Gap {
 }
 
 /// Why a fact is missing.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum Why {
     /// This run did not collect it.
@@ -187,8 +186,7 @@ impl Why {
 macro_rules! needs {
     ($($(#[$doc:meta])* $need:ident = $name:literal,)*) => {
         /// One kind of artifact, as checks declare what they need.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-        #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
         #[serde(rename_all = "kebab-case")]
         pub enum Need {
             $($(#[$doc])* $need,)*
@@ -299,13 +297,11 @@ impl<T> Fact<T> {
     pub fn get(&self) -> Result<&Seen<T>, Gap> {
         match self {
             Self::Seen(seen) => {
-                #[cfg(feature = "testing")]
-                recording::note(seen.source.need);
+                trace_read(seen.source.need);
                 Ok(seen)
             }
             Self::Unseen(gap) => {
-                #[cfg(feature = "testing")]
-                recording::note(gap.source.need);
+                trace_read(gap.source.need);
                 Err(gap.clone())
             }
         }
@@ -344,31 +340,7 @@ impl<T> Fact<T> {
     }
 }
 
-#[cfg(feature = "testing")]
-mod recording {
-    //! Which needs were read, so that a test can hold a check to the needs it declares.
-
-    use super::Need;
-    use std::cell::RefCell;
-    use std::collections::BTreeSet;
-
-    thread_local! {
-        static READS: RefCell<BTreeSet<Need>> = const { RefCell::new(BTreeSet::new()) };
-    }
-
-    pub(super) fn note(need: Need) {
-        READS.with_borrow_mut(|reads| reads.insert(need));
-    }
-
-    /// Forgets what this thread has read so far.
-    pub fn start_recording_reads() {
-        READS.with_borrow_mut(BTreeSet::clear);
-    }
-
-    /// What this thread has read since.
-    pub fn reads() -> BTreeSet<Need> {
-        READS.with_borrow(BTreeSet::clone)
-    }
+/// A test subscribes to this event, to hold each check to the needs that it declares.
+fn trace_read(need: Need) {
+    tracing::trace!(fact = need.name());
 }
-#[cfg(feature = "testing")]
-pub use recording::{reads, start_recording_reads};

@@ -1,6 +1,7 @@
 //! What is noted about the values of a service before its secrets are taken out: flaws of their form, and which are equal.
 
 use crate::{Fact, Snapshot};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -10,8 +11,7 @@ pub use redaction::Withheld;
 pub const KEY: &str = "Hidden";
 
 /// What is known about values that are no longer visible.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Hidden {
     /// The variables and labels whose value cannot be meant.
@@ -69,8 +69,7 @@ pub(crate) fn password_in<'a>(variable: &str, value: &'a str) -> Option<&'a str>
 }
 
 /// What is wrong with the value of a variable or label.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ValueFlaw {
     /// It begins and ends with quotes.

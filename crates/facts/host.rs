@@ -1,6 +1,7 @@
 //! The host of a node: its interfaces, sockets, kernel and clock.
 
 use crate::errno;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -8,8 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 pub use netfilter::Protocol;
 
 /// The operating system.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OsRelease {
     /// The hostname.
     pub hostname: String,
@@ -36,8 +36,7 @@ pub struct OsRelease {
 }
 
 /// A network interface with its addresses.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Interface {
     /// Its name, such as `eth0`.
     pub name: String,
@@ -89,8 +88,7 @@ impl Interface {
 }
 
 /// An address with its prefix length.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Address {
     /// The address.
     pub addr: IpAddr,
@@ -138,8 +136,7 @@ impl Address {
 }
 
 /// An entry of the neighbour table (`ip neighbour`).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Neighbour {
     /// Its address.
     pub addr: IpAddr,
@@ -152,8 +149,7 @@ pub struct Neighbour {
 }
 
 /// The state of a neighbour entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum NeighbourState {
     /// Confirmed within the last seconds.
@@ -167,8 +163,7 @@ pub enum NeighbourState {
 }
 
 /// A route of the main table.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Route {
     /// The network, `0.0.0.0` or `::` with prefix 0 for a default route.
     pub network: IpAddr,
@@ -203,8 +198,7 @@ pub fn mac_bytes(mac: &str) -> Option<[u8; 6]> {
 }
 
 /// A policy rule (`ip rule`) for the packets of some addresses or ports that precedes the main table.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PolicyRule {
     /// Its place among the rules; the lowest comes first, before the main table (32766).
     pub priority: u32,
@@ -226,8 +220,7 @@ pub struct PolicyRule {
 }
 
 /// A routing table other than the main one.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RouteTable {
     /// Its number.
     pub number: u32,
@@ -251,8 +244,7 @@ impl PolicyRule {
 }
 
 /// The type of a route.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum RouteKind {
     /// Forwards packets.
@@ -294,8 +286,7 @@ impl RouteKind {
 }
 
 /// A listening or bound socket.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Listener {
     /// Its protocol.
     pub protocol: Protocol,
@@ -312,8 +303,7 @@ pub struct Listener {
 }
 
 /// The owner of a socket.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum Owner {
     /// A process.
@@ -330,8 +320,7 @@ pub enum Owner {
 }
 
 /// Kernel settings by dotted name, such as `net.ipv4.ip_forward`; missing ones are omitted.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Sysctls(pub BTreeMap<String, String>);
 
@@ -352,8 +341,7 @@ impl Sysctls {
 }
 
 /// The state of a kernel module.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ModuleState {
     /// Loaded as a module.
@@ -369,14 +357,12 @@ pub enum ModuleState {
 }
 
 /// Kernel modules by name, such as `ip_vs`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 pub struct Modules(pub BTreeMap<String, Module>);
 
 /// One kernel module.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Module {
     /// Its state.
     pub state: ModuleState,
@@ -385,8 +371,7 @@ pub struct Module {
 }
 
 /// The synchronisation state of the clock.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Clock {
     /// Whether the kernel treats the clock as synchronised (`STA_UNSYNC` of adjtimex(2) is clear).
     pub synchronised: bool,
@@ -397,8 +382,7 @@ pub struct Clock {
 }
 
 /// Free space on a file system.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Disk {
     /// The directory.
     pub path: String,
@@ -428,8 +412,7 @@ pub struct Disk {
 }
 
 /// A large file, or a folder with many smaller ones.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Bulk {
     /// Its path on the node.
     pub path: String,
@@ -442,8 +425,7 @@ pub struct Bulk {
 }
 
 /// The file in which the log driver `json-file` keeps the output of a container.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ContainerLog {
     /// The id of the container.
     pub container: String,
@@ -464,8 +446,7 @@ impl Disk {
 }
 
 /// Counters of the kernel.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct KernelStats {
     /// The IPv4 neighbour table; none outside the initial network namespace.
     pub neighbours: Option<NeighbourTable>,
@@ -476,8 +457,7 @@ pub struct KernelStats {
 }
 
 /// The IPv4 neighbour table, which all network namespaces share.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NeighbourTable {
     /// The number of entries.
     pub entries: u64,
@@ -486,8 +466,7 @@ pub struct NeighbourTable {
 }
 
 /// Counters of connection tracking since boot.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ConntrackStats {
     /// Entries that could not be inserted.
     pub insert_failed: u64,
@@ -496,8 +475,7 @@ pub struct ConntrackStats {
 }
 
 /// Memory.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Memory {
     /// `MemTotal` in bytes.
     pub total_bytes: u64,

@@ -28,7 +28,6 @@ pub mod log;
 pub mod loss;
 pub mod messages;
 pub mod network;
-mod order;
 pub mod overlay;
 pub mod parallel;
 pub mod parse;
@@ -36,7 +35,6 @@ mod peers;
 pub mod program;
 pub mod redact;
 mod released;
-#[cfg(feature = "schema")]
 mod schema;
 pub mod service;
 mod snapshot;
@@ -47,15 +45,11 @@ mod text;
 pub mod usage;
 
 pub use fact::{FACT_KEYWORD, Fact, GAP_KEY, Gap, Need, Seen, Source, Why};
-#[cfg(feature = "testing")]
-pub use fact::{reads, start_recording_reads};
 pub use ids::{ContainerId, NetworkId, NodeId, NodeName, ServiceId, TaskId};
 pub use jiff::{SignedDuration, Timestamp};
 pub use json_repair::{JsonRepair, JsonRepairKind, repair_json};
 pub use netfilter as firewall;
-pub use order::{IntoOrdered, Order, SmallMap};
 pub use peers::{are_paired, is_probed_whole, peers_of, sample_of};
-#[cfg(feature = "schema")]
 pub use schema::schema;
 pub use snapshot::declared as artifact;
 pub use snapshot::{FactVisitor, Host, Snapshot};

@@ -4,6 +4,7 @@ pub use rows::has_part;
 
 use crate::{Gap, Seen, Why};
 use jiff::Timestamp;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -12,8 +13,7 @@ use std::net::SocketAddr;
 pub const BULK_SYNC: &str = "Bulk sync to node";
 
 /// Log lines in chronological order, and the places where lines are known to be missing.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Log {
     /// The lines that concern the engine.
     pub lines: Vec<Line>,
@@ -86,8 +86,7 @@ impl Log {
 }
 
 /// One message without its outer layers.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Line {
     /// The file it was read from.
     pub file: String,
@@ -168,8 +167,7 @@ impl Line {
 }
 
 /// The program that wrote a line.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Program {
     /// The Docker daemon, `dockerd`, `dockerd-current` or `docker`.
@@ -183,8 +181,9 @@ pub enum Program {
 }
 
 /// The level of a line, in ascending order.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "lowercase")]
 pub enum Level {
     /// No level: lines of systemd and the kernel, and a crash of the engine.
@@ -207,8 +206,7 @@ pub enum Level {
 }
 
 /// Lines that are missing from the log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LostLines {
     /// The file that they are missing from.
     pub file: String,

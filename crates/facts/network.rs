@@ -3,12 +3,12 @@
 use crate::host::Address;
 use crate::{NetworkId, TaskId};
 use jiff::Timestamp;
+use schemars::JsonSchema;
 use serde::Serialize;
 use std::net::IpAddr;
 
 /// A network, as one engine lists it. A worker lists an overlay only while it has an endpoint on it.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
 pub struct Network {
     /// Its id.
     pub id: NetworkId,
@@ -59,8 +59,7 @@ pub struct Network {
 }
 
 /// A service with a VIP on one network.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct VirtualServer {
     /// The service's name.
     pub service: String,
@@ -91,8 +90,7 @@ impl Network {
 }
 
 /// A port that a service publishes through the routing mesh.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 pub struct MeshPort {
     /// The service's name.
     pub service: String,
@@ -103,8 +101,7 @@ pub struct MeshPort {
 }
 
 /// A node on an overlay, as gossip knows it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Peer {
     /// The gossip name: 12 hex digits, different after each start of the engine.
     pub name: String,
@@ -113,8 +110,7 @@ pub struct Peer {
 }
 
 /// The record of one endpoint in NetworkDB: an element of `Services.NAME.Tasks`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 pub struct EndpointRecord {
     /// The service; empty for a container that is no task of a service.
     pub service: String,

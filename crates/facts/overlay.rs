@@ -4,12 +4,12 @@ use crate::firewall::Ruleset;
 use crate::link::{Burst, Outcome};
 use crate::network::Network;
 use crate::{NetworkId, Why};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr};
 
 /// An overlay on which this node has an endpoint.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Overlay {
     /// The network's id.
     pub id: NetworkId,
@@ -24,8 +24,7 @@ pub struct Overlay {
 }
 
 /// The kernel's state of an overlay.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DataPlane {
     /// The VXLAN network identifier.
     pub vni: u32,
@@ -43,8 +42,7 @@ pub struct DataPlane {
 }
 
 /// The network namespaces of the engine and the VXLAN devices in them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct EngineNamespaces {
     /// The names of the namespaces, such as `ingress_sbox` and `1-9mg6tgpzvs`.
     pub names: Vec<String>,
@@ -62,8 +60,7 @@ pub struct EngineNamespaces {
 }
 
 /// An interface in the namespace of an overlay that passes only small packets.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NarrowInterface {
     /// The namespace it is in.
     pub namespace: String,
@@ -76,19 +73,17 @@ pub struct NarrowInterface {
 }
 
 /// The firewall in the namespace of an overlay.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FilteredOverlay {
     /// The namespace.
     pub namespace: String,
     /// The tables that may drop packets.
-    #[cfg_attr(feature = "schema", schemars(with = "serde_json::Value"))]
+    #[schemars(with = "serde_json::Value")]
     pub firewall: Ruleset,
 }
 
 /// An interface in the namespace of an overlay that passes no packets: it is down, or it is no port of the bridge.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct IdleInterface {
     /// The namespace it is in.
     pub namespace: String,
@@ -102,8 +97,7 @@ pub struct IdleInterface {
 }
 
 /// A VXLAN device.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct VxlanDevice {
     /// The namespace it is in; `None` for that of the host.
     pub namespace: Option<String>,
@@ -125,8 +119,7 @@ impl VxlanDevice {
 }
 
 /// Another node on an overlay.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Peer {
     /// The address of the node, to which packets for the endpoint are sent.
     pub node: IpAddr,
@@ -160,8 +153,7 @@ pub struct Peer {
 
 /// The packets of an overlay, or ESP packets of an encrypted one, that were captured between two nodes. Received packets
 /// are counted before the firewall of this node, sent packets after it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Capture {
     /// Packets sent.
     pub sent: u32,
@@ -197,8 +189,7 @@ impl Capture {
 }
 
 /// An echo of one size.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SizedEcho {
     /// The size of the packet on the overlay in bytes, IP header included.
     pub size: u32,
@@ -207,8 +198,7 @@ pub struct SizedEcho {
 }
 
 /// The result of an echo.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum Echo {
     /// The reply arrived.

@@ -1,6 +1,5 @@
 //! The other nodes, from everything this one knows of them.
 
-use crate::IntoOrdered as _;
 use crate::link::Peer;
 use crate::swarm::{MANAGER_PORT, NodeState};
 use crate::{Host, NodeId, NodeName, Snapshot};
@@ -95,7 +94,7 @@ pub fn sample_of(snapshot: &Snapshot) -> (Vec<Peer>, Vec<Peer>) {
     let Some(own) = own else { return (peers, Vec::new()) };
     let listed = snapshot.nodes.get().map(|nodes| nodes.value.as_slice()).unwrap_or_default();
     let failed: BTreeSet<IpAddr> =
-        listed.iter().filter(|node| node.state != NodeState::Ready).filter_map(|node| node.addr).into_set();
+        listed.iter().filter(|node| node.state != NodeState::Ready).filter_map(|node| node.addr).collect();
     peers.into_iter().partition(|peer| {
         peer.manager_port.is_some() || failed.contains(&peer.addr) || are_paired(own, peer.addr, nodes)
     })

@@ -1,16 +1,15 @@
 //! What programs answered that the user installed as checks.
 
-use crate::IntoOrdered as _;
 use crate::Why;
 use crate::{Host, Need, Snapshot};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
 /// A program that ran as a check.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ProgramRun {
     /// The id of the check.
     pub check: String,
@@ -19,8 +18,7 @@ pub struct ProgramRun {
 }
 
 /// How a program ended.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum ProgramEnd {
     /// It exited.
@@ -68,6 +66,6 @@ impl Program {
 
     /// The kinds of artifacts that it reads.
     pub fn needs(&self) -> BTreeSet<Need> {
-        Self::readable().filter(|(name, _)| self.facts.contains(name)).map(|(_, need)| need).into_set()
+        Self::readable().filter(|(name, _)| self.facts.contains(name)).map(|(_, need)| need).collect()
     }
 }

@@ -1,4 +1,4 @@
-//! The JSON Schema of the facts. Only `cargo xtask generate` derives it; the program has the result as text.
+//! The JSON Schema of the facts.
 
 use crate::{FACT_KEYWORD, Fact, Snapshot};
 use schemars::{JsonSchema, Schema, SchemaGenerator};

@@ -4,6 +4,7 @@ use crate::hidden::Hidden;
 use crate::host::Protocol;
 use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId};
 use jiff::Timestamp;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,8 +17,7 @@ pub fn disables_log_cache(options: &BTreeMap<String, String>) -> bool {
 }
 
 /// When swarm replaces a task that ended.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum RestartCondition {
     /// Never.
@@ -41,8 +41,7 @@ impl fmt::Display for RestartCondition {
 }
 
 /// A service.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
 pub struct Service {
     /// Its id.
     pub id: ServiceId,
@@ -240,8 +239,7 @@ pub struct Edit {
 }
 
 /// A setting of containers that an update added, removed or changed.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Changed {
     /// The image, or its digest.
@@ -273,8 +271,7 @@ impl fmt::Display for Changed {
 }
 
 /// A part of the specification of a service that its program does not see.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum SpecPart {
     /// The number of replicas, or of the completions of a job.
@@ -326,8 +323,7 @@ impl fmt::Display for SpecPart {
 }
 
 /// A mount of a task.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Mount {
     /// `bind`, `volume`, `tmpfs`, `npipe` or `cluster`.
     pub kind: String,
@@ -346,8 +342,7 @@ pub struct Mount {
 }
 
 /// A config as a file in the containers of a service.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ConfigFile {
     /// The name of the config.
     pub name: String,
@@ -362,8 +357,7 @@ pub struct ConfigFile {
 }
 
 /// Where tasks may run.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Placement {
     /// Conditions on a node, such as `node.role==manager`; all must hold.
     pub constraints: Vec<String>,
@@ -376,8 +370,7 @@ pub struct Placement {
 }
 
 /// An operating system and an architecture.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Platform {
     /// The operating system, such as `linux`.
     pub os: String,
@@ -386,8 +379,7 @@ pub struct Platform {
 }
 
 /// CPU and memory.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Resources {
     /// Billionths of a CPU.
     pub nano_cpus: i64,
@@ -396,8 +388,7 @@ pub struct Resources {
 }
 
 /// How the tasks of a service are replaced by an update.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
 pub struct UpdateConfig {
     /// How many tasks are replaced at once; 0 is all.
     pub parallelism: u64,
@@ -408,8 +399,7 @@ pub struct UpdateConfig {
 }
 
 /// How an update of a service went.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct UpdateStatus {
     /// `updating`, `paused`, `completed`, `rollback_started`, `rollback_paused` or `rollback_completed`.
     pub state: String,
@@ -420,8 +410,7 @@ pub struct UpdateStatus {
 }
 
 /// A port that is published.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct PublishedPort {
     /// The protocol, where it is TCP or UDP.
     pub protocol: Option<Protocol>,
@@ -434,8 +423,7 @@ pub struct PublishedPort {
 }
 
 /// A task.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, JsonSchema)]
 pub struct Task {
     /// Its id.
     pub id: TaskId,
@@ -446,10 +434,10 @@ pub struct Task {
     /// The slot, for a replicated service.
     pub slot: u64,
     /// `Status.State`, such as `running`.
-    #[cfg_attr(feature = "schema", schemars(with = "String"))]
+    #[schemars(with = "String")]
     pub state: crate::TaskState,
     /// `DesiredState`.
-    #[cfg_attr(feature = "schema", schemars(with = "String"))]
+    #[schemars(with = "String")]
     pub desired: crate::TaskState,
     /// `Status.Message`: the node's last action.
     pub message: String,
@@ -482,8 +470,7 @@ impl Task {
 }
 
 /// A network of a task, as the managers assigned it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct TaskAttachment {
     /// The network.
     pub network: NetworkId,

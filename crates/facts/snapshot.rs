@@ -29,6 +29,7 @@ use crate::usage::Usage;
 use crate::{Fact, Gap, Need, NodeId, NodeName, parallel};
 use jiff::Timestamp;
 use netfilter::Ruleset;
+use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -57,12 +58,11 @@ macro_rules! declare {
     )*) => {
         $(
             $(#[$about])*
-            #[derive(Clone, Debug, PartialEq)]
-            #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+            #[derive(Clone, Debug, PartialEq, JsonSchema)]
             pub struct $owner {
                 $($(#[$own_doc])* pub $own: $own_type,)*
                 $($(#[$doc])* pub $field: Fact<$value>,)*
-                $($(#[$hidden_doc])* #[cfg_attr(feature = "schema", schemars(skip))] pub $hidden: Fact<$hidden_value>,)*
+                $($(#[$hidden_doc])* #[schemars(skip)] pub $hidden: Fact<$hidden_value>,)*
             }
 
             impl $owner {
@@ -174,7 +174,7 @@ declare! {
         /// When its facts were collected.
         taken: Timestamp,
         /// The parts of its values that a live run sees and must not print.
-        #[cfg_attr(feature = "schema", schemars(skip))]
+        #[schemars(skip)]
         withheld: std::sync::Arc<crate::hidden::Withheld>,
     }
     facts {

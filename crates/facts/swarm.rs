@@ -3,14 +3,14 @@
 use crate::service::{Platform, Resources};
 use crate::{NodeId, NodeName};
 use jiff::Timestamp;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
 /// `Swarm` of `GET /info`: what an engine reports about its own membership, also on a worker.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Membership {
     /// `LocalNodeState`.
     pub state: LocalState,
@@ -33,8 +33,7 @@ pub struct Membership {
 }
 
 /// `LocalNodeState`: how far the swarm component of this engine has come.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum LocalState {
     /// Not in a swarm.
@@ -81,8 +80,7 @@ impl From<&str> for LocalState {
 }
 
 /// A manager as another node knows it.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 pub struct RemoteManager {
     /// Its node id.
     pub node_id: NodeId,
@@ -91,8 +89,7 @@ pub struct RemoteManager {
 }
 
 /// An entry of the node list, `GET /nodes`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Node {
     /// Its id.
     pub id: NodeId,
@@ -101,7 +98,7 @@ pub struct Node {
     /// Whether it is meant to be a manager (`Spec.Role`).
     pub wants_manager: bool,
     /// `Spec.Availability`: `active`, `pause` or `drain`.
-    #[cfg_attr(feature = "schema", schemars(with = "String"))]
+    #[schemars(with = "String")]
     pub availability: crate::Availability,
     /// `Status.State`.
     pub state: NodeState,
@@ -132,8 +129,7 @@ pub struct Node {
 }
 
 /// `Status.State` of a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum NodeState {
     /// It beats.
@@ -175,8 +171,7 @@ impl From<&str> for NodeState {
 }
 
 /// `ManagerStatus` of a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Manager {
     /// Whether it leads.
     pub leader: bool,
@@ -187,8 +182,7 @@ pub struct Manager {
 }
 
 /// `GET /swarm`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Cluster {
     /// The cluster's id.
     pub id: String,
@@ -217,8 +211,7 @@ pub struct Cluster {
 }
 
 /// A CA outside of the swarm that signs node certificates.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ExternalCa {
     /// Where it is reached.
     pub url: String,
@@ -235,8 +228,7 @@ pub const GOSSIP_PORT: u16 = 7946;
 pub const DATA_PATH_PORT: u16 = 4789;
 
 /// `docker-state.json`: what a node remembers of how it came into the swarm.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct SwarmState {
     /// The address it advertises.
     pub advertise_addr: String,
@@ -269,8 +261,7 @@ impl SwarmState {
 }
 
 /// Where the raft log of a manager ends: of two, the greater one is the newer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct RaftLog {
     /// The term of its last entry.
     pub term: u64,
@@ -285,8 +276,7 @@ impl fmt::Display for RaftLog {
 }
 
 /// A certificate of the swarm, without its key.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Certificate {
     /// CN: the node id.
     pub common_name: String,

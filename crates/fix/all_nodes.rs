@@ -7,7 +7,6 @@ use super::{Ended, Interrupts, Level, Plan, ensure_answerable, fix};
 use diagnosis::judge::{Diagnosis, NOT_EXAMINED, Role, Spot};
 use diagnosis::policy::Policy;
 use examine::fleet::Reach;
-use facts::IntoOrdered as _;
 use facts::NodeName;
 use facts::swarm::NodeState;
 use model::{Finding, Severity};
@@ -202,7 +201,7 @@ impl Swarm {
         let found = found.filter(|finding| finding.severity >= Severity::Warning);
         let found = found.map(|finding| (finding.check.as_ref(), &finding.subject));
         let missing = self.diagnosis.not_examined().map(|(subject, _)| (NOT_EXAMINED, subject));
-        found.chain(missing).map(|(check, subject)| (check.to_owned(), subject.to_string())).into_set()
+        found.chain(missing).map(|(check, subject)| (check.to_owned(), subject.to_string())).collect()
     }
 }
 

@@ -1,7 +1,6 @@
 //! What a fix would do about a finding here, and what it has to leave to others.
 
 use diagnosis::judge::Diagnosis;
-use facts::IntoOrdered as _;
 use facts::NodeName;
 use model::remedies::new_cluster::forced_cluster;
 use model::{Confidence, Effect, Evidence, Finding, Remedy, Risk, Step, Subject};
@@ -243,7 +242,7 @@ fn too_weak(finding: &Finding) -> Option<&'static str> {
             | Evidence::Value { source, .. }
             | Evidence::Absent { source, .. } => (&source.artifact, &source.origin),
         })
-        .into_set();
+        .collect();
     (sources.len() < 2).then_some("a destructive fix needs evidence from two independent sources")
 }
 

@@ -1,11 +1,10 @@
 //! The commands of plans as a script for the nodes that they are for.
 
 use super::plan::Plan;
-use facts::SmallMap;
 use facts::engine::EngineAction;
 use model::{ServiceChange, Step, Target, shell_quote};
 use options::Level;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use terminal::text::clean;
 
 /// What the lines of the script call: dockerd is controlled by what started it, and a fix whose node has other findings or
@@ -28,7 +27,7 @@ type Functions = BTreeSet<&'static str>;
 /// A script of plain sh: on each node it does what is for that node, and nothing on others. What is above the level, needs a
 /// value that only a person knows, or has to be judged by a person stands there as a comment.
 pub fn script(plans: &[Plan], allowed: Level, taken: &str) -> String {
-    let mut nodes: SmallMap<Target, Vec<String>> = SmallMap::new();
+    let mut nodes: BTreeMap<Target, Vec<String>> = BTreeMap::new();
     let mut functions = Functions::new();
     for plan in plans {
         let steps: Vec<&Step> = plan.steps().iter().collect();

@@ -3,7 +3,6 @@
 use crate::FixContext;
 use crate::error::{FixError, Result};
 use crate::ops::{items, text};
-use facts::IntoOrdered as _;
 use model::tasks::task_slots::listed;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -67,7 +66,7 @@ pub(crate) async fn local_services(context: &FixContext<'_>) -> Option<BTreeSet<
 fn services_of(containers: &Value) -> BTreeSet<String> {
     let names = items(containers)
         .filter_map(|container| container["Labels"]["com.docker.swarm.service.name"].as_str());
-    names.map(str::to_owned).into_set()
+    names.map(str::to_owned).collect()
 }
 
 /// Waits for the tasks, and returns what is still down at the time limit or at a signal.
@@ -131,12 +130,12 @@ struct Lists {
 impl Lists {
     fn outage(&self, own_id: &str, ran_here: Option<&BTreeSet<String>>) -> Option<Outage> {
         let ready = items(&self.nodes).filter(|node| node["Status"]["State"] == "ready");
-        let ready: BTreeSet<&str> = ready.map(|node| text(&node["ID"])).into_set();
+        let ready: BTreeSet<&str> = ready.map(|node| text(&node["ID"])).collect();
         if !ready.contains(own_id) {
             return Some(Outage::Connecting);
         }
         let containers: BTreeSet<&str> =
-            items(&self.containers).map(|container| text(&container["Id"])).into_set();
+            items(&self.containers).map(|container| text(&container["Id"])).collect();
         let (mut running, mut waiting) = (BTreeSet::new(), BTreeSet::new());
         for task in items(&self.tasks) {
             let (node, status) = (text(&task["NodeID"]), &task["Status"]);

@@ -1,11 +1,10 @@
 //! Decides when a root cause has appeared and when it is gone, so that a brief or flapping one floods no channel.
 
 use diagnosis::judge::{Diagnosis, NOT_EXAMINED, Sighting};
-use facts::IntoOrdered as _;
 use facts::Timestamp;
 use model::{Finding, Risk, Severity, Subject, shell_quote};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// For how many seconds a resolved cause is remembered, in case it returns.
 const REMEMBERED: i64 = 6 * 3600;
@@ -90,8 +89,9 @@ impl Tracker {
         let found = diagnosis
             .all_findings()
             .map(|finding| (key(&finding.check, &finding.subject), finding))
-            .into_map();
-        let missing = diagnosis.not_examined().map(|(node, _)| key(NOT_EXAMINED, node)).into_set();
+            .collect::<BTreeMap<_, _>>();
+        let missing =
+            diagnosis.not_examined().map(|(node, _)| key(NOT_EXAMINED, node)).collect::<BTreeSet<_>>();
         for (key, tracked) in &mut self.0 {
             if let Some(finding) = found.get(key) {
                 tracked.sighting = Some(Sighting::of(finding, diagnosis));

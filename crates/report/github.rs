@@ -3,7 +3,6 @@
 use super::tally::Tally;
 use super::{Format, evidence, finding};
 use diagnosis::judge::Diagnosis;
-use facts::Order as _;
 use model::Severity;
 use std::cmp::Reverse;
 use std::io::{self, Write};
@@ -19,7 +18,7 @@ pub struct Github;
 impl Format for Github {
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         let mut causes: Vec<_> = diagnosis.findings.iter().collect();
-        causes.order_by_key(|cause| Reverse(cause.finding.severity));
+        causes.sort_by_key(|cause| Reverse(cause.finding.severity));
         for cause in causes {
             let found = &cause.finding;
             let command = match found.severity {

@@ -1,12 +1,9 @@
 //! Why checks are incomplete: each reason once, with what to do about it.
 
 use diagnosis::judge::{Diagnosis, NOT_EXAMINED};
-use facts::IntoOrdered as _;
-use facts::Order as _;
-use facts::SmallMap;
 use facts::{Gap, Need, Why};
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What the engine's API is asked for.
 const OF_ENGINE: [Need; 9] = [
@@ -33,7 +30,7 @@ pub(super) struct Reason {
 
 /// The reasons with the number of checks that each stopped, the largest first. Nodes that were not examined are not among them.
 pub(super) fn reasons(diagnosis: &Diagnosis) -> Vec<(Reason, usize)> {
-    let mut reasons: SmallMap<String, (Option<&str>, BTreeSet<&str>)> = SmallMap::new();
+    let mut reasons: BTreeMap<String, (Option<&str>, BTreeSet<&str>)> = BTreeMap::new();
     let denied = denied(diagnosis);
     let is_starting = diagnosis.is_starting();
     for verdict in diagnosis.open().filter(|verdict| verdict.check != NOT_EXAMINED) {
@@ -50,7 +47,7 @@ pub(super) fn reasons(diagnosis: &Diagnosis) -> Vec<(Reason, usize)> {
     }
     let counted = reasons.into_iter().map(|(what, (advice, checks))| (Reason { what, advice }, checks.len()));
     let mut reasons: Vec<_> = counted.collect();
-    reasons.order_by_key(|(_, checks)| Reverse(*checks));
+    reasons.sort_by_key(|(_, checks)| Reverse(*checks));
     reasons
 }
 
@@ -58,12 +55,12 @@ pub(super) fn reasons(diagnosis: &Diagnosis) -> Vec<(Reason, usize)> {
 pub(super) fn denied(diagnosis: &Diagnosis) -> Option<String> {
     let gaps = diagnosis.open().flat_map(|verdict| verdict.open()).map(|(_, gap)| gap);
     let gaps = gaps.filter(|gap| diagnosis.header.unprivileged && matches!(gap.why, Why::Denied { .. }));
-    let needs: BTreeSet<Need> = gaps.map(|gap| gap.source.need).into_set();
+    let needs: BTreeSet<Need> = gaps.map(|gap| gap.source.need).collect();
     // Without the engine, most facts are missing for that reason alone.
     let without_engine = needs.contains(&Need::Info);
     let others = needs.iter().filter(|need| !without_engine || !OF_ENGINE.contains(need));
     let mut others: Vec<Need> = others.copied().collect();
-    others.order_by_key(|need| !matches!(need, Need::Firewall | Need::EngineLog));
+    others.sort_by_key(|need| !matches!(need, Need::Firewall | Need::EngineLog));
     let engine = without_engine.then_some("the engine's API");
     let names: Vec<&str> = engine.into_iter().chain(others.iter().map(|need| need.name())).collect();
     let more = match names.len().saturating_sub(NAMED) {

@@ -2,7 +2,6 @@
 
 use super::{Format, finding};
 use diagnosis::judge::{Diagnosis, Status, Verdict};
-use facts::IntoOrdered as _;
 use model::Finding;
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -99,7 +98,7 @@ impl Junit {
         }
         writeln!(out, ">")?;
         let reasons: BTreeSet<String> =
-            verdict.unknown.iter().map(|(_, gap)| format!("{} ({})", gap.why, gap.source.origin)).into_set();
+            verdict.unknown.iter().map(|(_, gap)| format!("{} ({})", gap.why, gap.source.origin)).collect();
         let ignored = diagnosis.ignored.iter().filter(|ignored| ignored.finding.check == verdict.check);
         let ignored = ignored.map(|ignored| format!("ignored: {}", ignored.excuse.reason));
         let reasons = ignored.chain(reasons).collect::<Vec<_>>().join("; ");

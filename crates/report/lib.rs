@@ -73,9 +73,9 @@ pub use why::{json as why_json, text as why};
 /// The JSON Schema of what [`Json`] writes.
 pub const SCHEMA: &str = include_str!("schema.json");
 
-/// The text of [`SCHEMA`], for a program that would rather hold it compressed.
+/// An owned copy of [`SCHEMA`].
 pub fn schema() -> String {
-    rows::unpack(rows::include_packed!("schema.json"))
+    SCHEMA.to_owned()
 }
 
 /// The JSON Schema of what [`matrix_json`] writes.

@@ -1,7 +1,6 @@
 //! Names for the nodes that findings know only by their addresses, as they do on a worker and without a leader.
 
 use diagnosis::judge::Diagnosis;
-use facts::IntoOrdered as _;
 use facts::NodeName;
 use model::{Finding, Instruction, Step, Subject, Target};
 use std::borrow::Cow;
@@ -12,7 +11,7 @@ type Names<'a> = BTreeMap<&'a str, &'a str>;
 /// The diagnosis with the names of the table of peers. Formats for programs keep the addresses: baselines compare them.
 pub(super) fn named(diagnosis: &Diagnosis) -> Cow<'_, Diagnosis> {
     let peers = diagnosis.header.peers.iter().filter(|peer| peer.name != peer.addr);
-    let names: Names<'_> = peers.map(|peer| (peer.addr.as_str(), peer.name.as_str())).into_map();
+    let names: Names<'_> = peers.map(|peer| (peer.addr.as_str(), peer.name.as_str())).collect();
     if names.is_empty() || diagnosis.findings.is_empty() {
         return Cow::Borrowed(diagnosis);
     }

@@ -1,7 +1,6 @@
 //! How long a run took: each kind of fact, and each check.
 
 use diagnosis::judge::Diagnosis;
-use facts::Order as _;
 use std::cmp::Reverse;
 use std::io;
 use std::time::Duration;
@@ -22,7 +21,7 @@ fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()>
         format!("{} ms, in parallel; a kind of fact waits for those it depends on", diagnosis.header.took_ms);
     writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Collected in "), Span::plain(text)])?;
     let mut kinds: Vec<_> = diagnosis.collected.iter().collect();
-    kinds.order_by_key(|(need, took)| (Reverse(**took), **need));
+    kinds.sort_by_key(|(need, took)| (Reverse(**took), **need));
     for (need, took) in kinds {
         line(writer, *took, need.name())?;
     }
@@ -43,7 +42,7 @@ fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()>
     )?;
     let (mut long, brief): (Vec<_>, Vec<_>) =
         diagnosis.verdicts.iter().partition(|verdict| verdict.took >= BRIEF);
-    long.order_by_key(|verdict| Reverse(verdict.took));
+    long.sort_by_key(|verdict| Reverse(verdict.took));
     for verdict in long {
         line(writer, verdict.took, &verdict.check)?;
     }

@@ -2,7 +2,6 @@
 
 use super::json;
 use diagnosis::timeline::{Episode, Hole, Timeline};
-use facts::Order as _;
 use facts::Timestamp;
 use jiff::tz::TimeZone;
 use schemars::JsonSchema;
@@ -87,7 +86,7 @@ pub fn text(
         writer.line(0, Style::Bold, "Limits of this timeline:")?;
     }
     let mut holes: Vec<&Hole> = timeline.holes.iter().collect();
-    holes.order_by_key(|hole| &hole.what);
+    holes.sort_by_key(|hole| &hole.what);
     for alike in holes.chunk_by(|one, other| one.what == other.what) {
         // The latest edge holds for all of them.
         let at = alike

@@ -2,7 +2,6 @@
 
 use super::incomplete::{Reason, reasons};
 use diagnosis::judge::{Diagnosis, NOT_EXAMINED, Status, Verdict};
-use facts::IntoOrdered as _;
 use std::collections::BTreeSet;
 use std::io;
 use terminal::text::{count, cut};
@@ -61,7 +60,7 @@ pub(super) fn quiet(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io:
         writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Skipped: "), Span::plain(text)])?;
         for verdict in of(Status::Skipped) {
             let reasons: BTreeSet<String> =
-                verdict.unknown.iter().map(|(_, gap)| gap.why.to_string()).into_set();
+                verdict.unknown.iter().map(|(_, gap)| gap.why.to_string()).collect();
             let symbol = Span::new(Style::Faint, format!("{} ", writer.symbol(Symbol::Skipped)));
             let id = Span::plain(format!("{}: ", verdict.check));
             let reasons = reasons.into_iter().collect::<Vec<_>>().join("; ");

@@ -7,8 +7,8 @@ use cel::common::ast::{CallExpr, Expr, IdedExpr, LiteralValue, operators};
 use cel::common::types::{CelBool, CelBytes};
 use cel::common::value::{CowVal, Val};
 use cel::{Context, ExecutionError, FunctionContext};
-use facts::SmallMap;
 use regex::{Regex, RegexBuilder};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -144,7 +144,7 @@ fn measuring(counter: Arc<Counter>, must_be_stored: bool) -> Function {
 
 /// `matches`, which compiles a pattern once and not for each text.
 fn matching(read: Arc<Counter>) -> Function {
-    let compiled: Mutex<SmallMap<String, Regex>> = Mutex::default();
+    let compiled: Mutex<BTreeMap<String, Regex>> = Mutex::default();
     Box::new(move |call| {
         let texts: Vec<_> = call.args.iter().map(|it| values::text(it.as_ref())).collect();
         let [Some(text), Some(pattern)] = texts[..] else {

@@ -5,8 +5,6 @@ use super::file::{self, Declared, Fault};
 use super::program::ProgramCheck;
 use catalogue::KnownErrors;
 use checks::built_in;
-use facts::IntoOrdered as _;
-use facts::Order as _;
 use model::{Check, Meta};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -100,7 +98,7 @@ impl Catalogue {
 
     /// Causes may be rules of files that are read later, so they are checked last. An unknown one has no effect.
     fn check_causes(&mut self) {
-        let ids: BTreeSet<&str> = self.metas().map(|meta| meta.id.as_ref()).into_set();
+        let ids: BTreeSet<&str> = self.metas().map(|meta| meta.id.as_ref()).collect();
         let mut faults = Vec::new();
         for meta in self.rules.iter().map(|rule| rule.meta()) {
             for cause in meta.caused_by.iter().filter(|cause| !ids.contains(cause.as_ref())) {
@@ -147,7 +145,7 @@ pub fn files_in(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
             files.push(path);
         }
     }
-    files.order();
+    files.sort();
     match files.len() > MOST_FILES {
         true => Err(std::io::Error::other(format!("more than {MOST_FILES} rules"))),
         false => Ok(files),

@@ -5,10 +5,8 @@ use super::schema::{Fields, Shape};
 use cel::common::ast::{CallExpr, EntryExpr, Expr, IdedExpr, LiteralValue, operators};
 use cel::parser::PrattParser;
 use cel::{Context, Env, ExecutionError, Value};
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::Timestamp;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, LazyLock};
 use terminal::spelling::hint;
@@ -84,7 +82,7 @@ pub(super) struct Expression {
     /// The single values that it reads, each an expression.
     pub(super) values: BTreeSet<String>,
     /// All that it reads, and how often as a whole instead of one field or each element of it.
-    pub(super) parts: SmallMap<Path, usize>,
+    pub(super) parts: BTreeMap<Path, usize>,
     tree: IdedExpr,
 }
 
@@ -98,7 +96,7 @@ pub(super) struct Wrong {
 
 impl Expression {
     /// Parses an expression over these variables.
-    pub(super) fn parse(text: &str, variables: &SmallMap<&'static str, Shape>) -> Result<Self, Vec<Wrong>> {
+    pub(super) fn parse(text: &str, variables: &BTreeMap<&'static str, Shape>) -> Result<Self, Vec<Wrong>> {
         let whole = |what: String| vec![Wrong { at: 0, what }];
         if text.trim().is_empty() {
             return Err(whole("an expression is expected".into()));
@@ -131,18 +129,21 @@ impl Expression {
             scope: variables
                 .iter()
                 .map(|(name, shape)| ((*name).to_owned(), Typed::root(name, *shape)))
-                .into_small_map(),
+                .collect(),
             facts: BTreeSet::new(),
-            values: SmallMap::new(),
-            parts: SmallMap::new(),
+            values: BTreeMap::new(),
+            parts: BTreeMap::new(),
             wrong: Vec::new(),
         };
         reader.read(&tree);
         if !reader.wrong.is_empty() {
             return Err(reader.wrong);
         }
-        let (facts, values, parts) =
-            (reader.facts, reader.values.into_iter().map(|(_, value)| value).into_set(), reader.parts);
+        let (facts, values, parts) = (
+            reader.facts,
+            reader.values.into_iter().map(|(_, value)| value).collect::<BTreeSet<_>>(),
+            reader.parts,
+        );
         let is_value = |step: &Step| matches!(step, Step::Field(name) if VALUES.contains(&name.as_str()));
         budget::count(&mut tree, parts.keys().flat_map(|path| &path.steps).any(is_value));
         Ok(Self { text: text.to_owned(), facts, values, parts, tree })
@@ -264,10 +265,10 @@ impl Typed {
 /// Reads an expression: what it reads, and which names in it do not exist.
 struct Reader<'a> {
     text: &'a str,
-    scope: SmallMap<String, Typed>,
+    scope: BTreeMap<String, Typed>,
     facts: BTreeSet<Path>,
-    values: SmallMap<Path, String>,
-    parts: SmallMap<Path, usize>,
+    values: BTreeMap<Path, String>,
+    parts: BTreeMap<Path, usize>,
     wrong: Vec<Wrong>,
 }
 

@@ -5,10 +5,9 @@ use super::schema::Form;
 use super::serializer::Serializer;
 use super::values::{self, Part};
 use cel::common::value::Val;
-use facts::SmallMap;
 use facts::{Fact, FactVisitor, GAP_KEY, Gap, Host, NodeName, Snapshot, Source, Why};
 use serde::Serialize;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A fact as a value, with its source.
 type Valued = Result<(Part, Source), Gap>;
@@ -16,7 +15,7 @@ type Valued = Result<(Part, Source), Gap>;
 /// The facts that a rule reads, of one snapshot.
 pub(super) struct Facts {
     /// The facts about the swarm.
-    pub(super) swarm: SmallMap<&'static str, Valued>,
+    pub(super) swarm: BTreeMap<&'static str, Valued>,
     /// The facts of each host.
     pub(super) hosts: Vec<HostFacts>,
 }
@@ -25,7 +24,7 @@ pub(super) struct Facts {
 pub(super) struct HostFacts {
     /// Its hostname.
     pub(super) name: NodeName,
-    fields: SmallMap<&'static str, Valued>,
+    fields: BTreeMap<&'static str, Valued>,
     /// All of them as one value, without the gaps.
     pub(super) value: Part,
 }
@@ -34,9 +33,9 @@ pub(super) struct HostFacts {
 struct Wanted<'a> {
     names: &'a BTreeSet<String>,
     /// For a list the fields that its elements need, where not all are read.
-    fields: &'a SmallMap<&'static str, BTreeSet<String>>,
+    fields: &'a BTreeMap<&'static str, BTreeSet<String>>,
     form: fn(&str) -> Option<&'static Form>,
-    found: SmallMap<&'static str, Valued>,
+    found: BTreeMap<&'static str, Valued>,
 }
 
 impl FactVisitor for Wanted<'_> {
@@ -74,15 +73,15 @@ impl Facts {
     pub(super) fn of(
         snapshot: &Snapshot,
         swarm: &BTreeSet<String>,
-        fields: &SmallMap<&'static str, BTreeSet<String>>,
+        fields: &BTreeMap<&'static str, BTreeSet<String>>,
         host: &BTreeSet<String>,
     ) -> Self {
-        let mut wanted = Wanted { names: swarm, fields, form: Form::of_swarm, found: SmallMap::new() };
+        let mut wanted = Wanted { names: swarm, fields, form: Form::of_swarm, found: BTreeMap::new() };
         snapshot.visit(&mut wanted);
         let hosts = snapshot.hosts.iter().map(|it| {
-            let all = SmallMap::new();
+            let all = BTreeMap::new();
             let mut wanted =
-                Wanted { names: host, fields: &all, form: Form::of_host, found: SmallMap::new() };
+                Wanted { names: host, fields: &all, form: Form::of_host, found: BTreeMap::new() };
             it.visit(&mut wanted);
             HostFacts::new(it, wanted.found)
         });
@@ -110,7 +109,7 @@ impl Facts {
 }
 
 impl HostFacts {
-    fn new(host: &Host, fields: SmallMap<&'static str, Valued>) -> Self {
+    fn new(host: &Host, fields: BTreeMap<&'static str, Valued>) -> Self {
         let seen = fields.iter().filter_map(|(name, valued)| Some((*name, valued.as_ref().ok()?.0.clone())));
         let own = [("name", host.name.to_string()), ("taken", host.taken.to_string())];
         let own = own.map(|(name, text)| (name, values::string(text)));

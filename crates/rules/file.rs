@@ -7,8 +7,6 @@ use super::program::{self, ProgramCheck};
 use super::rule::{Remedy, Rule, Subjects};
 use super::schema::Shape;
 use checks::built_in;
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::program::Program;
 use facts::{Need, SignedDuration};
 use model::{Meta, Severity};
@@ -17,6 +15,7 @@ use regex::RegexBuilder;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Range;
 use std::path::Path;
@@ -292,7 +291,7 @@ impl Reading<'_> {
         if command.get_ref().first().is_none_or(String::is_empty) {
             self.fault(command.span().start, "a program is expected".to_owned());
         }
-        let readable: SmallMap<String, Need> = Program::readable().into_small_map();
+        let readable: BTreeMap<String, Need> = Program::readable().collect();
         for fact in facts.iter().filter(|fact| !readable.contains_key(fact.get_ref())) {
             let hint = hint(fact.get_ref(), readable.keys().map(String::as_str));
             self.fault(fact.span().start, format!("there is no fact {:?}{hint}", fact.get_ref()));
@@ -442,8 +441,8 @@ fn id_fault(id: &str, taken: &dyn Fn(&str) -> bool) -> Option<String> {
 
 impl Subjects {
     /// The variables of an expression about such a subject.
-    pub(super) fn variables(self) -> SmallMap<&'static str, Shape> {
-        let mut variables = SmallMap::new();
+    pub(super) fn variables(self) -> BTreeMap<&'static str, Shape> {
+        let mut variables = BTreeMap::new();
         variables.insert("hosts", Shape::named("Host").list());
         variables.extend(["cluster", "nodes", "services", "tasks"].map(|name| (name, Shape::root(name))));
         let host = ("host", Shape::named("Host"));

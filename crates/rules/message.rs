@@ -4,8 +4,7 @@ use super::expression::{Expression, Wrong};
 use super::schema::Shape;
 use cel::objects::Key;
 use cel::{Context, Value};
-use facts::Order as _;
-use facts::SmallMap;
+use std::collections::BTreeMap;
 
 /// The most characters of one value in a text.
 const MOST: usize = 200;
@@ -22,7 +21,7 @@ enum Part {
 
 impl Message {
     /// Parses a text over these variables.
-    pub(super) fn parse(text: &str, variables: &SmallMap<&'static str, Shape>) -> Result<Self, Vec<Wrong>> {
+    pub(super) fn parse(text: &str, variables: &BTreeMap<&'static str, Shape>) -> Result<Self, Vec<Wrong>> {
         let mut parts = Vec::new();
         let mut plain = String::new();
         let mut rest = text;
@@ -128,7 +127,7 @@ fn write(value: &Value, out: &mut String) {
             let name = |key: &Key| key.to_string();
             let mut entries: Vec<(String, &Value)> =
                 map.map.iter().map(|(key, value)| (name(key), value)).collect();
-            entries.order_by(|one, other| one.0.cmp(&other.0));
+            entries.sort_by(|one, other| one.0.cmp(&other.0));
             for (at, (key, value)) in entries.into_iter().enumerate() {
                 out.push_str(if at > 0 { ", " } else { "" });
                 out.push_str(&key);

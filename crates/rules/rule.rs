@@ -7,11 +7,9 @@ use super::message::{Message, shown};
 use super::values::{self, Part};
 use cel::common::value::Val;
 use cel::{Context, Value};
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::{Gap, Host, Need, NodeName, Snapshot, Source, Why};
 use model::{Check, Effect, Evidence, Findings, Meta, Subject, Target, View, shell_quote};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The most findings of one rule; the last one says how many more there are.
 const MOST_FINDINGS: usize = 100;
@@ -92,8 +90,10 @@ impl Check for Rule {
     fn judge(&self, view: &View<'_>, out: &mut Findings<'_>) {
         let (swarm, host) = self.fields();
         let lists = [Subjects::Node, Subjects::Service, Subjects::Task];
-        let fields =
-            lists.into_iter().filter_map(|list| Some((list.root()?, self.fields_of(list)?))).into_small_map();
+        let fields = lists
+            .into_iter()
+            .filter_map(|list| Some((list.root()?, self.fields_of(list)?)))
+            .collect::<BTreeMap<_, _>>();
         let facts = Facts::of(view.snapshot, &swarm, &fields, &host);
         let mut context = expression::context(view.snapshot.taken);
         for (name, valued) in &facts.swarm {
@@ -126,8 +126,8 @@ impl Rule {
 
     /// The names of the facts that it reads: of the swarm, and of hosts.
     fn fields(&self) -> (BTreeSet<String>, BTreeSet<String>) {
-        let mut swarm: BTreeSet<String> = self.subjects.root().map(str::to_owned).into_iter().into_set();
-        let mut host: BTreeSet<String> = self.subjects.host_field().map(str::to_owned).into_iter().into_set();
+        let mut swarm: BTreeSet<String> = self.subjects.root().map(str::to_owned).into_iter().collect();
+        let mut host: BTreeSet<String> = self.subjects.host_field().map(str::to_owned).into_iter().collect();
         for path in self.expressions().flat_map(|it| &it.facts) {
             let mut fields = path.steps.iter().filter_map(|step| match step {
                 Step::Field(name) => Some(name.clone()),
@@ -174,7 +174,7 @@ impl Rule {
             facts.iter().filter(read).map(|(_, need)| *need)
         };
         let log = self.log.iter().map(|_| Need::EngineLog);
-        known(swarm, Snapshot::FACTS).chain(known(host, Host::FACTS)).chain(log).into_set()
+        known(swarm, Snapshot::FACTS).chain(known(host, Host::FACTS)).chain(log).collect::<BTreeSet<_>>()
     }
 
     fn cases<'a>(&self, snapshot: &Snapshot, facts: &'a Facts, out: &mut Findings<'_>) -> Vec<Case<'a>> {
@@ -439,8 +439,8 @@ fn peer(probe: &dyn Val) -> NodeName {
 
 /// The names of services and nodes by their ids.
 struct Names<'a> {
-    services: SmallMap<&'a str, &'a str>,
-    nodes: SmallMap<&'a str, &'a NodeName>,
+    services: BTreeMap<&'a str, &'a str>,
+    nodes: BTreeMap<&'a str, &'a NodeName>,
 }
 
 impl<'a> Names<'a> {
@@ -448,8 +448,8 @@ impl<'a> Names<'a> {
         let services = snapshot.services.get().into_iter().flat_map(|seen| &seen.value);
         let nodes = snapshot.nodes.get().into_iter().flat_map(|seen| &seen.value);
         Self {
-            services: services.map(|service| (service.id.as_str(), service.name.as_str())).into_small_map(),
-            nodes: nodes.map(|node| (node.id.as_str(), &node.name)).into_small_map(),
+            services: services.map(|service| (service.id.as_str(), service.name.as_str())).collect(),
+            nodes: nodes.map(|node| (node.id.as_str(), &node.name)).collect(),
         }
     }
 

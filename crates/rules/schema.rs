@@ -3,19 +3,15 @@
 use super::values::{self, Part};
 use cel::common::types::CelNull;
 use facts::FACT_KEYWORD;
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
 
-/// `cargo xtask generate` derives it from the types. As text it is a fraction of the size of the code that derives it.
-const PACKED: &[u8] = rows::include_packed!("../../docs/facts.schema.json");
-
-static SCHEMA: LazyLock<Value> = LazyLock::new(|| serde_json::from_str(&facts_schema()).unwrap_or_default());
+static SCHEMA: LazyLock<Value> = LazyLock::new(facts::schema);
 
 /// The JSON Schema of the facts, as `schema facts` prints it.
 pub fn facts_schema() -> String {
-    rows::unpack(PACKED)
+    format!("{:#}\n", *SCHEMA)
 }
 
 /// What a value in an expression is.
@@ -34,7 +30,7 @@ pub(super) enum Fields {
     /// It may have any field.
     Any,
     /// It has these.
-    Known(SmallMap<&'static str, &'static Value>),
+    Known(BTreeMap<&'static str, &'static Value>),
     /// It has none: a text or a number.
     None,
 }
@@ -119,7 +115,7 @@ fn optional(schema: &'static Value) -> Option<&'static Value> {
 }
 
 fn fields(schema: &'static Value) -> Fields {
-    let mut known: SmallMap<&'static str, &'static Value> = SmallMap::new();
+    let mut known: BTreeMap<&'static str, &'static Value> = BTreeMap::new();
     let properties = schema.get("properties").and_then(Value::as_object);
     known.extend(properties.into_iter().flatten().map(|(name, schema)| (name.as_str(), schema)));
     for alternative in ["oneOf", "anyOf"].into_iter().filter_map(|key| schema.get(key)?.as_array()).flatten()
@@ -147,7 +143,7 @@ fn fields(schema: &'static Value) -> Fields {
 /// elements.
 pub(super) struct Form {
     schema: &'static Value,
-    fields: OnceLock<SmallMap<&'static str, Form>>,
+    fields: OnceLock<BTreeMap<&'static str, Form>>,
     element: OnceLock<Option<Box<Form>>>,
 }
 
@@ -172,14 +168,14 @@ impl Form {
     }
 
     /// The fields of an object.
-    pub(super) fn fields(&self) -> &SmallMap<&'static str, Self> {
+    pub(super) fn fields(&self) -> &BTreeMap<&'static str, Self> {
         self.fields.get_or_init(|| {
             let properties = self.schema.get("properties").and_then(Value::as_object);
             properties
                 .into_iter()
                 .flatten()
                 .map(|(name, schema)| (name.as_str(), Self::of(schema)))
-                .into_small_map()
+                .collect::<BTreeMap<_, _>>()
         })
     }
 

@@ -6,7 +6,6 @@ use crate::cli::Cli;
 use clap::CommandFactory as _;
 use clap::builder::PossibleValuesParser;
 use clap_complete::Shell;
-use facts::Order as _;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -94,7 +93,7 @@ fn leaked(names: Vec<String>) -> Vec<&'static str> {
 fn names_in(folder: &Path) -> Vec<String> {
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let mut names: Vec<String> = entries.filter_map(|entry| entry.file_name().into_string().ok()).collect();
-    names.order();
+    names.sort();
     names
 }
 
@@ -110,6 +109,6 @@ fn contexts() -> Vec<String> {
     };
     let mut contexts: Vec<String> = names_in(&folder).into_iter().filter_map(read).collect();
     contexts.push("default".to_owned());
-    contexts.order();
+    contexts.sort();
     contexts
 }

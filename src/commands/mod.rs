@@ -22,7 +22,6 @@ use examine::fleet;
 use os::container;
 use os::watchdog;
 use std::io::{self, Write};
-use std::pin::Pin;
 use std::time::Instant;
 use terminal::error::ExpectedError;
 use terminal::exit::ExitCode;
@@ -131,8 +130,6 @@ fn to_the_end(
         .enable_all()
         .build()
         .map_err(|error| ExpectedError::usage(format!("cannot start: {error}")))?;
-    // With one type for all commands, the scheduler is compiled once.
-    let work: Pin<Box<dyn Future<Output = _>>> = Box::pin(work);
     let outcome = runtime.block_on(fleet::sharing_connections(work));
     // A read that hangs in a dead file system must not keep the process alive.
     runtime.shutdown_background();

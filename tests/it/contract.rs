@@ -17,9 +17,8 @@ use swarm_doctor::rules::Catalogue;
 /// What one check makes of a snapshot, with the needs that it read.
 fn judge<'c>(check: &'c model::BuiltIn, snapshot: &facts::Snapshot) -> (Findings<'c>, BTreeSet<Need>) {
     let mut out = Findings::of(&check.meta);
-    facts::start_recording_reads();
-    check.judge(&View::of(snapshot), &mut out);
-    (out, facts::reads())
+    let reads = crate::reads::during(|| check.judge(&View::of(snapshot), &mut out));
+    (out, reads)
 }
 
 fn check_named(id: &str) -> &'static model::BuiltIn {

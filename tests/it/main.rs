@@ -25,6 +25,7 @@ mod monitoring;
 mod no_engine;
 mod policy;
 mod preflight;
+mod reads;
 mod reboots;
 mod releases;
 mod remedies;

@@ -8,7 +8,7 @@ const TARGET: &str = "x86_64-unknown-linux-gnu";
 
 /// Builds the binary into `target/dist`, and verifies that it needs only a kernel.
 pub(crate) fn dist() -> anyhow::Result<()> {
-    let built = build("dist")?;
+    let built = build("release")?;
     let folder = crate::root().join("target/dist");
     std::fs::create_dir_all(&folder)?;
     let binary = folder.join("swarm-doctor");
@@ -23,20 +23,12 @@ pub(crate) fn dist() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A static binary. It brings its own C library, so its relocations can be packed whatever the node has.
-const FLAGS: &str = r#"["-Ctarget-feature=+crt-static", "-Clink-arg=-Wl,-z,pack-relative-relocs"]"#;
-
 /// Builds a static binary with the given profile. `--target` keeps the flags from build scripts and macros,
 /// which are loaded by a compiler that is not static.
 pub(crate) fn build(profile: &str) -> anyhow::Result<PathBuf> {
-    // The tests optimise this crate, which takes minutes. This build only has to start.
-    let unoptimised = ["--config", "profile.dev.package.swarm-facts.opt-level=0"];
     let status = crate::cargo()
-        .args(unoptimised)
         .args(["build", "--package", "swarm-doctor", "--profile", profile, "--target", TARGET])
-        // These join the flags of .cargo/config.toml, which RUSTFLAGS would replace.
-        .args(["--config", &format!("target.{TARGET}.rustflags={FLAGS}")])
-        .env_remove("RUSTFLAGS")
+        .env("RUSTFLAGS", "-Ctarget-feature=+crt-static")
         .envs(origin())
         .status()
         .context("failed to start cargo")?;

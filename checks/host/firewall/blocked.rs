@@ -3,8 +3,6 @@
 use super::remedy::{BlockingRule, firewall_remedy, nft_chain};
 use super::required_flow::{FlowKind, Port, RequiredFlow};
 use super::rule_owner::{RuleOwner, render};
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::firewall::{Direction, Location, Outcome, Ruleset, conditions, evaluate};
 use facts::host::{NeighbourState, Protocol};
 use facts::link::{self, Peer};
@@ -20,7 +18,7 @@ use model::{
     Confidence, Evidence, Finding, Findings, FirewallChange, Flow, Judged, Severity, Step, Subject, Target,
     View,
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What rules do with a flow.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,7 +36,7 @@ enum Effect {
 struct Blocked<'a> {
     rules: Vec<BlockingRule<'a>>,
     /// The blocked flows, each with the affected peers.
-    flows: SmallMap<(FlowKind, Port), BTreeSet<&'a Peer>>,
+    flows: BTreeMap<(FlowKind, Port), BTreeSet<&'a Peer>>,
     rejects: bool,
     /// What was lost, where the rules block a part or may block all.
     lost: Vec<Evidence>,
@@ -56,7 +54,7 @@ pub(in crate::host) fn report_blocked(
         return Ok(());
     }
     let firewall = host.firewall.get()?;
-    let mut by_owner: SmallMap<(RuleOwner, Effect), Blocked<'_>> = SmallMap::new();
+    let mut by_owner: BTreeMap<(RuleOwner, Effect), Blocked<'_>> = BTreeMap::new();
     let mut undetermined = None;
     for flow in flows {
         let mut lost = None;
@@ -97,11 +95,11 @@ pub(in crate::host) fn report_blocked(
                 location,
                 flows: BTreeSet::from([(flow.kind, flow.port)]),
                 peers: BTreeSet::from([flow.peer.addr]),
-                inbound: inbound.into_iter().into_set(),
+                inbound: inbound.into_iter().collect(),
             }),
         }
     }
-    let mut peers: SmallMap<(FlowKind, Port), BTreeSet<&Peer>> = SmallMap::new();
+    let mut peers: BTreeMap<(FlowKind, Port), BTreeSet<&Peer>> = BTreeMap::new();
     for flow in flows {
         peers.entry((flow.kind, flow.port)).or_default().insert(&flow.peer);
     }
@@ -193,7 +191,7 @@ fn report<'out>(
         }
     );
     let shown = |one: &BlockingRule<'_>| {
-        let mut kinds: SmallMap<&str, Vec<String>> = SmallMap::new();
+        let mut kinds: BTreeMap<&str, Vec<String>> = BTreeMap::new();
         for (kind, port) in &one.flows {
             kinds.entry(kind.as_str()).or_default().push(port.to_string());
         }
@@ -207,13 +205,13 @@ fn report<'out>(
         blocked.lost.iter().cloned().fold(&mut *finding, Finding::with).confidence(Confidence::Medium);
     }
     let peers: BTreeSet<NodeName> =
-        blocked.flows.values().flatten().map(|peer| view.name_of_peer(peer)).into_set();
+        blocked.flows.values().flatten().map(|peer| view.name_of_peer(peer)).collect();
     finding.also_affects_all(peers.iter().cloned().map(Subject::Node)).between(peers);
     for (_, Port { number, protocol }) in blocked.flows.keys() {
         finding.about(Flow { protocol: *protocol, port: *number });
     }
     let node = host.name.clone();
-    let ports: BTreeSet<String> = blocked.flows.keys().map(|(_, port)| port.to_string()).into_set();
+    let ports: BTreeSet<String> = blocked.flows.keys().map(|(_, port)| port.to_string()).collect();
     let ports = joined(ports);
     let remedy = match owner {
         RuleOwner::Ban(_) => remedy!("host/lift-ban", host, program = owner.name()),
@@ -273,7 +271,7 @@ fn remove_redirect(blocking: &BlockingRule<'_>, node: NodeName) -> Step {
 /// What ends the redirect of the UDP flows that are open.
 fn end_redirect(blocked: &Blocked<'_>, node: NodeName) -> Option<Step> {
     let udp = blocked.flows.keys().filter(|(_, port)| port.protocol == Protocol::Udp);
-    let ports: BTreeSet<u16> = udp.map(|(_, port)| port.number).into_set();
+    let ports: BTreeSet<u16> = udp.map(|(_, port)| port.number).collect();
     let reason = "open flows keep the redirect as long as packets come";
     (!ports.is_empty()).then(|| forget_flows(node, ports, reason))
 }
@@ -288,7 +286,7 @@ fn blocked_flows(view: &View<'_>, blocked: &Blocked<'_>, all: usize) -> String {
         }
     }
     let phrases = parts.into_iter().map(|(kind, ports, peers)| {
-        let names: BTreeSet<NodeName> = peers.iter().map(|peer| view.name_of_peer(peer)).into_set();
+        let names: BTreeSet<NodeName> = peers.iter().map(|peer| view.name_of_peer(peer)).collect();
         let names: Vec<_> = names.iter().map(NodeName::as_str).collect();
         let names = match names.as_slice() {
             many if many.len() > 1 && peers.len() == all => "every other node".to_owned(),

@@ -1,6 +1,5 @@
 //! The packets that a node forwards between its containers on overlay networks and the outside.
 
-use facts::IntoOrdered as _;
 use facts::firewall::{Direction, Expr, Flow, Link, Packet, Ruleset, Xt};
 use facts::host::{Address, Interface, Protocol};
 use facts::network::MeshPort;
@@ -103,7 +102,7 @@ impl Forwarding {
 /// The ports that services publish through the routing mesh, as this node knows them.
 pub(in crate::host) fn published(host: &Host) -> Result<BTreeSet<&MeshPort>, Gap> {
     let networks = &host.networks.get()?.value;
-    Ok(networks.iter().filter(|network| network.ingress).flat_map(|network| &network.ports).into_set())
+    Ok(networks.iter().filter(|network| network.ingress).flat_map(|network| &network.ports).collect())
 }
 
 /// The address that a container has in the subnet of the bridge.

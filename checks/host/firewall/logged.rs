@@ -1,8 +1,6 @@
 //! Packets of the swarm that the firewall of a node blocked and logged.
 
 use catalogue::{Kind, shows};
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::host::{Address, Protocol};
 use facts::log::{Line, Log, Program};
 use facts::{Host, Seen};
@@ -11,7 +9,7 @@ use model::links::gossip::gossip_members::joined_addr;
 use model::links::local_addresses::is_private;
 use model::links::open_port::{Direction, open_port};
 use model::{Confidence, Evidence, Findings, Flow, Subject, View};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// The last packet must not be older than this, in seconds: firewalls log a few packets a minute at most.
@@ -65,7 +63,7 @@ pub(in crate::host) fn report_logged(
     out: &mut Findings<'_>,
 ) -> bool {
     let now = log.now(view.snapshot.taken);
-    let mut blocked: SmallMap<(IpAddr, u16, Protocol), (u32, &Line)> = SmallMap::new();
+    let mut blocked: BTreeMap<(IpAddr, u16, Protocol), (u32, &Line)> = BTreeMap::new();
     for line in log.lines.iter().filter(|line| line.age(now) <= freshness::RECENT.as_secs()) {
         let packet = Some(line).filter(|line| line.program == Program::Kernel);
         let Some(packet) = packet.and_then(|line| Packet::of(&line.message)) else { continue };
@@ -78,8 +76,8 @@ pub(in crate::host) fn report_logged(
     }
     blocked.retain(|_, (packets, last)| *packets >= PACKETS && last.age(now) <= FRESH_SECONDS);
     let Some((_, first)) = blocked.values().next() else { return false };
-    let peers: BTreeSet<String> = blocked.keys().map(|(from, ..)| view.name_of(*from).to_string()).into_set();
-    let flows: BTreeSet<Flow> = blocked.keys().map(|&(_, port, protocol)| Flow { protocol, port }).into_set();
+    let peers: BTreeSet<String> = blocked.keys().map(|(from, ..)| view.name_of(*from).to_string()).collect();
+    let flows: BTreeSet<Flow> = blocked.keys().map(|&(_, port, protocol)| Flow { protocol, port }).collect();
     let ports = flows.iter().map(Flow::to_string).collect::<Vec<_>>().join(", ");
     let packets: u32 = blocked.values().map(|(packets, _)| packets).sum();
     let summary = format!(

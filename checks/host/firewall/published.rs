@@ -3,7 +3,6 @@
 use super::engine_rules::has_chain;
 use super::forwarding::{Forwarding, on_bridge, published};
 use super::rule_owner::render;
-use facts::IntoOrdered as _;
 use facts::firewall::{
     Direction, Expr, Link, Load, Location, Outcome, Packet, Ruleset, Xt, evaluate, evaluate_before_routing,
 };
@@ -176,7 +175,7 @@ pub(in crate::host) fn published_ports<'a>(
         protocol: protocol(&port.service, port.published),
         task: None,
     });
-    let mut ports: BTreeSet<_> = ports.into_set();
+    let mut ports: BTreeSet<_> = ports.collect();
     let Some((_, subnet)) = working(host)? else { return Ok(ports) };
     let containers = host.containers.get().into_iter().flat_map(|all| all.iter());
     for container in containers.filter(|container| !container.ports.is_empty()) {

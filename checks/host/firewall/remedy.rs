@@ -2,7 +2,6 @@
 
 use super::required_flow::{FlowKind, Port};
 use super::rule_owner::{BanProgram, RuleOwner};
-use facts::IntoOrdered as _;
 use facts::NodeName;
 use facts::firewall::{Condition, Field, Location, Rule, Ruleset, conditions};
 use facts::host::Protocol;
@@ -99,7 +98,7 @@ pub(in crate::host) fn firewall_remedy(
 
 /// The program that banned a node has to lift the ban, and to leave the nodes alone from now on.
 fn unban(program: BanProgram, blocking: &[BlockingRule<'_>]) -> FirewallRemedy {
-    let peers: BTreeSet<IpAddr> = blocking.iter().flat_map(|one| one.peers.iter().copied()).into_set();
+    let peers: BTreeSet<IpAddr> = blocking.iter().flat_map(|one| one.peers.iter().copied()).collect();
     let (text, command) = match program {
         BanProgram::Fail2ban => (
             "fail2ban banned the node after failed logins from it: lift the ban, and add the addresses of all nodes to ignoreip \

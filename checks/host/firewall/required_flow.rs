@@ -1,6 +1,5 @@
 //! The packets that must pass between a swarm node and the other nodes.
 
-use facts::IntoOrdered as _;
 use facts::firewall::{Direction, Flow, Link, Packet};
 use facts::host::{Interface, Neighbour, Protocol, Route, mac_bytes};
 use facts::link::Peer;
@@ -133,8 +132,8 @@ pub(in crate::host) fn required_flows(snapshot: &Snapshot, host: &Host) -> Resul
     let data_path =
         state.and_then(|state| saved_ip(&state.data_path_addr)).filter(|addr| Some(*addr) != here.addr);
     let others: BTreeSet<Peer> = match data_path {
-        Some(_) => planes(overlays).flat_map(|(_, plane)| plane_peers(plane)).into_set(),
-        None => peers.into_iter().into_set(),
+        Some(_) => planes(overlays).flat_map(|(_, plane)| plane_peers(plane)).collect::<BTreeSet<_>>(),
+        None => peers.into_iter().collect::<BTreeSet<_>>(),
     };
     let here = LocalEnd { addr: data_path.or(here.addr), ..here };
     for peer in &others {

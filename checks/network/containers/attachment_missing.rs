@@ -1,7 +1,6 @@
 use catalogue::engine_version::EngineVersion;
 use catalogue::{Kind, shows};
 use facts::Host;
-use facts::Order as _;
 use facts::service::{Service, Task};
 use facts::swarm::Node;
 use model::freshness;
@@ -133,7 +132,7 @@ enum Reason {
 impl Reason {
     fn of(service: &Service, nodes: &[Node]) -> Self {
         let mut engines: Vec<String> = nodes.iter().map(|node| node.engine.clone()).collect();
-        engines.order();
+        engines.sort();
         engines.dedup();
         let old = engines.iter().any(|engine| major(engine).is_some_and(|major| major < FIXED));
         if old && !service.reserved_kinds.is_empty() {

@@ -1,5 +1,4 @@
 use facts::Host;
-use facts::Order as _;
 use facts::host::Interface;
 use model::networks::gateway_bridge::{GATEWAY, working};
 use model::remedies::unmanage::unmanage;
@@ -88,7 +87,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             outer.map(|it| (it, format!("a task of {service} has no outside access"), Some(service))),
         );
     }
-    broken.order_by_key(|(pair, ..)| pair.outer.index);
+    broken.sort_by_key(|(pair, ..)| pair.outer.index);
     let Some((first, effect, _)) = broken.first() else { return Ok(()) };
     let state = |pair: &Pair<'_>| pair.damage(bridge).0;
     let more = match broken.len() - 1 {

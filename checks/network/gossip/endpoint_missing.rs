@@ -1,5 +1,3 @@
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::network::Network;
 use facts::service::Task;
 use facts::{Host, NodeName, Seen, TaskState};
@@ -8,7 +6,7 @@ use model::links::gossip::service_discovery::{
 };
 use model::phrase::joined;
 use model::{Evidence, Findings, Judged, Subject, Target, View};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 check! {
     /// A running task is missing in the service discovery of a node.
@@ -47,7 +45,7 @@ struct Missing<'a> {
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let expected = Expected::of(view)?;
-    let mut missing: SmallMap<&str, Vec<Missing<'_>>> = SmallMap::new();
+    let mut missing: BTreeMap<&str, Vec<Missing<'_>>> = BTreeMap::new();
     for host in &view.snapshot.hosts {
         let Some(networks) = out.known(host, host.networks.get()) else { continue };
         if !expected.covers(host) {
@@ -78,15 +76,15 @@ fn report(
     view: &View<'_>,
     out: &mut Findings<'_>,
 ) {
-    let hosts: BTreeSet<&NodeName> = missing.iter().map(|it| &it.host.name).into_set();
+    let hosts: BTreeSet<&NodeName> = missing.iter().map(|it| &it.host.name).collect();
     let hosts = joined(hosts);
-    let tasks: BTreeSet<_> = missing.iter().map(|it| &it.task.id).into_set();
+    let tasks: BTreeSet<_> = missing.iter().map(|it| &it.task.id).collect();
     let of_service = |task: &&Task| {
         task.state == TaskState::Running && expected.service_of(task).is_some_and(|it| it.name == service)
     };
     let running = expected.tasks.iter().filter(of_service).count();
     let nodes: BTreeSet<NodeName> =
-        missing.iter().filter_map(|it| Some(node(it, expected)?.name.clone())).into_set();
+        missing.iter().filter_map(|it| Some(node(it, expected)?.name.clone())).collect();
     let on = joined(nodes.iter());
     let summary = format!(
         "service discovery on {hosts} is missing {} of {running} running tasks of {service} (on {on})",

@@ -1,11 +1,9 @@
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::network::{EndpointRecord, Network};
 use facts::{Gap, Host, NodeName, Seen, TaskState};
 use model::links::gossip::service_discovery::{Expected, SETTLED_SECONDS, is_live, lasted, settled_overlays};
 use model::phrase::joined;
 use model::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 check! {
@@ -37,7 +35,7 @@ const SHOWN: usize = 5;
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let expected = Expected::of(view)?;
-    let mut ghosts: SmallMap<&str, Vec<Ghost<'_>>> = SmallMap::new();
+    let mut ghosts: BTreeMap<&str, Vec<Ghost<'_>>> = BTreeMap::new();
     for host in &view.snapshot.hosts {
         let Some(networks) = out.known(host, host.networks.get()) else { continue };
         for (network, records) in settled_overlays(host, networks) {
@@ -137,10 +135,10 @@ fn too_early(service: &str, expected: &Expected<'_>) -> Gap {
 }
 
 fn report(service: &str, ghosts: &[Ghost<'_>], expected: &Expected<'_>, out: &mut Findings<'_>) {
-    let hosts: BTreeSet<&NodeName> = ghosts.iter().map(|ghost| &ghost.host.name).into_set();
+    let hosts: BTreeSet<&NodeName> = ghosts.iter().map(|ghost| &ghost.host.name).collect();
     let hosts: Vec<&str> = hosts.into_iter().map(NodeName::as_str).collect();
     let addrs: BTreeSet<String> =
-        ghosts.iter().map(|ghost| format!("{} on {}", ghost.record.addr, ghost.network.name)).into_set();
+        ghosts.iter().map(|ghost| format!("{} on {}", ghost.record.addr, ghost.network.name)).collect();
     let what = match addrs.len() {
         1 => format!("an endpoint of {service} that no longer exists"),
         many => format!("{many} endpoints of {service} that no longer exist"),

@@ -1,9 +1,9 @@
 use facts::Host;
-use facts::SmallMap;
 use facts::log::{Line, Program};
 use model::freshness;
 use model::links::gossip::gossip_members::addresses;
 use model::{Confidence, Evidence, Findings, Judged, Subject, View};
+use std::collections::BTreeMap;
 
 check! {
     /// Gossip declares a node failed again and again.
@@ -35,7 +35,7 @@ const FAILURES: usize = 3;
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
-    let mut failures: SmallMap<&str, Vec<&Line>> = SmallMap::new();
+    let mut failures: BTreeMap<&str, Vec<&Line>> = BTreeMap::new();
     for line in log.within(now, freshness::RECENT.as_secs()) {
         match change(line) {
             Some((node, Change::Failed)) => failures.entry(node).or_default().push(line),

@@ -1,6 +1,4 @@
 use catalogue::{Kind, first_sign};
-use facts::Order as _;
-use facts::SmallMap;
 use facts::join_progress::since_gossip_start;
 use facts::log::{Line, Log};
 use facts::swarm::GOSSIP_PORT;
@@ -12,6 +10,7 @@ use model::links::reachability::by_peer;
 use model::members::moved_manager::addresses;
 use model::{Confidence, Evidence, Findings, Flow, Judged, Remedy, Subject, View};
 use regex::Regex;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::LazyLock;
 
@@ -81,7 +80,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         .filter(|(_, failure)| probes.is_err() || !failure.is_of_stopped_engine())
         .filter(|(addr, failure)| failure.last.at.is_none_or(fresh) && !is_former(*addr, host, view))
         .collect();
-    failed.order_by_key(|(addr, _)| *addr);
+    failed.sort_by_key(|(addr, _)| *addr);
     if let [(_, one), (_, other), ..] = failed.as_slice()
         && failed.iter().all(|(_, failure)| failure.reason == one.reason)
     {
@@ -147,7 +146,7 @@ const KEYS_SECONDS: i64 = 60;
 /// probes: only its log shows which senders are nodes of this swarm.
 fn peers_with_other_keys(log: &Log, now: Timestamp) -> Vec<IpAddr> {
     let lines = since_gossip_start(log);
-    let mut ages: SmallMap<IpAddr, (i64, i64)> = SmallMap::new();
+    let mut ages: BTreeMap<IpAddr, (i64, i64)> = BTreeMap::new();
     for line in lines.iter().filter(|line| line.age(now) <= FRESH_SECONDS) {
         if let Some(addr) = undecrypted(&line.message) {
             let age = line.age(now);
@@ -200,8 +199,8 @@ fn remedy(to: NodeName, addr: IpAddr, reason: Kind, host: &Host) -> Remedy {
 }
 
 /// The failures by address since gossip last started, without the addresses that were reached later.
-fn failed(log: &Seen<Log>, is_peer: impl Fn(IpAddr) -> bool) -> SmallMap<IpAddr, Failure<'_>> {
-    let mut failed: SmallMap<IpAddr, Failure<'_>> = SmallMap::new();
+fn failed(log: &Seen<Log>, is_peer: impl Fn(IpAddr) -> bool) -> BTreeMap<IpAddr, Failure<'_>> {
+    let mut failed: BTreeMap<IpAddr, Failure<'_>> = BTreeMap::new();
     for line in since_gossip_start(log) {
         if let Some(event) = event(&line.message) {
             if event.joined {

@@ -1,4 +1,3 @@
-use facts::SmallMap;
 use facts::network::Network;
 use facts::service::Task;
 use facts::swarm::Node;
@@ -8,6 +7,7 @@ use model::links::gossip::service_discovery::{
 };
 use model::phrase::joined;
 use model::{Evidence, Findings, Judged, Subject, View};
+use std::collections::BTreeMap;
 
 check! {
     /// Gossip of a node does not know another node that is Ready and runs tasks on the same network.
@@ -60,13 +60,13 @@ fn judge(host: &Host, expected: &Expected<'_>, out: &mut Findings<'_>) -> Judged
     if forgets_failed_nodes(&version.engine) || !expected.covers(host) {
         return Ok(());
     }
-    let mut nodes: SmallMap<&str, (&Node, Seeing<'_>)> = SmallMap::new();
+    let mut nodes: BTreeMap<&str, (&Node, Seeing<'_>)> = BTreeMap::new();
     for (network, records) in settled_overlays(host, networks) {
         let peers = network.peers.as_deref().unwrap_or_default();
         if peers.is_empty() {
             continue;
         }
-        let mut tasks: SmallMap<&str, (&Node, Vec<&Task>)> = SmallMap::new();
+        let mut tasks: BTreeMap<&str, (&Node, Vec<&Task>)> = BTreeMap::new();
         for task in expected.running_on(network, host) {
             if let Some(node) = expected.ready_node(task.node.as_ref()).filter(|node| node.id != *own) {
                 tasks.entry(node.id.as_str()).or_insert((node, Vec::new())).1.push(task);

@@ -1,5 +1,4 @@
 use catalogue::engine_version::EngineVersion;
-use facts::SmallMap;
 use facts::join_progress::since_start;
 use facts::log::{BULK_SYNC, Line, Program};
 use facts::{Host, NodeName, Timestamp};
@@ -7,6 +6,7 @@ use model::freshness;
 use model::links::gossip::gossip_members::addresses;
 use model::links::open_port::{Direction, open_port, run_on_peer};
 use model::{Confidence, Evidence, Findings, Flow, Judged, Step, Subject, View};
+use std::collections::BTreeMap;
 
 check! {
     /// Another node does not answer when gossip of this node sends it its tables.
@@ -46,7 +46,7 @@ const WAITS_FOR_TOO_MANY: std::ops::Range<EngineVersion> = EngineVersion(29, 0, 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
-    let mut silent: SmallMap<&str, Vec<&Line>> = SmallMap::new();
+    let mut silent: BTreeMap<&str, Vec<&Line>> = BTreeMap::new();
     for line in since_start(log).iter().filter(|line| (0..=WINDOW_SECONDS).contains(&line.age(now))) {
         if let Some(member) = unanswered(line) {
             silent.entry(member).or_default().push(line);

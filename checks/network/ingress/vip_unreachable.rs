@@ -1,5 +1,3 @@
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::container::{Connect, Container, Netns};
 use facts::host::ModuleState;
 use facts::link::Outcome;
@@ -7,7 +5,7 @@ use facts::{Host, Seen};
 use model::phrase::joined;
 use model::remedy::shell_quote;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Target, View};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 check! {
@@ -45,7 +43,7 @@ struct Silent<'a> {
 
 fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let containers = host.containers.get()?;
-    let mut silent = SmallMap::new();
+    let mut silent = BTreeMap::new();
     for container in &containers.value {
         let found = out.known(container, container.netns.get()).and_then(|netns| judge(container, netns));
         silent.extend(found.map(|found| (container.service_name.as_str(), found)));
@@ -97,7 +95,7 @@ fn judge<'a>(container: &Container, netns: &'a Seen<Netns>) -> Option<Silent<'a>
     if explained {
         return None;
     }
-    let probed: BTreeSet<_> = to_tasks.iter().map(|connect| connect.addr).into_set();
+    let probed: BTreeSet<_> = to_tasks.iter().map(|connect| connect.addr).collect();
     let all_probed = netns.addresses_of(&format!("tasks.{service}")).iter().all(|addr| probed.contains(addr));
     let confidence = if all_probed { Confidence::High } else { Confidence::Medium };
     Some(Silent { netns, addrs, attempts: [to_vip, to_tasks].concat(), confidence })

@@ -1,5 +1,4 @@
 use facts::Host;
-use facts::IntoOrdered as _;
 use model::links::overlay_echo::{NodeEchoes, by_node, data_path_addr, is_on_underlay, is_up, without_entry};
 use model::links::reachability::by_peer;
 use model::{Confidence, Evidence, Findings, Judged, Subject, View};
@@ -51,7 +50,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         // The nodes that have no entry by their advertised address; as many have one by another address. Where there are fewer, the entry
         // is left from a node that is gone.
         let apart = without_entry(host.networks.get()?, echo.overlay, echo.plane, is_advertised);
-        let entered: BTreeSet<IpAddr> = echo.plane.peers.iter().map(|peer| peer.node).into_set();
+        let entered: BTreeSet<IpAddr> = echo.plane.peers.iter().map(|peer| peer.node).collect();
         let unknown = entered.iter().filter(|addr| !is_advertised(**addr)).count();
         if apart.len() < unknown {
             continue;

@@ -1,6 +1,4 @@
 use catalogue::{Kind, sign};
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::host::mac_bytes;
 use facts::join_progress::since_start;
 use facts::log::Line;
@@ -14,7 +12,7 @@ use model::links::overlay_echo::{
 use model::links::reachability::by_peer;
 use model::phrase::joined;
 use model::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
 check! {
@@ -59,20 +57,20 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     refused_entries(host, view, networks, out);
     unknown_endpoints(host, view, networks, out);
     let probes = host.probes.get()?;
-    let known: BTreeSet<IpAddr> = probes.iter().map(|probe| probe.peer.addr).into_set();
+    let known: BTreeSet<IpAddr> = probes.iter().map(|probe| probe.peer.addr).collect();
     for (overlay, plane) in planes {
         let network = networks.iter().find(|network| network.id == overlay.id);
         if let Some(network) = network {
             lost_entries(host, view, (network, plane), out)?;
         }
-        let entered: BTreeSet<IpAddr> = plane.peers.iter().map(|peer| peer.node).into_set();
+        let entered: BTreeSet<IpAddr> = plane.peers.iter().map(|peer| peer.node).collect();
         // Nodes that gossip lists on this network and that have no entry. If every node has an entry, an unknown
         // address is a second address of some node.
         let lacking = without_entry(networks, overlay, plane, |addr| known.contains(&addr));
         let Some(intended) = lacking.first() else { continue };
         // The data-path addresses that gossip has for the endpoints.
         let records = network.and_then(|network| network.records.as_ref()).into_iter().flatten();
-        let announced: BTreeSet<IpAddr> = records.filter_map(|record| record.host).into_set();
+        let announced: BTreeSet<IpAddr> = records.filter_map(|record| record.host).collect();
         // Every node has an endpoint on the ingress network. On another overlay one that left is listed for a while.
         let expected: Vec<IpAddr> =
             lacking.iter().filter(|addr| overlay.ingress || announced.contains(addr)).copied().collect();
@@ -181,7 +179,7 @@ fn unknown_endpoints(host: &Host, view: &View<'_>, networks: &Seen<Vec<Network>>
     let Ok(log) = host.log.get() else { return };
     let now = log.now(view.snapshot.taken);
     let age = |line: &Line| line.at.map_or(i64::MAX, |at| now.duration_since(at).as_secs());
-    let mut missed: SmallMap<Ipv4Addr, (u32, &Line)> = SmallMap::new();
+    let mut missed: BTreeMap<Ipv4Addr, (u32, &Line)> = BTreeMap::new();
     for line in since_start(log).iter().filter(|line| age(line) <= MISSED_SECONDS) {
         let found = sign(Kind::EndpointUnknown, &line.message);
         let Some(addr) = found.and_then(|it| it.value("addr")?.parse().ok()) else { continue };
@@ -227,7 +225,7 @@ fn missing(
 ) -> Judged {
     let (overlays, networks, probes) = (host.overlays.get()?, host.networks.get()?, host.probes.get()?);
     let up: BTreeSet<IpAddr> =
-        by_peer(probes).iter().filter(|reach| is_up(reach)).map(|reach| reach.peer.addr).into_set();
+        by_peer(probes).iter().filter(|reach| is_up(reach)).map(|reach| reach.peer.addr).collect();
     let mut lacking: Vec<IpAddr> = lacking.iter().filter(|addr| up.contains(addr)).copied().collect();
     if lacking.is_empty() {
         return Ok(());

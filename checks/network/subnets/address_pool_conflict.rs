@@ -1,5 +1,4 @@
 use catalogue::{Kind, shows};
-use facts::Order as _;
 use facts::host::{Address, Route};
 use facts::log::{Line, Program};
 use facts::network::Network;
@@ -212,7 +211,7 @@ fn overlapping_overlays(networks: &[Network]) -> Option<[&Network; 2]> {
     let subnets =
         overlays.flat_map(|it| it.subnets.iter().filter_map(move |subnet| Some((it, subnet.parse().ok()?))));
     let mut subnets: Vec<(&Network, Address)> = subnets.collect();
-    subnets.order_by_key(|(network, subnet)| (subnet.addr, subnet.prefix, !network.ingress, network.created));
+    subnets.sort_by_key(|(network, subnet)| (subnet.addr, subnet.prefix, !network.ingress, network.created));
     subnets.windows(2).find_map(|pair| match pair {
         [(one, first), (other, second)] if one.id != other.id && first.overlaps(second) => {
             Some([*one, *other])

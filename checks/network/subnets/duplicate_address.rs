@@ -1,4 +1,3 @@
-use facts::IntoOrdered as _;
 use facts::network::Network;
 use facts::service::{Service, Task};
 use facts::{NetworkId, NodeName, Seen};
@@ -209,7 +208,7 @@ fn report(
     };
     let shown = holders.iter().filter_map(evidence);
     let Some(finding) = out.report_all(Subject::Network(network.clone()), summary, shown) else { return };
-    let services: BTreeSet<&str> = holders.iter().filter_map(Holder::service).into_set();
+    let services: BTreeSet<&str> = holders.iter().filter_map(Holder::service).collect();
     finding.also_affects_all(services.into_iter().map(|service| Subject::Service(service.to_owned())));
     finding.remedy(match (first, second) {
         (Holder::Container { network, seen, .. }, _) => separate_ranges(network, seen),

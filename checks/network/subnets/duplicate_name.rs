@@ -1,9 +1,9 @@
 use facts::Host;
-use facts::SmallMap;
 use facts::network::Network;
 use model::remedies::remove_network::save_and_remove;
 use model::remedy::shell_quote;
 use model::{Evidence, Findings, Judged, Severity, Subject, View};
+use std::collections::BTreeMap;
 
 check! {
     /// Several networks have the same name.
@@ -29,7 +29,7 @@ check! {
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let networks = host.networks.get()?;
     let services = view.snapshot.services.get();
-    let mut by_name: SmallMap<&str, Vec<&Network>> = SmallMap::new();
+    let mut by_name: BTreeMap<&str, Vec<&Network>> = BTreeMap::new();
     for network in networks.iter().filter(|network| !network.name.is_empty()) {
         let name = if network.ingress { "ingress" } else { network.name.as_str() };
         by_name.entry(name).or_default().push(network);

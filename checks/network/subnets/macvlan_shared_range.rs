@@ -1,4 +1,3 @@
-use facts::IntoOrdered as _;
 use facts::TaskState;
 use facts::network::Network;
 use facts::service::{Service, Task};
@@ -50,7 +49,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             let runs = |task: &&Task| {
                 task.state == TaskState::Running && users.iter().any(|service| service.id == task.service)
             };
-            let on: BTreeSet<_> = tasks.iter().filter(runs).filter_map(|task| task.node.clone()).into_set();
+            let on: BTreeSet<_> = tasks.iter().filter(runs).filter_map(|task| task.node.clone()).collect();
             let ranges = ranges(view, network);
             // Without a config-only network not even a single task is on the LAN.
             let has_settings = network.config_from.is_some();
@@ -111,6 +110,6 @@ fn ranges(view: &View<'_>, network: &Network) -> Vec<(String, String)> {
 
 /// Whether the examined nodes have different ranges. A single node with a separate range is taken as one of several.
 fn is_separate(ranges: &[(String, String)]) -> bool {
-    let different: BTreeSet<_> = ranges.iter().map(|(_, range)| range).into_set();
+    let different: BTreeSet<_> = ranges.iter().map(|(_, range)| range).collect();
     different.len() == ranges.len() && ranges.len() > 1
 }

@@ -1,10 +1,9 @@
 use facts::Host;
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::host::Address;
 use model::links::local_addresses::{is_beside_own, is_hidden_by_bridge};
 use model::remedies::rejoin::rejoin;
 use model::{Evidence, Findings, Judged, Remedy, Subject, View};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 check! {
@@ -44,8 +43,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let peers = ingress.flat_map(|network| network.peers.iter().flatten());
     let shown =
         |addr: IpAddr, name: &str| Evidence::value(networks, format!("ingress: peer {name} at {addr}"));
-    let mut others: SmallMap<IpAddr, Evidence> =
-        peers.map(|peer| (peer.addr, shown(peer.addr, &peer.name))).into_small_map();
+    let mut others: BTreeMap<IpAddr, Evidence> =
+        peers.map(|peer| (peer.addr, shown(peer.addr, &peer.name))).collect();
     // If gossip does not know this node by its advertised address, it may know it by another one.
     if others.remove(&own).is_none() {
         others.clear();

@@ -1,8 +1,8 @@
 use facts::Host;
-use facts::SmallMap;
 use facts::host::Neighbour;
 use model::links::reachability::by_peer;
 use model::{Confidence, Evidence, Findings, Judged, Subject, View};
+use std::collections::BTreeMap;
 
 check! {
     /// Two nodes on one network have the same MAC address.
@@ -31,7 +31,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let interfaces = host.interfaces.get()?;
     let routes = host.routes.get()?;
     let reaches = by_peer(probes);
-    let mut holders: SmallMap<(&str, &str), Vec<&Neighbour>> = SmallMap::new();
+    let mut holders: BTreeMap<(&str, &str), Vec<&Neighbour>> = BTreeMap::new();
     for entry in neighbours.iter().filter(|entry| !entry.mac.is_empty()) {
         holders.entry((&entry.interface, &entry.mac)).or_default().push(entry);
     }

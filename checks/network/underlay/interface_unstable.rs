@@ -1,9 +1,9 @@
 use catalogue::{Kind, first_sign};
-use facts::SmallMap;
 use facts::log::{Line, Program};
 use facts::{Host, SignedDuration};
 use model::freshness;
 use model::{Evidence, Findings, Judged, Severity, View};
+use std::collections::BTreeMap;
 
 check! {
     /// A network interface (NIC) of this node loses its link, or hangs and is reset, again and again.
@@ -44,7 +44,7 @@ fn event(line: &Line) -> Option<(String, Kind)> {
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
-    let mut events: SmallMap<(String, Kind), Vec<&Line>> = SmallMap::new();
+    let mut events: BTreeMap<(String, Kind), Vec<&Line>> = BTreeMap::new();
     for line in &log.lines {
         let Some(at) = line.at.filter(|at| now.duration_since(*at) <= freshness::EVENT) else { continue };
         let Some(key) = event(line) else { continue };

@@ -1,5 +1,4 @@
 use facts::Host;
-use facts::SmallMap;
 use facts::link::{Outcome, Peer};
 use facts::swarm::{LocalState, Node};
 use model::links::blocked_port::report;
@@ -8,6 +7,7 @@ use model::members::node_entries::replacement;
 use model::remedies::rejoin::was_manager;
 use model::remedies::retry_join::join_again;
 use model::{Findings, Judged, Remedy, View};
+use std::collections::BTreeMap;
 
 check! {
     /// The manager port of another node is not reachable from this node, although its host is.
@@ -36,7 +36,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let reaches = by_peer(probes);
     let is_manager = |reach: &&Reach<'_>| reach.manager().is_some() && !is_stale_entry(view, reach.peer);
     let managers: Vec<_> = reaches.iter().filter(is_manager).collect();
-    let mut blocked: SmallMap<u16, Vec<_>> = SmallMap::new();
+    let mut blocked: BTreeMap<u16, Vec<_>> = BTreeMap::new();
     for reach in &managers {
         let (Some(outcome), Some(port)) = (reach.manager(), reach.peer.manager_port) else { continue };
         // The engine runs, and this port alone takes no connection.

@@ -1,4 +1,3 @@
-use facts::SmallMap;
 use facts::errno::{EINVAL, ENETUNREACH};
 use facts::host::{Address, Interface, PolicyRule, Route, RouteKind};
 use facts::link::Outcome;
@@ -6,6 +5,7 @@ use facts::{Host, NodeName};
 use model::links::reachability::{Reach, by_peer};
 use model::phrase::joined;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Subject, View};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 check! {
@@ -67,7 +67,7 @@ const ARP_IGNORED: &str = "8";
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let probes = host.probes.get()?;
     let (routes, interfaces) = (host.routes.get()?, host.interfaces.get()?);
-    let mut cases: SmallMap<Reason<'_>, Vec<Reach<'_>>> = SmallMap::new();
+    let mut cases: BTreeMap<Reason<'_>, Vec<Reach<'_>>> = BTreeMap::new();
     // Bundles of older versions lack the rules.
     let rules = host.policy_rules.get();
     let rejecting: Vec<_> =

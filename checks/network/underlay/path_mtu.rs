@@ -1,5 +1,4 @@
 use facts::Host;
-use facts::Order as _;
 use facts::host::Interface;
 use facts::network::Network;
 use facts::overlay::{Limit, Overlay};
@@ -88,7 +87,7 @@ fn too_large<'a>(nodes: &[NodeEchoes<'a>]) -> Vec<&'a Overlay> {
             overlays.push(echo.overlay);
         }
     }
-    overlays.order_by_key(|overlay| (!overlay.ingress, &overlay.name));
+    overlays.sort_by_key(|overlay| (!overlay.ingress, &overlay.name));
     overlays
 }
 

@@ -1,9 +1,8 @@
 //! Addresses in firewall rules, where they are bytes in registers and keys of sets.
 
 use super::addresses::Addresses;
-use facts::SmallMap;
 use facts::firewall::{Bytes, Expr, Family, Load, Net, Ruleset, Xt};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
 /// The rules with other addresses; nothing where they cannot be read.
@@ -29,7 +28,7 @@ pub(super) fn replaced(content: &[u8], addresses: &Addresses) -> Option<Vec<u8>>
 
 /// Which registers hold an address, with the bits of it that are left.
 fn rule_replaced(exprs: &mut [Expr], places: [u32; 2], addresses: &Addresses, sets: &mut BTreeSet<String>) {
-    let mut held: SmallMap<u32, u32> = SmallMap::new();
+    let mut held: BTreeMap<u32, u32> = BTreeMap::new();
     let mut macs: BTreeSet<u32> = BTreeSet::new();
     for expr in exprs {
         match expr {

@@ -2,7 +2,6 @@
 
 use super::hosts;
 use crate::withhold::{hosts_in_values, is_setting};
-use facts::Order as _;
 use facts::app::PROGRAMS;
 use facts::bundle::Bundle;
 use facts::stack::{Kind, Stack};
@@ -374,7 +373,7 @@ impl Names {
             self.pseudonyms.entry(first).or_default().push((name, pseudonym));
         }
         for names in self.pseudonyms.values_mut() {
-            names.order_by_key(|(name, _)| std::cmp::Reverse(name.len()));
+            names.sort_by_key(|(name, _)| std::cmp::Reverse(name.len()));
         }
     }
 

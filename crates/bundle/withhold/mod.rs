@@ -9,7 +9,6 @@ pub(super) use lines::drop_unused;
 pub use results::leave_unknown;
 pub(super) use results::note_changes;
 
-use facts::IntoOrdered as _;
 use facts::Snapshot;
 use facts::app::PROGRAMS;
 use facts::artifact::{self, Artifact as _};
@@ -18,6 +17,7 @@ use facts::json_strings::edited;
 use facts::redact::{edit_text, is_stack_file};
 use facts::stack::MOUNTED_FILES;
 use redaction::{Harmless, Withheld};
+use std::collections::BTreeSet;
 use values::Values;
 
 /// The bundle as it is written: without the values that may be secrets, and with a note on each result that depends on one.
@@ -30,7 +30,8 @@ pub fn withheld(bundle: &Bundle) -> Bundle {
     drop_unused(&mut stored);
     let differs =
         |entry: &&Entry| bundle.artifacts.get(&entry.artifact) != stored.artifacts.get(&entry.artifact);
-    let changed = bundle.manifest.entries.iter().filter(differs).map(|entry| entry.need).into_set();
+    let changed =
+        bundle.manifest.entries.iter().filter(differs).map(|entry| entry.need).collect::<BTreeSet<_>>();
     note_changes(&before, &changed, &mut stored, &str::to_owned);
     stored
 }

@@ -1,8 +1,6 @@
 //! Results that depend on a withheld value. The writer judges with and without the values and notes each difference in the
 //! manifest; on such a bundle the check is unknown instead of wrong.
 
-use facts::IntoOrdered as _;
-use facts::Order as _;
 use facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest};
 use facts::{Gap, Need, Snapshot, Source, Why};
 use model::{Check, Findings, Severity, Subject, View};
@@ -29,7 +27,7 @@ pub(crate) fn note_changes(
     {
         let (before, after) = (results(check, &before, renamed), results(check, &after, &str::to_owned));
         let subjects: BTreeSet<_> =
-            before.symmetric_difference(&after).map(|(subject, ..)| subject).into_set();
+            before.symmetric_difference(&after).map(|(subject, ..)| subject).collect();
         for subject in subjects {
             let entries = &mut stored.manifest.entries;
             entries.push(Entry {
@@ -56,10 +54,10 @@ fn results(
     drop(catch_unwind(AssertUnwindSafe(|| check.judge(view, &mut out))));
     let mut found: Vec<_> =
         out.found.into_iter().map(|it| (renamed(&it.subject.to_string()), Some(it.severity))).collect();
-    found.order();
+    found.sort();
     let numbered = found.chunk_by(PartialEq::eq).flat_map(|same| same.iter().cloned().enumerate());
     let open = out.unknown.into_iter().map(|(subject, _)| (renamed(&subject.to_string()), None, 0));
-    numbered.map(|(number, (subject, severity))| (subject, severity, number)).chain(open).into_set()
+    numbered.map(|(number, (subject, severity))| (subject, severity, number)).chain(open).collect()
 }
 
 /// Replaces the results of a check by gaps, where the manifest notes that they depend on a withheld value.

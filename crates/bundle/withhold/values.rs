@@ -1,7 +1,6 @@
 //! Where values stand in the artifacts that are JSON.
 
 use super::shown::Shown;
-use facts::Order as _;
 use facts::connection::{Error, has_failure};
 use facts::json_strings::Editor;
 use redaction::Harmless;
@@ -124,7 +123,7 @@ impl Editor for Values {
             return None;
         }
         let mut changed = std::mem::take(&mut self.changed);
-        changed.order();
+        changed.sort();
         let next = self.variants.len();
         Some(format!(",\"Withheld\":{}", self.variants.entry(changed).or_insert(next)))
     }

@@ -3,7 +3,6 @@
 use crate::Session;
 use crate::join_all;
 use crate::swarm_config::config;
-use facts::IntoOrdered as _;
 use facts::app::{App, Program, Settings};
 use facts::{ServiceId, Why, artifact};
 use std::collections::BTreeMap;
@@ -28,7 +27,7 @@ pub(super) async fn elsewhere(session: &Session, here: &[App]) -> BTreeMap<Servi
         }
         (!settings.files.is_empty()).then(|| (service.id.clone(), settings))
     });
-    join_all(read).await.into_iter().flatten().into_map()
+    join_all(read).await.into_iter().flatten().collect()
 }
 
 /// The text behind an empty file of a container that ended: a config is mounted only while its container runs.

@@ -4,11 +4,11 @@ use super::log;
 use crate::Session;
 use crate::engine_api::is_container_gone;
 use crate::join_all;
-use facts::SmallMap;
 use facts::TaskState;
 use facts::app::Exited;
 use facts::artifact;
 use facts::service::Task;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The most tasks whose output is read.
@@ -26,7 +26,7 @@ pub(super) async fn exited(session: &Session, here: &[Exited]) -> Vec<Exited> {
     let (Ok(tasks), Ok(engine)) = (tasks.get(), session.engine().await) else { return Vec::new() };
     let now = facts::Timestamp::now().as_second();
     let is_recent = |task: &&Task| task.since.is_some_and(|since| now - since.as_second() < RECENT_SECONDS);
-    let mut crashed: SmallMap<_, Vec<&Task>> = SmallMap::new();
+    let mut crashed: BTreeMap<_, Vec<&Task>> = BTreeMap::new();
     for task in tasks
         .iter()
         .filter(|task| task.state == TaskState::Failed && task.container.is_some())

@@ -1,7 +1,6 @@
 //! HTTP requests to NiFi, from inside the network namespace that this thread is in.
 
 use crate::{join_all, sockets, tls, why};
-use facts::Order as _;
 use facts::Why;
 use facts::app::{Config, HttpProbe, Reply, Resolved};
 use facts::container::Container;
@@ -93,7 +92,7 @@ fn listening(container: &Container) -> io::Result<Vec<u16>> {
     let listeners = sockets::listeners_of(container.pid)?;
     let own = listeners.into_iter().filter(|it| it.protocol == Protocol::Tcp && it.addr != engine);
     let mut ports: Vec<u16> = own.map(|it| it.port).collect();
-    ports.order();
+    ports.sort();
     ports.dedup();
     ports.truncate(MOST_PORTS);
     Ok(ports)

@@ -2,7 +2,6 @@
 
 use crate::log_driver::{LogConfig, is_removed};
 use crate::{Session, filters};
-use facts::Order as _;
 use facts::app::{App, Exited, LABEL, Program, Settings, setting_names};
 use facts::bundle::ArtifactStatus;
 use facts::{ContainerId, Need, Timestamp, Why};
@@ -127,7 +126,7 @@ pub(super) async fn inspected(
     found.extend(exited.into_iter().filter(|it| it.failed_lately(session.taken, named)));
     let of = |inspected: Inspected| Some((inspected.program(named)?, inspected));
     let mut known: Vec<_> = found.into_iter().filter_map(of).collect();
-    known.order_by(|(_, a), (_, b)| a.name.cmp(&b.name));
+    known.sort_by(|(_, a), (_, b)| a.name.cmp(&b.name));
     Ok(known)
 }
 
@@ -145,7 +144,7 @@ pub(super) async fn exited(session: &Session) -> Result<Vec<Inspected>, Why> {
     let ended = filters(&[("label", &["com.docker.swarm.task.id"]), ("status", &["exited", "dead"])]);
     let engine = session.engine().await?;
     let mut listed: Vec<Listed> = engine.read(&format!("/containers/json?all=true&{ended}")).await?;
-    listed.order_by(|a, b| (b.created, &b.id).cmp(&(a.created, &a.id)));
+    listed.sort_by(|a, b| (b.created, &b.id).cmp(&(a.created, &a.id)));
     let mut services = BTreeSet::new();
     listed.retain(|it| services.insert(it.labels.get("com.docker.swarm.service.id").cloned()));
     let mut ended = Vec::new();

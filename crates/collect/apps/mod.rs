@@ -11,8 +11,6 @@ mod log;
 use super::{Artifact, Place, Session, apart, netns};
 use crate::join_at_most;
 use crate::log_driver::is_removed;
-use facts::IntoOrdered as _;
-use facts::Order as _;
 use facts::app::{App, Apps, Config, Program, Resolved, version};
 use facts::artifact::{self, Artifact as _};
 use facts::container::{Container, HostsFile};
@@ -210,7 +208,7 @@ fn resolved(container: &Container, config: &Config) -> Result<Vec<Resolved>, Why
         .chain(host_settings)
         .filter(|name| !name.is_empty() && name != "localhost" && name.parse::<IpAddr>().is_err())
         .collect();
-    names.order();
+    names.sort();
     names.dedup();
     let mut questions = Vec::new();
     for name in &names {
@@ -225,7 +223,7 @@ fn resolved(container: &Container, config: &Config) -> Result<Vec<Resolved>, Why
         .map_err(doing)?
         .into_iter()
         .map(|answer| (answer.name, answer.result))
-        .into_map();
+        .collect();
     let hosts = container.hosts.get().map(|hosts| hosts.value.clone()).unwrap_or_default();
     let one = |name: String| Resolved {
         hosts: pinned(&hosts, &name),

@@ -9,7 +9,6 @@ use crate::engine_api::is_container_gone;
 use crate::log_driver::{ensure_readable, is_removed};
 use crate::swarm_config::config;
 use crate::{Session, apart, join_all};
-use facts::Order as _;
 use facts::connection::{
     self, Client, Line, Proxy, add_failures, announced, errors, loopback_line, of_files,
 };
@@ -55,9 +54,9 @@ pub(super) async fn clients(
     let mut chosen: Vec<&Task> =
         tasks.iter().filter(|task| task.node.as_ref().is_some_and(|node| ready.contains(node))).collect();
     chosen.retain(|task| others.contains_key(&task.service) && rank(task, session.taken).is_some());
-    chosen.order_by_key(|task| (&task.service, Reverse((rank(task, session.taken), task.since))));
+    chosen.sort_by_cached_key(|task| (&task.service, Reverse((rank(task, session.taken), task.since))));
     chosen.dedup_by_key(|task| task.service.clone());
-    chosen.order_by_key(|task| {
+    chosen.sort_by_cached_key(|task| {
         Reverse((
             others.get(&task.service).is_some_and(|service| session.is_in_focus(&service.name)),
             task.since,

@@ -4,8 +4,6 @@ use super::directory::Directory;
 use crate::netns::{Process, ask};
 use crate::probe::tcp;
 use crate::{join_all, sockets, why};
-use facts::IntoOrdered as _;
-use facts::Order as _;
 use facts::Why;
 use facts::connection::{Client, Dependency, Error, Failure, Origin, Probe};
 use facts::container::{Attachment, Connect, HostsFile};
@@ -34,7 +32,7 @@ fn unanswered(table: &str) -> BTreeSet<SocketAddr> {
         let addr = Ipv4Addr::from(u32::from_str_radix(addr, 16).ok()?.to_ne_bytes());
         Some(SocketAddr::from((addr, u16::from_str_radix(port, 16).ok()?)))
     };
-    table.lines().filter_map(waits).into_set()
+    table.lines().filter_map(waits).collect()
 }
 
 /// A file of the container; empty where it cannot be read.
@@ -83,7 +81,7 @@ pub(super) fn probe(
         }
     }
     let is_tried = |it: &Dependency| it.failure.is_some() || it.origin == Origin::Asked || it.is_polled();
-    dependencies.order_by_key(|it| (it.origin != Origin::Asked, !is_tried(it)));
+    dependencies.sort_by_cached_key(|it| (it.origin != Origin::Asked, !is_tried(it)));
     // What only looks like a host may be a secret, such as `admin:1234`.
     dependencies.retain(|it| is_tried(it) || directory.knows(&it.host, attachments));
     let is_probed = |it: &&mut Dependency| is_tried(it) || !directory.tasks(&it.host, attachments).is_empty();
@@ -104,7 +102,7 @@ pub(super) fn probe(
         Err(_) => hosts.lines_for(host).map(|line| line.addr).collect::<Vec<IpAddr>>(),
     };
     let names: BTreeSet<String> =
-        probed.iter().map(|it| it.host.clone()).filter(|host| fixed(host).is_empty()).into_set();
+        probed.iter().map(|it| it.host.clone()).filter(|host| fixed(host).is_empty()).collect();
     let answers = if has_embedded_dns { ask(&Vec::from_iter(names)).map_err(failed)? } else { Vec::new() };
     let one = async |dependency: &mut &mut Dependency| {
         let answer =
@@ -116,7 +114,7 @@ pub(super) fn probe(
         };
         let own = resolved.iter().flatten().copied().take(MAX_ADDRESSES);
         let tasks = directory.tasks(&dependency.host, attachments).into_iter().take(MAX_ADDRESSES);
-        let addrs: BTreeSet<IpAddr> = own.chain(tasks).into_set();
+        let addrs: BTreeSet<IpAddr> = own.chain(tasks).collect();
         let targets = addrs.into_iter().filter_map(|addr| Some(SocketAddr::new(addr, dependency.port?)));
         let from_hosts_file = hosts.lines_for(&dependency.host).next().is_some();
         dependency.probe =

@@ -17,8 +17,6 @@ use crate::engine_api::running;
 use crate::join_at_most;
 use crate::log_driver::is_removed;
 pub(crate) use directory::Directory;
-use facts::IntoOrdered as _;
-use facts::Order as _;
 use facts::connection::{
     Client, Dependency, Line, Origin, add_failures, errors, has_any_error, loopback_line, of_files,
     of_settings, quoted_setting, sockets,
@@ -100,7 +98,7 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, Why> {
     let mut clients: Vec<Client> = listed.into_iter().map(Client::from).collect();
     let is_asked =
         |client: &Client| asked(session, client).next().is_some() || session.is_in_focus(&client.service);
-    clients.order_by_key(|client| (!is_asked(client), client.service.is_empty(), client.name.clone()));
+    clients.sort_by_cached_key(|client| (!is_asked(client), client.service.is_empty(), client.name.clone()));
     let mut labels = BTreeSet::new();
     clients.retain(|client| labels.insert(client.label().to_owned()));
     let directory = Directory::of(session).await;
@@ -133,7 +131,7 @@ impl From<Listed> for Client {
         let replaced_image = Some(listed.image).filter(|image| is_image_id(image));
         let ports = listed.ports.into_iter().flatten().filter(|it| it.r#type == "tcp" && service.is_none());
         Self {
-            published: ports.filter_map(|it| Some((it.public_port?, it.private_port))).into_map(),
+            published: ports.filter_map(|it| Some((it.public_port?, it.private_port))).collect(),
             container: listed.id,
             name,
             service: service.unwrap_or_default(),

@@ -8,7 +8,6 @@ use super::get::{Answered, get};
 use super::inspected::inspected;
 use crate::netns::Process;
 use crate::{Artifact, Place, Session, apart, join_all, why};
-use facts::IntoOrdered as _;
 use facts::connection::refusal::Failed;
 use facts::connection::request::{Backend, Request, Routing, Url};
 use facts::connection::router::Router;
@@ -198,7 +197,7 @@ impl<'a> Entrance<'a> {
                 .items()
                 .iter()
                 .filter(|task| task.service == service.id && task.state == TaskState::Running);
-            let with_task: BTreeSet<_> = running.filter_map(|task| task.node.as_ref()).into_set();
+            let with_task: BTreeSet<_> = running.filter_map(|task| task.node.as_ref()).collect();
             let serves = |node: &&Node| {
                 node.id != own.node_id
                     && node.state == NodeState::Ready

@@ -2,13 +2,11 @@
 
 use crate::netns::Process;
 use crate::{Session, apart, filters};
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::container::Container;
 use facts::detail::Unmounted;
 use serde::Deserialize;
 use serde_json::Value;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// A folder with one of these in its path holds nothing that is meant to last.
@@ -65,17 +63,17 @@ async fn created(session: &Session, container: &str) -> Option<BTreeSet<PathBuf>
     let changes: Option<Vec<Change>> =
         session.engine().await.ok()?.read(&format!("/containers/{container}/changes")).await.ok()?;
     let (changes, mounts) = (changes.unwrap_or_default(), mounts(session, container).await);
-    let mut folders: BTreeSet<&Path> = changes.iter().filter_map(|change| change.path.parent()).into_set();
+    let mut folders: BTreeSet<&Path> = changes.iter().filter_map(|change| change.path.parent()).collect();
     folders.extend(mounts.iter().map(|mount| mount.destination.as_path()));
     let lasts = |path: &Path| !path.iter().any(|part| TRANSIENT.iter().any(|name| part == *name));
     let added = changes.iter().filter(|change| {
         change.kind == ADDED && !folders.contains(change.path.as_path()) && lasts(&change.path)
     });
-    Some(added.map(|change| change.path.clone()).into_set())
+    Some(added.map(|change| change.path.clone()).collect::<BTreeSet<_>>())
 }
 
 fn by_folder(paths: &BTreeSet<PathBuf>, container: &str, is_lost: bool) -> Vec<Unmounted> {
-    let mut counts: SmallMap<&Path, usize> = SmallMap::new();
+    let mut counts: BTreeMap<&Path, usize> = BTreeMap::new();
     for folder in paths.iter().filter_map(|path| path.parent()).filter(|folder| folder.parent().is_some()) {
         *counts.entry(folder).or_default() += 1;
     }
@@ -87,7 +85,7 @@ fn by_folder(paths: &BTreeSet<PathBuf>, container: &str, is_lost: bool) -> Vec<U
         is_lost,
     };
     let mut folders: Vec<Unmounted> = counts.into_iter().map(unmounted).collect();
-    facts::Order::order_by_key(folders.as_mut_slice(), |folder| std::cmp::Reverse(folder.files));
+    folders.sort_by_key(|folder| std::cmp::Reverse(folder.files));
     folders.truncate(MAX_FOLDERS);
     folders
 }

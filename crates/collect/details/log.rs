@@ -8,7 +8,7 @@ use facts::connection::Line;
 use facts::container::Container;
 use facts::detail::{Folded, folded};
 use facts::service::{Service, Task};
-use facts::{Order as _, TaskState, artifact};
+use facts::{TaskState, artifact};
 use std::time::Duration;
 
 const LAST_LINES: u32 = 300;
@@ -34,7 +34,7 @@ pub(super) async fn output(
             && task.container.is_some()
     });
     others.retain(|task| here.iter().all(|container| container.task != task.id));
-    others.order_by_key(|task| std::cmp::Reverse(task.since));
+    others.sort_by_key(|task| std::cmp::Reverse(task.since));
     let local = here
         .iter()
         .take(MAX_TASKS)
@@ -54,6 +54,6 @@ pub(super) async fn output(
         text = session.secrets.mask(container.id.as_str(), &text);
     }
     let mut lines: Vec<Line<'_>> = Line::all(&text).collect();
-    lines.order_by_key(|line| line.at);
+    lines.sort_by_key(|line| line.at);
     Some(folded(lines.into_iter()))
 }

@@ -6,7 +6,6 @@ mod log;
 
 use crate::connections::Directory;
 use crate::{Artifact, Place, Session, join_all};
-use facts::Order as _;
 use facts::artifact;
 use facts::detail::Detail;
 
@@ -29,7 +28,7 @@ pub(super) async fn details(session: &Session) -> Vec<Artifact> {
     let here =
         containers.iter().map(|container| container.service_name.as_str()).filter(|name| is_asked(name));
     let mut names: Vec<&str> = wanted.map(|service| service.name.as_str()).chain(here).collect();
-    names.order_by_key(|name| (Some(*name) != focus, !is_asked(name), *name));
+    names.sort_by_cached_key(|name| (Some(*name) != focus, !is_asked(name), *name));
     names.dedup();
     let read = async |name: &str| {
         let service = services.iter().find(|service| service.name == name);

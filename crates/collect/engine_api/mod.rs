@@ -10,8 +10,6 @@ mod tests;
 
 use super::{Artifact, Place, Session};
 use crate::join_at_most;
-use facts::IntoOrdered as _;
-use facts::Order as _;
 use facts::bundle::ArtifactStatus;
 use facts::engine::Ping;
 use facts::service::{Service, Task};
@@ -129,7 +127,7 @@ pub(super) async fn secrets_and_configs(
     let list = async |path: &str| -> Option<BTreeMap<String, String>> {
         manages(session, "managers list secrets and configs").await.ok()?;
         let listed: Vec<Listed> = session.engine().await.ok()?.read(path).await.ok()?;
-        Some(listed.into_iter().map(|one| (one.spec.name, one.spec.data)).into_map())
+        Some(listed.into_iter().map(|one| (one.spec.name, one.spec.data)).collect::<BTreeMap<_, _>>())
     };
     let (secrets, configs) = tokio::join!(list("/secrets"), list("/configs"));
     (secrets.map(|secrets| secrets.into_keys().collect()), configs)
@@ -149,7 +147,7 @@ pub(super) async fn networks(session: &Session) -> Vec<Artifact> {
     let (list, attached) = tokio::join!(get::<artifact::Networks>(session, "/networks"), attached(session));
     let mut listed: Vec<Listed> = read(&list).unwrap_or_default();
     // The engine's order is arbitrary; the ingress network comes first, so the limit never cuts it off.
-    listed.order_by(|a, b| (b.ingress, &a.id).cmp(&(a.ingress, &b.id)));
+    listed.sort_by(|a, b| (b.ingress, &a.id).cmp(&(a.ingress, &b.id)));
     let mut artifacts = vec![list];
     let is_attached = |network: &Listed| match &attached {
         Ok(ids) => ids.contains(&network.id),
@@ -184,7 +182,7 @@ pub(super) async fn containers(session: &Session) -> Vec<Artifact> {
         Err(why) => place.missed(why),
     };
     let mut listed: Vec<Listed> = read(&list).unwrap_or_default();
-    listed.order_by(|a, b| a.id.cmp(&b.id));
+    listed.sort_by(|a, b| a.id.cmp(&b.id));
     let inspect = async |id: String| {
         let place = Place::member::<artifact::Containers>(&id, format!("GET /containers/{id}/json"));
         match session.inspect(&id).await {
@@ -225,7 +223,7 @@ async fn attached(session: &Session) -> Result<BTreeSet<String>, Why> {
     }
     let running: Vec<Running> = running::all(session).await?;
     let networks = running.into_iter().filter_map(|it| it.network_settings?.networks).flatten();
-    Ok(networks.filter_map(|(_, attachment)| Some(attachment?.network)).into_set())
+    Ok(networks.filter_map(|(_, attachment)| Some(attachment?.network)).collect())
 }
 
 /// Inspects up to `most` objects; the rest becomes one gap.
@@ -313,7 +311,7 @@ async fn answer(session: &Session, place: Place, path: &str) -> Artifact {
 
 /// The filters of a list, as a query has them.
 pub fn filters(filters: &[(&str, &[&str])]) -> String {
-    let filters: BTreeMap<_, _> = filters.iter().copied().into_map();
+    let filters: BTreeMap<_, _> = filters.iter().copied().collect();
     let filters = serde_json::json!(filters).to_string();
     serde_urlencoded::to_string([("filters", filters)]).unwrap_or_default()
 }

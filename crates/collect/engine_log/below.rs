@@ -1,6 +1,5 @@
 //! Files of a machine whose file system begins at some directory.
 
-use facts::Order as _;
 use nix::fcntl::{OFlag, open};
 use nix::sys::stat::Mode;
 use std::ffi::OsString;
@@ -44,7 +43,7 @@ impl Root {
         };
         let listing = std::fs::read_dir(format!("/proc/self/fd/{}", directory.as_raw_fd()))?;
         let mut names = listing.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>()?;
-        names.order();
+        names.sort();
         Ok(names)
     }
 }

@@ -3,7 +3,6 @@
 use super::below::{Root, is_absent};
 use super::tail::{self, Kept};
 use super::{Artifact, Place, Span, artifact, broken, gap, mebibytes, why};
-use facts::Order as _;
 use facts::parse::log::without_echoes;
 use facts::{Need, Timestamp, Why};
 use flate2::read::MultiGzDecoder;
@@ -94,7 +93,7 @@ pub(super) fn logs(root: &Root, span: &Span) -> Vec<Artifact> {
     all(root, &mut logs, &mut artifacts);
     logs.retain(|log| log.written >= span.since);
     // Where there is not room for all, the newest win.
-    logs.order_by(|a, b| b.written.cmp(&a.written).then_with(|| a.path.cmp(&b.path)));
+    logs.sort_by(|a, b| b.written.cmp(&a.written).then_with(|| a.path.cmp(&b.path)));
     let mut room = MOST_IN_ALL;
     for log in logs {
         read(log, span, &mut room, &mut artifacts);

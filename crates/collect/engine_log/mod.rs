@@ -14,7 +14,6 @@ mod tail;
 use super::{Artifact, Place, Session, apart, why};
 use below::Root;
 use catalogue::{Kind, shows};
-use facts::Order as _;
 use facts::bundle::{ArtifactStatus, Bundle};
 use facts::log::Program;
 use facts::parse::log::{Reading, read};
@@ -100,7 +99,7 @@ fn collected(root: &Root, span: &Span) -> Vec<Artifact> {
         artifacts.push(whole().missed(Why::Unreachable { what }));
     }
     // The first of the gaps is taken for the reason.
-    artifacts.order_by_key(|artifact| match &artifact.entry.status {
+    artifacts.sort_by_cached_key(|artifact| match &artifact.entry.status {
         ArtifactStatus::Failed { why: Why::Denied { .. } } => 0,
         ArtifactStatus::Failed { why } if why.leaves_open() => 1,
         _ => 2,

@@ -6,7 +6,6 @@
 use super::attributes::{Attributes, ip};
 use super::tables::{Message, TooShort};
 use crate::{Artifact, Place, Session, modules, netlink};
-use facts::IntoOrdered as _;
 use facts::log::BULK_SYNC;
 use facts::swarm::GOSSIP_PORT;
 use facts::{Need, Why, artifact};
@@ -38,7 +37,7 @@ pub(crate) async fn gossip_clients(session: &Session) -> Vec<Artifact> {
 fn clients() -> io::Result<BTreeSet<IpAddr>> {
     let question = Message { kind: GET, family: 0, generation: 0, attributes: Vec::new() };
     let connections: Vec<Client> = netlink::dump_as(NETLINK_NETFILTER, question)?;
-    Ok(connections.into_iter().filter_map(|client| client.0).into_set())
+    Ok(connections.into_iter().filter_map(|client| client.0).collect())
 }
 
 /// The source of a tracked connection, if it is a completed one to the gossip port. Nothing else of a message is kept.

@@ -4,11 +4,9 @@
 
 use super::attributes::{ip, text};
 use super::xt;
-use facts::IntoOrdered as _;
-use facts::Order as _;
-use facts::SmallMap;
 use facts::firewall::{Base, Chain, Expr, Family, Hook, Net, Rule, Table, Verdict, Xt};
 use socket2::{Domain, Protocol, Socket, Type};
+use std::collections::BTreeMap;
 use std::os::fd::AsRawFd;
 use std::{fs, io};
 
@@ -67,7 +65,7 @@ pub(super) fn tables() -> io::Result<Vec<Table>> {
             names => names?,
         };
         let mut names: Vec<_> = names.lines().collect();
-        names.order();
+        names.sort();
         for name in names {
             tables.push(table(version, name)?);
         }
@@ -153,8 +151,11 @@ impl Reading<'_> {
             entries.push(entry);
         }
         // A user-defined chain starts with an entry that has its name, and the last such entry ends the table.
-        let mut names: SmallMap<usize, String> =
-            self.starts.iter().map(|(at, hook)| (*at, hook_of(*hook).1.to_owned())).into_small_map();
+        let mut names: BTreeMap<usize, String> = self
+            .starts
+            .iter()
+            .map(|(at, hook)| (*at, hook_of(*hook).1.to_owned()))
+            .collect::<BTreeMap<_, _>>();
         for pair in entries.windows(2) {
             if let [head, first] = pair
                 && head.target == "ERROR"
@@ -250,7 +251,7 @@ impl Reading<'_> {
         Some((Entry { at, asked, target: text(&target[2..31]), info: &target[NAME..], goes }, length))
     }
 
-    fn rule(&self, entry: &Entry<'_>, names: &SmallMap<usize, String>) -> Option<Rule> {
+    fn rule(&self, entry: &Entry<'_>, names: &BTreeMap<usize, String>) -> Option<Rule> {
         let mut exprs = entry.asked.clone();
         if !entry.target.is_empty() {
             exprs.extend(xt::target(&entry.target, entry.info, self.version.addr == 16));

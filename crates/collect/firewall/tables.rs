@@ -3,7 +3,6 @@
 use super::attributes::{Attributes, text};
 use super::expressions::{expressions, verdict};
 use crate::netlink::dump;
-use facts::Order as _;
 use facts::firewall::{Base, Bytes, Chain, Element, Family, Hook, Rule, Set, Table};
 use netlink_packet_core::{NetlinkDeserializable, NetlinkHeader, NetlinkSerializable};
 use netlink_sys::protocols::NETLINK_NETFILTER;
@@ -259,7 +258,7 @@ impl Raw {
 /// Joins start and end elements to intervals.
 fn joined(mut raw: Vec<Raw>) -> Vec<Element> {
     // If one interval ends and the next starts at the same key, the end belongs to the former.
-    raw.order_by(|a, b| {
+    raw.sort_by(|a, b| {
         (&a.element.key.as_ref().map(|k| &k.0), !a.end).cmp(&(&b.element.key.as_ref().map(|k| &k.0), !b.end))
     });
     let mut elements: Vec<Element> = Vec::new();

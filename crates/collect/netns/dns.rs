@@ -3,7 +3,6 @@
 use super::{Duration, Instant};
 use crate::join_all;
 use crate::probe::tcp;
-use facts::Order as _;
 use facts::container::{Answer, NameServer};
 use facts::link::Outcome;
 use hickory_resolver::TokioResolver;
@@ -100,7 +99,7 @@ async fn answer(resolver: &TokioResolver, name: &str) -> Answer {
                 _ => None,
             };
             let mut addrs: Vec<_> = lookup.answers().iter().filter_map(|record| addr(&record.data)).collect();
-            addrs.order();
+            addrs.sort();
             Ok(addrs)
         }
         Ok(Err(error)) => Err(error_text(&error)),

@@ -2,7 +2,6 @@
 
 use super::{dns, vip_probe};
 use crate::{firewall, in_root, netlink, sockets, why};
-use facts::Order as _;
 use facts::Why;
 use facts::container::{Container, Netns, dns_query};
 use facts::firewall::{Outcome, Ruleset, evaluate};
@@ -293,7 +292,7 @@ impl Process {
             .flatten();
         let mut names: Vec<String> =
             entries.filter_map(|entry| entry.file_name().into_string().ok()).take(most).collect();
-        names.order();
+        names.sort();
         names
     }
 

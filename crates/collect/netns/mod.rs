@@ -7,7 +7,6 @@ mod vip_probe;
 pub(super) use vip_probe::connect_all;
 
 use super::{Artifact, Place, Session, apart};
-use facts::Order as _;
 use facts::container::Container;
 use facts::{Fact, Need, Why, artifact};
 use futures_util::future::join;
@@ -92,7 +91,7 @@ fn vip_probes_first(containers: Vec<Container>) -> Vec<(Container, bool)> {
             (container, probe_vips)
         })
         .collect();
-    ordered.order_by_key(|(_, probe_vips)| !probe_vips);
+    ordered.sort_by_key(|(_, probe_vips)| !probe_vips);
     ordered
 }
 

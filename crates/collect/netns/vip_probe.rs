@@ -3,7 +3,6 @@
 use super::{Duration, Instant};
 use crate::join_all;
 use crate::probe::tcp;
-use facts::IntoOrdered as _;
 use facts::container::{Connect, Netns};
 use facts::host::Protocol;
 use std::collections::BTreeSet;
@@ -26,7 +25,7 @@ pub(super) fn targets(netns: &Netns, service: &str) -> Vec<SocketAddr> {
         return Vec::new();
     }
     let listening = netns.listeners.iter().filter(|l| l.protocol == Protocol::Tcp && !l.addr.is_loopback());
-    let ports: BTreeSet<u16> = listening.map(|listener| listener.port).into_set();
+    let ports: BTreeSet<u16> = listening.map(|listener| listener.port).collect();
     let tasks = netns.addresses_of(&format!("tasks.{service}"));
     let repeated = vips.iter().flat_map(|addr| [addr; VIP_ATTEMPTS]);
     let addrs: Vec<&IpAddr> = repeated.chain(tasks.iter().take(MAX_TASKS)).collect();

@@ -5,10 +5,10 @@
 
 use super::echo::{IcmpSocket, Request, SMALL, Sent};
 use crate::probe::{BURST_ECHOES, BURST_INTERVAL, burst_group};
-use facts::SmallMap;
 use facts::link::{Burst, Outcome};
 use facts::overlay::{Echo, Peer};
 use socket2::{Domain, Socket, Type};
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::panic::resume_unwind;
@@ -72,7 +72,7 @@ fn measure_part(peers: &mut [Peer], group: u32, answers_tcp: impl Fn(Ipv4Addr) -
     }
     let is_slow = |at: &usize| !lossy.contains(at) && times.get(at).is_some_and(|it| Burst::of(it).is_slow());
     let slow: Vec<usize> = answering.into_iter().filter(is_slow).collect();
-    let again = if slow.is_empty() { SmallMap::new() } else { burst(&slow)? };
+    let again = if slow.is_empty() { BTreeMap::new() } else { burst(&slow)? };
     for (at, times) in times {
         let Some(peer) = peers.get_mut(at) else { continue };
         let first = Burst::of(&times);
@@ -98,7 +98,7 @@ fn send(
     group: u32,
     syns: &mut Syns,
     answers_tcp: impl Fn(Ipv4Addr) -> bool,
-) -> io::Result<SmallMap<usize, Vec<Option<u64>>>> {
+) -> io::Result<BTreeMap<usize, Vec<Option<u64>>>> {
     let rtt_us = |at: &usize| match peers.get(*at)?.small {
         Echo::Answered { took_us } => Some(took_us),
         _ => None,
@@ -136,7 +136,7 @@ fn send(
             syns.collect();
         }
     }
-    let mut times: SmallMap<usize, Vec<Option<u64>>> = SmallMap::new();
+    let mut times: BTreeMap<usize, Vec<Option<u64>>> = BTreeMap::new();
     for request in requests {
         times.entry(request.node).or_default().push(match request.echo {
             Some(Echo::Answered { took_us }) => Some(took_us),

@@ -4,10 +4,9 @@
 
 use crate::bpf;
 use crate::ip::{self, word};
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::overlay::Capture as Counts;
 use socket2::{SockFilter, Type};
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 
@@ -46,9 +45,9 @@ impl Capture {
         nodes: &[Ipv4Addr],
         encapsulation: Encapsulation,
         echo: u16,
-    ) -> SmallMap<IpAddr, Counts> {
-        let mut counts: SmallMap<IpAddr, Counts> =
-            nodes.iter().take(MAX_NODES).map(|node| (IpAddr::V4(*node), Counts::default())).into_small_map();
+    ) -> BTreeMap<IpAddr, Counts> {
+        let mut counts: BTreeMap<IpAddr, Counts> =
+            nodes.iter().take(MAX_NODES).map(|node| (IpAddr::V4(*node), Counts::default())).collect();
         let mut packet = vec![0; SNAP.into()];
         while let Ok(size) = self.0.recv(&mut packet) {
             let Some((from, to, protocol, content)) = packet.get(..size).and_then(ip::read) else { continue };

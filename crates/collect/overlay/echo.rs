@@ -7,7 +7,6 @@ use super::capture::{Capture, Encapsulation};
 use super::tables::Endpoint;
 use crate::bpf;
 use crate::ip::{self, word};
-use facts::SmallMap;
 use facts::overlay::{Echo, Peer, SizedEcho};
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns};
@@ -17,6 +16,7 @@ use nix::sys::time::TimeSpec;
 use nix::unistd::gettid;
 use rustix::net::sockopt::{Ipv4PathMtuDiscovery, set_ip_mtu_discover};
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4, UdpSocket};
@@ -228,7 +228,7 @@ pub(super) struct IcmpSocket {
 }
 
 /// Unanswered echoes by address and sequence number: the index of the request, and the time it was sent.
-pub(super) type Sent = SmallMap<(IpAddr, u16), (usize, Instant)>;
+pub(super) type Sent = BTreeMap<(IpAddr, u16), (usize, Instant)>;
 
 impl IcmpSocket {
     /// A socket in the network namespace of this thread.
@@ -260,7 +260,7 @@ impl IcmpSocket {
 
     /// Sends the requests from index `from` on.
     pub(super) fn send(&mut self, requests: &mut [Request], from: usize) -> Sent {
-        let mut open = SmallMap::new();
+        let mut open = BTreeMap::new();
         for (at, one) in requests.iter_mut().enumerate().skip(from) {
             self.sequence = self.sequence.wrapping_add(1);
             let packet = request(self.identifier, self.sequence, one.size);

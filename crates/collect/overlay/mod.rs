@@ -15,8 +15,6 @@ mod vxlan;
 
 use super::{Artifact, Place, Session, apart, files, netlink, netns, why};
 use crate::join_all;
-use facts::IntoOrdered as _;
-use facts::Order as _;
 use facts::container::Container;
 use facts::network::Network;
 use facts::overlay::{DataPlane, Overlay};
@@ -109,7 +107,7 @@ fn here(networks: &[Network]) -> Vec<Network> {
     let of_swarm = |network: &&Network| network.driver == "overlay" && network.scope == "swarm";
     let mut here: Vec<_> =
         networks.iter().filter(of_swarm).filter(|network| !network.endpoints.is_empty()).cloned().collect();
-    here.order_by_key(|network| (!network.ingress, !network.encrypted));
+    here.sort_by_key(|network| (!network.ingress, !network.encrypted));
     here
 }
 
@@ -130,7 +128,7 @@ fn names(directory: &Path) -> Result<BTreeMap<String, PathBuf>, Why> {
         let entry = entry.ok()?;
         Some((entry.file_name().into_string().ok()?, entry.path()))
     };
-    Ok(entries.filter_map(named).into_map())
+    Ok(entries.filter_map(named).collect())
 }
 
 /// The namespaces of one overlay.
@@ -261,10 +259,10 @@ impl Paths {
         let answering: Option<BTreeSet<IpAddr>> = self
             .ingress
             .as_ref()
-            .map(|known| nodes.values().filter_map(|node| known.balancer(node)).into_set());
+            .map(|known| nodes.values().filter_map(|node| known.balancer(node)).collect::<BTreeSet<_>>());
         let answers_tcp = |addr: Ipv4Addr| answering.as_ref().is_none_or(|some| some.contains(&addr.into()));
         for endpoints in nodes.values_mut() {
-            endpoints.order_by_key(|endpoint| !answers_tcp(endpoint.addr));
+            endpoints.sort_by_cached_key(|endpoint| !answers_tcp(endpoint.addr));
         }
         let not_probed = nodes.len().saturating_sub(most);
         let nodes: Vec<_> = nodes.into_values().take(most).collect();

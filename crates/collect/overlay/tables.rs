@@ -1,13 +1,11 @@
 //! The tables of an overlay in the kernel: the VXLAN device, its forwarding entries and its neighbour entries.
 
 use crate::netlink::{dump, link_messages};
-use facts::IntoOrdered as _;
-use facts::Order as _;
-use facts::SmallMap;
 use netlink_packet_route::link::{InfoData, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo};
 use netlink_packet_route::neighbour::{NeighbourAddress, NeighbourAttribute, NeighbourMessage};
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
 use netlink_sys::protocols::NETLINK_ROUTE;
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -43,14 +41,14 @@ pub(super) fn read() -> io::Result<Tables> {
     let device =
         device.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "the namespace has no VXLAN device"))?;
     let device = Device { name: device.name.clone(), ..*device };
-    let remote: SmallMap<Vec<u8>, IpAddr> = entries(AddressFamily::Bridge)?
+    let remote: BTreeMap<Vec<u8>, IpAddr> = entries(AddressFamily::Bridge)?
         .into_iter()
         .filter(|entry| devices.contains_key(&entry.header.ifindex))
         .filter_map(|entry| {
             let (addr, mac) = pair(&entry)?;
             Some((mac, ip(addr)?))
         })
-        .into_small_map();
+        .collect();
     let (mut endpoints, mut unforwarded) = (Vec::new(), Vec::new());
     for entry in entries(AddressFamily::Inet)? {
         let Some((NeighbourAddress::Inet(addr), mac)) = pair(&entry) else { continue };
@@ -60,15 +58,15 @@ pub(super) fn read() -> io::Result<Tables> {
             None => {}
         }
     }
-    unforwarded.order();
-    endpoints.order();
+    unforwarded.sort();
+    endpoints.sort();
     endpoints.dedup();
     Ok(Tables { device, endpoints, unforwarded })
 }
 
 /// The VXLAN devices of the network namespace of this thread, by index.
-pub(super) fn devices() -> io::Result<SmallMap<u32, Device>> {
-    let mut devices = SmallMap::new();
+pub(super) fn devices() -> io::Result<BTreeMap<u32, Device>> {
+    let mut devices = BTreeMap::new();
     for link in link_messages()? {
         let vxlan = link.attributes.iter().find_map(|attribute| match attribute {
             LinkAttribute::LinkInfo(infos) => infos.iter().find_map(|info| match info {

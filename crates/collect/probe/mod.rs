@@ -5,8 +5,6 @@ pub(super) mod tcp;
 
 use super::join::manager::greet;
 use super::{Artifact, Place, Session};
-use facts::IntoOrdered as _;
-use facts::Order as _;
 use facts::host::Protocol;
 use facts::join::Greeting;
 use facts::link::{Attempt, Outcome, Peer, Probe};
@@ -75,7 +73,7 @@ async fn lossless(session: &Session) -> BTreeSet<IpAddr> {
     peers
         .filter(|peer| peer.burst.is_some_and(|it| it.lost() == 0 && !it.is_slow()))
         .map(|peer| peer.node)
-        .into_set()
+        .collect::<BTreeSet<_>>()
 }
 
 /// All probes of these peers, each with the deadline. Those that are known to be lossless get no burst.
@@ -110,7 +108,7 @@ async fn probe(
         Probe { peer, attempt, outcome, took_us, burst, answered_by: None }
     });
     let mut probes: Vec<_> = stream::iter(probes).buffer_unordered(AT_ONCE).collect().await;
-    probes.order_by(|a, b| (&a.peer, a.attempt).cmp(&(&b.peer, b.attempt)));
+    probes.sort_by(|a, b| (&a.peer, a.attempt).cmp(&(&b.peer, b.attempt)));
     probes
 }
 

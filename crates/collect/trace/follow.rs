@@ -4,7 +4,6 @@ use super::tap::Tap;
 use super::{Way, is_answer, misaddressed, routing, unresolved};
 use crate::firewall;
 use crate::probe::tcp;
-use facts::Order as _;
 use facts::loss::{Loss, Namespace, Obstacle};
 use nix::sched::{CloneFlags, setns};
 use std::fs::File;
@@ -47,7 +46,7 @@ pub(super) fn follow(way: Way, rules: firewall::Reader) -> io::Result<Option<Los
         return Ok(None);
     }
     let mut timed: Vec<_> = taps.iter().flat_map(Tap::sightings).collect();
-    timed.order_by_key(|(time, sighting)| (sighting.is_reply, *time, !sighting.leaves));
+    timed.sort_by_key(|(time, sighting)| (sighting.is_reply, *time, !sighting.leaves));
     let sightings: Vec<_> = timed.into_iter().map(|(_, sighting)| sighting).collect();
     if let Ok(Some((end, obstacle))) = misaddressed::find(&sightings, &watched, &enter) {
         return Ok(Some(Loss { origin, target, sightings, end, obstacle: Some(obstacle), firewall: None }));

@@ -2,11 +2,11 @@
 
 use crate::ip::{self, word};
 use crate::{bpf, netlink};
-use facts::SmallMap;
 use facts::loss::{Namespace, Sighting};
 use nix::sys::socket::{ControlMessageOwned, LinkAddr, MsgFlags, recvmsg, setsockopt, sockopt};
 use nix::sys::time::TimeSpec;
 use socket2::{Socket, Type};
+use std::collections::BTreeMap;
 use std::io::{self, IoSliceMut};
 use std::os::fd::AsRawFd;
 
@@ -20,7 +20,7 @@ const MAX_PACKETS: usize = 64;
 pub(super) struct Tap {
     socket: Socket,
     namespace: Namespace,
-    interfaces: SmallMap<u32, String>,
+    interfaces: BTreeMap<u32, String>,
     port: u16,
 }
 

@@ -2,12 +2,9 @@
 
 use super::cgroup::field;
 use crate::netns::Process;
-use facts::IntoOrdered as _;
-use facts::Order as _;
-use facts::SmallMap;
 use facts::usage::{Connections, Gauge, Processes, Resource};
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::net::{IpAddr, Ipv6Addr};
 
@@ -102,7 +99,7 @@ pub(super) fn connections(process: &Process) -> Vec<Connections> {
             (state == wanted).then(|| end(local).zip(end(remote)))?
         })
     };
-    let served: BTreeSet<u16> = in_state(LISTEN).map(|((_, port), _)| port).into_set();
+    let served: BTreeSet<u16> = in_state(LISTEN).map(|((_, port), _)| port).collect();
     let ends =
         in_state(ESTABLISHED).map(
             |((_, own), (peer, its))| {
@@ -128,9 +125,9 @@ fn end(text: &str) -> Option<(IpAddr, u16)> {
 }
 
 fn most_frequent<T: Ord>(items: impl Iterator<Item = T>) -> impl Iterator<Item = (T, usize)> {
-    let mut counts = SmallMap::new();
+    let mut counts = BTreeMap::new();
     items.for_each(|item| *counts.entry(item).or_default() += 1);
     let mut counts: Vec<(T, usize)> = counts.into_iter().collect();
-    counts.order_by_key(|(_, count)| Reverse(*count));
+    counts.sort_by_key(|(_, count)| Reverse(*count));
     counts.into_iter().take(MOST)
 }

@@ -4,12 +4,10 @@ mod portrait;
 
 use crate::judge::{Diagnosis, Member};
 use crate::policy::Policy;
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::{NodeName, Timestamp};
 use model::{Severity, Subject};
 use serde::Serialize;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use terminal::error::ExpectedError;
 
@@ -84,21 +82,21 @@ pub fn of_files(before: &Path, after: &Path) -> Result<Difference, ExpectedError
 
 /// A bundle, read.
 pub struct Read {
-    portraits: SmallMap<NodeName, Portrait>,
+    portraits: BTreeMap<NodeName, Portrait>,
     members: Vec<Member>,
 }
 
 impl Read {
     /// Reads a bundle.
     pub fn of(path: &Path) -> Result<Self, ExpectedError> {
-        let mut read = Self { portraits: SmallMap::new(), members: Vec::new() };
+        let mut read = Self { portraits: BTreeMap::new(), members: Vec::new() };
         bundle::each(path, &mut |bundle| read.take(bundle))?;
         Ok(read)
     }
 
     /// The bundle of one node.
     pub fn one(bundle: facts::bundle::Bundle) -> Self {
-        let mut read = Self { portraits: SmallMap::new(), members: Vec::new() };
+        let mut read = Self { portraits: BTreeMap::new(), members: Vec::new() };
         read.take(bundle);
         read
     }
@@ -114,7 +112,7 @@ impl Read {
 /// Compares two bundles; `None` where one has no node.
 pub fn of(before: Read, after: Read) -> Option<Difference> {
     let (first, second) = (before.portraits, after.portraits);
-    let side = |portraits: &SmallMap<NodeName, Portrait>| {
+    let side = |portraits: &BTreeMap<NodeName, Portrait>| {
         let taken = portraits.values().map(|portrait| portrait.taken).min()?;
         Some(Side { nodes: portraits.keys().cloned().collect(), taken })
     };
@@ -123,7 +121,7 @@ pub fn of(before: Read, after: Read) -> Option<Difference> {
     if to.taken < from.taken {
         notes.push("the second bundle is older than the first: new and resolved are swapped".into());
     }
-    let names = |one: &SmallMap<NodeName, Portrait>, other: &SmallMap<NodeName, Portrait>| {
+    let names = |one: &BTreeMap<NodeName, Portrait>, other: &BTreeMap<NodeName, Portrait>| {
         let only = one.keys().filter(|name| !other.contains_key(name)).map(ToString::to_string);
         only.collect::<Vec<_>>().join(", ")
     };
@@ -141,7 +139,7 @@ pub fn of(before: Read, after: Read) -> Option<Difference> {
     }
     let was = findings(&crate::together(before.members, &Policy::default())?.1);
     let is = findings(&crate::together(after.members, &Policy::default())?.1);
-    let without = |some: &SmallMap<Key, KnownFinding>, others: &SmallMap<Key, KnownFinding>| {
+    let without = |some: &BTreeMap<Key, KnownFinding>, others: &BTreeMap<Key, KnownFinding>| {
         some.iter().filter(|(key, _)| !others.contains_key(key)).map(|(_, known)| known.clone()).collect()
     };
     let (new, resolved) = (without(&is, &was), without(&was, &is));
@@ -153,8 +151,8 @@ pub fn of(before: Read, after: Read) -> Option<Difference> {
 /// In the order of a report: causes first, then by severity.
 type Key = (bool, std::cmp::Reverse<Severity>, String, Subject);
 
-fn findings(diagnosis: &Diagnosis) -> SmallMap<Key, KnownFinding> {
-    let mut all = SmallMap::new();
+fn findings(diagnosis: &Diagnosis) -> BTreeMap<Key, KnownFinding> {
+    let mut all = BTreeMap::new();
     for cause in &diagnosis.findings {
         let findings = std::iter::once((&cause.finding, false))
             .chain(cause.consequences.iter().map(|finding| (finding, true)));
@@ -199,10 +197,10 @@ fn compare(
         }
     }
     // Facts about the swarm are the same from every manager and are compared once.
-    let areas: BTreeSet<Area> = after.facts.keys().map(|(area, _)| *area).into_set();
+    let areas: BTreeSet<Area> = after.facts.keys().map(|(area, _)| *area).collect::<BTreeSet<_>>();
     skipped.extend(areas.iter().filter(|area| area.of_cluster() && compared.contains(area)));
     compared.extend(areas.into_iter().filter(|area| area.of_cluster() && !skipped.contains(area)));
-    let keys: BTreeSet<&(Area, String)> = before.facts.keys().chain(after.facts.keys()).into_set();
+    let keys: BTreeSet<&(Area, String)> = before.facts.keys().chain(after.facts.keys()).collect();
     for key in keys.into_iter().filter(|(area, _)| !skipped.contains(area)) {
         let (was, is) = (before.facts.get(key), after.facts.get(key));
         if was != is {

@@ -2,7 +2,6 @@
 //! out: times, counters, ids, tasks, and whatever comes and goes with a container.
 
 use super::PRESENT;
-use facts::IntoOrdered as _;
 use facts::artifact::{self, Artifact as _};
 use facts::bundle::Bundle;
 use facts::firewall::Chain;
@@ -160,7 +159,7 @@ impl Portrait {
                 swarm.node_addr.map(|addr| addr.to_string()).unwrap_or_default(),
             );
             self.put(Area::Swarm, "cluster", swarm.cluster_id.clone().unwrap_or_default());
-            let managers: BTreeSet<String> = swarm.managers.iter().map(|it| it.addr.to_string()).into_set();
+            let managers: BTreeSet<String> = swarm.managers.iter().map(|it| it.addr.to_string()).collect();
             self.put(Area::Swarm, "known managers", managers.into_iter().collect::<Vec<_>>().join(", "));
             if !swarm.error.is_empty() {
                 self.put(Area::Swarm, "error", &swarm.error);
@@ -179,7 +178,7 @@ impl Portrait {
             for interface in interfaces.iter().filter(|interface| lasts(interface)) {
                 let state = if interface.up { "up" } else { "down" };
                 let addresses: BTreeSet<String> =
-                    interface.addresses.iter().map(|it| format!("{}/{}", it.addr, it.prefix)).into_set();
+                    interface.addresses.iter().map(|it| format!("{}/{}", it.addr, it.prefix)).collect();
                 let name = &interface.name;
                 self.put(
                     Area::Interfaces,

@@ -4,7 +4,6 @@ use super::paste::{Entry, ORIGIN, Paste, parsed};
 use super::{Advice, Answer};
 use catalogue::KnownErrors;
 use checks::built_in;
-use facts::IntoOrdered as _;
 use facts::bundle::{self, ArtifactStatus, Bundle, Manifest};
 use facts::log::Extent;
 use facts::log::{Line, Log};
@@ -34,7 +33,7 @@ pub(super) fn of_log(paste: &Paste, errors: KnownErrors) -> Vec<Answer> {
         line.number += u32::try_from(paste.unread_lines).unwrap_or(0);
     }
     let entry_at = |number| paste.entries.iter().find(|entry| entry.numbers.binary_search(&number).is_ok());
-    let hosts: BTreeSet<_> = lines.iter().map(|line| &line.host).into_set();
+    let hosts: BTreeSet<_> = lines.iter().map(|line| &line.host).collect();
     let mut answers = Vec::new();
     for host in hosts.into_iter().take(HOSTS) {
         let own = lines.iter().filter(|line| line.host == *host).cloned().collect();

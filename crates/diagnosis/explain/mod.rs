@@ -13,7 +13,6 @@ mod similar;
 use catalogue::{KnownErrors, Meaning, Place, Row};
 use checks::built_in;
 use checks::engine::{Known, known_line};
-use facts::Order as _;
 use facts::log::{Level, Line, Program};
 use model::conditions::{Layer, Role};
 use model::{Condition, Effect, Meta, Severity};
@@ -168,7 +167,7 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
     let paste = Paste::read(text).map_err(|error| bug(error))?;
     let mut entries: Vec<&Entry> = paste.entries.iter().collect();
 
-    entries.order_by_key(|it| {
+    entries.sort_by_cached_key(|it| {
         Reverse((it.logged.is_some() && it.level() >= Level::Warning, it.level(), it.numbers.last()))
     });
     entries.truncate(MESSAGES);
@@ -179,7 +178,7 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
     });
     let skipped = paste.entries.len() - entries.len();
     let mut explained = Explained { skipped, unread_lines: paste.unread_lines, ..Explained::default() };
-    entries.order_by_key(|entry| entry.numbers.first());
+    entries.sort_by_cached_key(|entry| entry.numbers.first());
     let is_start = |entry: &Entry| entry.logged.as_ref().is_some_and(Line::is_engine_start);
     let of_engine = entries.iter().any(|entry| is_start(entry) || rows::is_of_engine(entry, errors));
     let asked = Asked { errors, of_engine };

@@ -3,7 +3,6 @@
 use super::Answer;
 use super::paste::Paste;
 use catalogue::{Meaning, Place};
-use facts::Order as _;
 use facts::log::Level;
 use model::Severity;
 use model::conditions::Layer;
@@ -30,7 +29,7 @@ struct Rank {
 pub(super) fn ordered(answers: Vec<Answer>) -> Vec<Answer> {
     let ranks: Vec<Rank> = answers.iter().map(|answer| rank(answer, &answers)).collect();
     let mut ranked: Vec<_> = ranks.into_iter().zip(answers).collect();
-    ranked.order_by_key(|(rank, _)| *rank);
+    ranked.sort_by_key(|(rank, _)| *rank);
     let mut answers: Vec<Answer> = ranked.into_iter().map(|(_, answer)| answer).collect();
     if let Some((first, others)) = answers.split_first_mut() {
         for other in others {
@@ -71,7 +70,7 @@ pub(super) fn sort_meanings(answer: &mut Answer, paste: &Paste) {
     };
     let shown = answer.row.into_iter().flat_map(|row| &row.meanings).map(is_shown);
     let mut ranked: Vec<_> = shown.zip(answer.meanings.drain(..)).collect();
-    ranked.order_by_key(|(is_shown, _)| !is_shown);
+    ranked.sort_by_key(|(is_shown, _)| !is_shown);
     answer.meanings = ranked.into_iter().map(|(_, meaning)| meaning).collect();
 }
 

@@ -1,7 +1,6 @@
 //! A text as people bring it, read into its messages.
 
 use super::journal::join_records;
-use facts::Order as _;
 use facts::Timestamp;
 use facts::log::{Level, Line};
 use facts::parse::log::{Reading, read};
@@ -95,7 +94,7 @@ impl Entry {
             // A number or a word at the end of a line is no exit code and no HTTP status.
             .filter(|part| part.split(' ').count() >= INNER.0)
             .collect();
-        parts.order_by_key(|part| Reverse(part.len()));
+        parts.sort_by_key(|part| Reverse(part.len()));
         parts.into_iter().take(INNER.1).map(|text| Self { text, logged: None, ..self.clone() })
     }
 

@@ -1,7 +1,6 @@
 //! The sample of the catalogue that a message resembles, for one that no pattern matches.
 
 use catalogue::{Place, Row};
-use facts::IntoOrdered as _;
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
@@ -30,7 +29,7 @@ fn words(text: &str) -> Words {
     words
         .filter(|word| word.len() > 1 && word.chars().all(char::is_alphabetic))
         .map(str::to_lowercase)
-        .into_set()
+        .collect()
 }
 
 /// The sample that shares most words with the message, and its row; of equal ones the first.

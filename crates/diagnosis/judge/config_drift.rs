@@ -1,9 +1,8 @@
 //! Options of daemon.json that differ between nodes that are judged together.
 
 use facts::Host;
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use serde_json::Value;
+use std::collections::BTreeMap;
 
 /// Options by whose difference a service behaves differently from node to node.
 const OPTIONS: &[&str] = &[
@@ -48,7 +47,7 @@ const OPTIONS: &[&str] = &[
 ];
 
 /// Those of them that a daemon.json sets.
-pub(super) type Options = SmallMap<&'static str, Value>;
+pub(super) type Options = BTreeMap<&'static str, Value>;
 
 /// The options that the daemon.json of a host sets. A file that is missing sets none; `None` for a file that could not be read or
 /// parsed.
@@ -56,16 +55,21 @@ pub(super) fn options(host: &Host) -> Option<Options> {
     let file = &host.daemon_json.get().ok()?.value;
     let Some(file) = file else { return Some(Options::new()) };
     let config = file.parsed.as_ref().ok()?;
-    Some(OPTIONS.iter().filter_map(|option| Some((*option, config.get(*option)?.clone()))).into_small_map())
+    Some(
+        OPTIONS
+            .iter()
+            .filter_map(|option| Some((*option, config.get(*option)?.clone())))
+            .collect::<BTreeMap<_, _>>(),
+    )
 }
 
 /// An option that differs between nodes: each value with the names of the nodes that have it.
-pub(super) type Difference<'a> = (&'static str, SmallMap<String, Vec<&'a str>>);
+pub(super) type Difference<'a> = (&'static str, BTreeMap<String, Vec<&'a str>>);
 
 /// The options that differ between the nodes.
 pub(super) fn differences<'a>(nodes: &[(&'a str, &Options)]) -> Vec<Difference<'a>> {
     let of_option = |option: &'static str| {
-        let mut values: SmallMap<String, Vec<&str>> = SmallMap::new();
+        let mut values: BTreeMap<String, Vec<&str>> = BTreeMap::new();
         for (name, options) in nodes {
             let value = options.get(option).map_or_else(|| "not set".to_owned(), Value::to_string);
             values.entry(value).or_default().push(name);

@@ -1,8 +1,6 @@
 //! Which machines are judged together, who of them speaks for the swarm, and what is odd about the company.
 
 use super::config_drift::{self, Options};
-use facts::IntoOrdered as _;
-use facts::Order as _;
 use facts::bundle::ArtifactStatus;
 use facts::bundle::{Bundle, Manifest};
 use facts::swarm::Node;
@@ -98,7 +96,7 @@ impl Profile {
     /// The profile of a node whose bundle is read again when it is judged.
     pub fn of_bundle(mut bundle: Bundle) -> Self {
         let entries = bundle.manifest.entries.iter().filter(|entry| PROFILED.contains(&entry.need));
-        let wanted: BTreeSet<&str> = entries.map(|entry| entry.artifact.as_str()).into_set();
+        let wanted: BTreeSet<&str> = entries.map(|entry| entry.artifact.as_str()).collect();
         bundle.artifacts.retain(|artifact, _| wanted.contains(artifact.as_str()));
         Self::of(&Member::of(bundle))
     }
@@ -125,7 +123,7 @@ impl Profile {
         let interfaces = host.and_then(|host| host.interfaces.get().ok());
         let plain = interfaces.iter().flat_map(|it| it.iter()).filter(|it| it.kind.is_empty());
         let mut macs: Vec<String> = plain.map(|it| it.mac.clone()).filter(|mac| !mac.is_empty()).collect();
-        macs.order();
+        macs.sort();
         let holds = |addr| interfaces.is_some_and(|all| all.iter().any(|interface| interface.holds(addr)));
         let os = host.and_then(|host| host.os.get().ok());
         // An engine that does not answer has saved its address.
@@ -189,7 +187,7 @@ impl Gathered {
         let mut notes = Vec::new();
         let mut places = vec![None; profiles.len()];
         let mut members: Vec<(usize, Profile)> = profiles.into_iter().enumerate().collect();
-        members.order_by(|(_, one), (_, other)| (&one.host, one.taken).cmp(&(&other.host, other.taken)));
+        members.sort_by(|(_, one), (_, other)| (&one.host, one.taken).cmp(&(&other.host, other.taken)));
         once(&mut members, &mut notes);
         for (place, (came, _)) in members.iter().enumerate() {
             if let Some(it) = places.get_mut(*came) {
@@ -289,7 +287,7 @@ fn twins(members: &[Profile], notes: &mut Vec<String>) {
     let nodes = by_value(members, |it| &it.node_id);
     for (id, members) in nodes.iter().filter(|(_, members)| members.len() > 1) {
         let names: Vec<_> = members.iter().map(|member| member.host.as_str()).collect();
-        let machines: BTreeSet<_> = members.iter().map(|member| &member.macs).into_set();
+        let machines: BTreeSet<_> = members.iter().map(|member| &member.macs).collect();
         notes.push(if machines.len() > 1 {
             format!("{} are different machines and all pass for node {id}", listed(&names))
         } else {

@@ -1,12 +1,10 @@
 //! The head of a report: where, when and on what.
 
 use crate::matrix::{Path, State, rows};
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::bundle::Manifest;
 use facts::link::{Attempt, Outcome, Peer, Probe};
 use facts::{Host, NodeName, Snapshot, TaskState, Timestamp, Why};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// Where, when and on what.
@@ -93,14 +91,18 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
 }
 
 fn other_task_nodes(snapshot: &Snapshot) -> usize {
-    let examined: BTreeSet<_> = snapshot.hosts.iter().filter_map(facts::Host::own_id).into_set();
+    let examined: BTreeSet<_> = snapshot.hosts.iter().filter_map(facts::Host::own_id).collect();
     let running = snapshot
         .tasks
         .get()
         .into_iter()
         .flat_map(|tasks| &tasks.value)
         .filter(|task| task.state == TaskState::Running);
-    running.filter_map(|task| task.node.as_ref()).filter(|node| !examined.contains(node)).into_set().len()
+    running
+        .filter_map(|task| task.node.as_ref())
+        .filter(|node| !examined.contains(node))
+        .collect::<BTreeSet<_>>()
+        .len()
 }
 
 fn role(snapshot: &Snapshot) -> String {
@@ -135,8 +137,8 @@ fn role(snapshot: &Snapshot) -> String {
 }
 
 /// How many echoes a machine sent to each of the others over the overlays.
-fn echoes(host: &Host) -> SmallMap<IpAddr, u32> {
-    let mut sent = SmallMap::new();
+fn echoes(host: &Host) -> BTreeMap<IpAddr, u32> {
+    let mut sent = BTreeMap::new();
     let overlays = host.overlays.get().map(|overlays| overlays.value.as_slice()).unwrap_or_default();
     let planes = overlays.iter().filter_map(|one| one.data_plane.as_ref().ok());
     for peer in planes.flat_map(|plane| &plane.peers) {

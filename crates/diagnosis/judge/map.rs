@@ -1,7 +1,6 @@
 //! The known part of the swarm: its nodes, and the state of the paths between them.
 
 use crate::matrix::{Path, Row, State, rows};
-use facts::Order as _;
 use facts::link::{Attempt, Outcome, Peer, Probe};
 use facts::swarm::Node;
 use facts::{Host, Snapshot};
@@ -229,7 +228,7 @@ impl Gathering {
         let mut spots: Vec<(usize, Spot, String)> =
             self.spots.into_iter().enumerate().map(|(at, (spot, id))| (at, spot, id)).collect();
         let group = |role: Role| if role == Role::Leader { Role::Manager } else { role };
-        spots.order_by(|(_, one, one_id), (_, other, other_id)| {
+        spots.sort_by(|(_, one, one_id), (_, other, other_id)| {
             let key = |spot: &Spot| (group(spot.role), natural(&spot.label));
             key(one).cmp(&key(other)).then_with(|| one_id.cmp(other_id))
         });
@@ -243,7 +242,7 @@ impl Gathering {
         for link in &mut links {
             (link.from, link.to) = (place(link.from), place(link.to));
         }
-        links.order_by_key(|link| (link.from, link.to));
+        links.sort_by_key(|link| (link.from, link.to));
         Map { spots: spots.into_iter().map(|(_, spot, _)| spot).collect(), links }
     }
 }

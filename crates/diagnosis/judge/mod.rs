@@ -13,7 +13,6 @@ mod swarm;
 mod too_early;
 
 use crate::policy::{Excuse, Policy};
-use facts::Order as _;
 use facts::bundle::{ArtifactStatus, Manifest};
 use facts::{Gap, Need, Snapshot, Source, Why, parallel};
 use model::conditions::observe::{self, Observer};
@@ -243,7 +242,7 @@ fn concluded(
     for (mut out, took) in looked.drain(..) {
         bundle::leave_unknown(&mut out, manifest);
         out.withhold_in_gaps(&withheld);
-        out.unknown.order();
+        out.unknown.sort();
         out.unknown.dedup();
         if let Some(severity) = policy.severities.get(out.meta.id.as_ref()) {
             out.found.iter_mut().for_each(|finding| finding.severity = *severity);
@@ -272,7 +271,7 @@ fn concluded(
         .zip(excuses)
         .filter_map(|(finding, excuse)| Some(Ignored { finding: finding.clone(), excuse: excuse? }))
         .collect();
-    ignored.order_by(|one, other| {
+    ignored.sort_by(|one, other| {
         let key = |ignored: &Ignored| (ignored.finding.check.clone(), ignored.finding.subject.clone());
         key(one).cmp(&key(other)).then_with(|| one.finding.summary.cmp(&other.finding.summary))
     });

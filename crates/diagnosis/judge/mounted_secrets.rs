@@ -3,7 +3,6 @@
 //! The doctor can take a secret out only if it reads the file: as root, on the node, while the container runs.
 
 use super::sighting::sources;
-use facts::IntoOrdered as _;
 use facts::service::{Changed, Service, Task};
 use facts::{Need, TaskState};
 use model::{Finding, Subject, View};
@@ -26,7 +25,7 @@ enum Mounted {
 
 impl MountedSecrets {
     pub(super) fn of(view: &View<'_>, is_root: bool) -> Self {
-        let examined: BTreeSet<_> = view.snapshot.hosts.iter().filter_map(facts::Host::own_id).into_set();
+        let examined: BTreeSet<_> = view.snapshot.hosts.iter().filter_map(facts::Host::own_id).collect();
         let is_unreadable = |task: &Task| match &task.state {
             TaskState::Running => !is_root || task.node.as_ref().is_none_or(|node| !examined.contains(node)),
             state => matches!(state, TaskState::Failed | TaskState::Complete),
@@ -49,7 +48,7 @@ impl MountedSecrets {
                 .items()
                 .iter()
                 .map(|service| (service.name.clone(), mounted(service)))
-                .into_map(),
+                .collect::<BTreeMap<_, _>>(),
         )
     }
 
@@ -73,8 +72,10 @@ impl MountedSecrets {
 
     /// The same for the output of these services.
     pub(crate) fn warning<'a>(&self, services: impl IntoIterator<Item = &'a str>) -> Option<String> {
-        let unread =
-            services.into_iter().filter(|name| self.0.get(*name) == Some(&Mounted::Unreadable)).into_set();
+        let unread = services
+            .into_iter()
+            .filter(|name| self.0.get(*name) == Some(&Mounted::Unreadable))
+            .collect::<BTreeSet<_>>();
         let names = Vec::from_iter(unread).join(", ");
         (!names.is_empty()).then(|| format!("quoted log lines of {names} may contain mounted secrets, which the doctor could not read and remove"))
     }

@@ -1,7 +1,6 @@
 //! Whether a few causes explain the broken paths between the nodes.
 
 use super::Cause;
-use facts::Order as _;
 use model::Finding;
 
 /// The most causes that count as few.
@@ -22,7 +21,7 @@ fn paths(finding: &Finding) -> usize {
 }
 
 fn note(mut paths_by_cause: Vec<usize>) -> Option<String> {
-    paths_by_cause.order();
+    paths_by_cause.sort();
     let all: usize = paths_by_cause.iter().sum();
     let explained: usize = paths_by_cause.iter().rev().take(FEW).sum();
     let percent = (100 * explained).checked_div(all).filter(|percent| *percent < EXPLAINED)?;

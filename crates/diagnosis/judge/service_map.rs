@@ -1,7 +1,5 @@
 //! The services, what each connects to, and the state of those connections.
 
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::{NodeName, TaskState};
 use model::conditions::State;
 use model::paths::{Caller, Trace};
@@ -75,8 +73,8 @@ impl ServiceMap {
             (view.snapshot.tasks.peek().and(view.snapshot.services.peek())?, view.snapshot.nodes.peek()?);
         let node_names: HashMap<_, _> = nodes.iter().map(|node| (&node.id, &node.name)).collect();
         let errors = found.iter().rev().filter(|finding| finding.severity == Severity::Error);
-        let errors: SmallMap<&Subject, &String> =
-            errors.map(|finding| (&finding.subject, &finding.summary)).into_small_map();
+        let errors: BTreeMap<&Subject, &String> =
+            errors.map(|finding| (&finding.subject, &finding.summary)).collect();
         let mut services = Vec::new();
         for service in listed {
             let current = view
@@ -147,9 +145,9 @@ impl ServiceMap {
     /// All services as trees: first those with a fault, then those with a published port.
     pub fn trees(&self) -> Vec<Branch<'_>> {
         let called: BTreeSet<usize> =
-            self.services.iter().flat_map(|service| service.calls.keys().copied()).into_set();
+            self.services.iter().flat_map(|service| service.calls.keys().copied()).collect();
         let mut roots: Vec<usize> = (0..self.services.len()).collect();
-        facts::Order::order_by_key(roots.as_mut_slice(), |at| {
+        roots.sort_by_key(|at| {
             let service = &self.services[*at];
             (service.ports.is_empty(), called.contains(at), service.calls.is_empty())
         });
@@ -159,7 +157,7 @@ impl ServiceMap {
                 trees.push(self.branch(root, None, &mut shown));
             }
         }
-        facts::Order::order_by_key(trees.as_mut_slice(), |tree| !tree.has_fault());
+        trees.sort_by_key(|tree| !tree.has_fault());
         trees
     }
 

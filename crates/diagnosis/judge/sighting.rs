@@ -2,7 +2,6 @@
 
 use super::swarm::of_cluster;
 use super::{Diagnosis, NOT_EXAMINED};
-use facts::IntoOrdered as _;
 use facts::{Gap, Need, NodeName};
 use model::{Evidence, Finding, Subject};
 use serde::{Deserialize, Serialize};
@@ -41,7 +40,7 @@ impl Sighting {
         let witnesses = match &finding.vantage {
             Some(node) => BTreeSet::from([node.clone()]),
             None if sources(finding).all(of_cluster) => BTreeSet::new(),
-            None => examined(diagnosis).iter().cloned().into_set(),
+            None => examined(diagnosis).iter().cloned().collect::<BTreeSet<_>>(),
         };
         let is_shown_by =
             |requested: &&Requested| requested.findings.iter().any(|own| own.is_same_problem(finding));
@@ -50,19 +49,19 @@ impl Sighting {
             subject: finding.subject.to_string(),
             witnesses,
             needs_manager: sources(finding).any(of_cluster),
-            harmless_gaps: gaps(diagnosis, &finding.check).map(digest).into_set(),
+            harmless_gaps: gaps(diagnosis, &finding.check).map(digest).collect(),
             urls: diagnosis
                 .requested
                 .iter()
                 .filter(is_shown_by)
                 .map(|requested| requested.digest.clone())
-                .into_set(),
+                .collect(),
         }
     }
 
     /// That of a problem of which only the check and the subject are known. The subject may be a node.
     pub fn named(check: &str, subject: &str) -> Self {
-        let witnesses = (check != NOT_EXAMINED).then(|| subject.into()).into_iter().into_set();
+        let witnesses = (check != NOT_EXAMINED).then(|| subject.into()).into_iter().collect::<BTreeSet<_>>();
         Self { check: check.to_owned(), subject: subject.to_owned(), witnesses, ..Self::default() }
     }
 

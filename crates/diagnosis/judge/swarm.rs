@@ -10,9 +10,6 @@ use super::map::{PathsTo, observe_host};
 use super::scattered::scattered;
 use super::{Diagnosis, Header, Map, concluded, header, looked};
 use crate::policy::Policy;
-use facts::IntoOrdered as _;
-use facts::Order as _;
-use facts::SmallMap;
 use facts::bundle::Manifest;
 use facts::log::Level;
 use facts::{Fact, Gap, Host, Need, NodeName, Snapshot, Source};
@@ -20,7 +17,7 @@ use model::conditions::Observation;
 use model::engine_history::is_history;
 use model::links::gossip::gossip_members;
 use model::{Check, Confidence, Finding, Findings, Severity, Subject, View};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::num::NonZero;
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
@@ -156,7 +153,7 @@ impl<'a, 'p> Judging<'a, 'p> {
         let checks: Vec<&dyn Check> = checks.into_iter().filter(judges).collect();
         let of_swarm = checks.iter().filter(|check| !check.each_host());
         let needs = of_swarm.flat_map(|check| check.meta().needs.iter().copied());
-        let kept = needs.chain(ALWAYS_KEPT).into_set();
+        let kept = needs.chain(ALWAYS_KEPT).collect::<BTreeSet<_>>();
         Self { checks, gathered, kept, policy }
     }
 
@@ -225,7 +222,7 @@ impl<'a, 'p> Judging<'a, 'p> {
         let Judged { hosts: mut seen, speaker, lead, mut outs } = judged;
         let (mut whole, manifest) = speaker?;
         // The host with the best view of the swarm comes first. They ended in no order.
-        seen.order_by_key(|host| (host.place != lead, host.place));
+        seen.sort_by_key(|host| (host.place != lead, host.place));
         let (mut paths, mut places, mut observed) = (Vec::new(), Vec::new(), Vec::new());
         for JudgedFacts { place, host, paths: from_host, observed: on_host, unexplained } in seen {
             observed.extend(on_host);
@@ -318,8 +315,8 @@ impl<'a> Whole<'a> {
     /// The findings of all hosts, one for each subject: the gravest, the most confident, or the subject's own.
     fn united(mut self, hosts: &[NodeName]) -> (Findings<'a>, Duration) {
         // The hosts ended in no order.
-        self.found.order_by_key(|(place, _)| *place);
-        let mut reported: SmallMap<&Subject, (usize, (Severity, Confidence, bool))> = SmallMap::new();
+        self.found.sort_by_key(|(place, _)| *place);
+        let mut reported: BTreeMap<&Subject, (usize, (Severity, Confidence, bool))> = BTreeMap::new();
         for (place, finding) in &self.found {
             let own = hosts.get(*place).is_some_and(|host| finding.subject == Subject::Node(host.clone()));
             let rank = (finding.severity, finding.confidence, own);

@@ -1,7 +1,6 @@
 //! Which checks run, and which facts they need.
 
 use super::current;
-use facts::IntoOrdered as _;
 use facts::Need;
 use model::Meta;
 use rules::Catalogue;
@@ -53,9 +52,13 @@ impl Selection {
             }
         }
         if !any {
-            wanted = catalogue.metas().filter(|meta| category(meta) != ON_REQUEST).map(id).into_set();
+            wanted = catalogue
+                .metas()
+                .filter(|meta| category(meta) != ON_REQUEST)
+                .map(id)
+                .collect::<BTreeSet<_>>();
         }
-        let asked: BTreeSet<&'static str> = wanted.difference(&refused).copied().into_set();
+        let asked: BTreeSet<&'static str> = wanted.difference(&refused).copied().collect();
         if asked.is_empty() {
             return Err(format!("{} leaves no check to run", words.join(" ")));
         }
@@ -76,7 +79,11 @@ impl Selection {
             }
         }
         let runs = |meta: &&'static Meta| asked.contains(id(meta)) || behind.contains(id(meta));
-        let needs = catalogue.metas().filter(runs).flat_map(|meta| meta.needs.iter().copied()).into_set();
+        let needs = catalogue
+            .metas()
+            .filter(runs)
+            .flat_map(|meta| meta.needs.iter().copied())
+            .collect::<BTreeSet<_>>();
         let all = catalogue.metas().count();
         Ok(Self(Some(Chosen { asked, behind, refused, needs, all, by: by.to_owned(), notices })))
     }
@@ -135,7 +142,7 @@ fn named(word: &str, catalogue: &Catalogue) -> Result<Vec<&'static str>, String>
     let all = catalogue.metas().chain([&checks::interrupted_fix::META]);
     let found: Vec<_> = all.filter(|meta| id(meta) == word || category(meta) == word).map(id).collect();
     if found.is_empty() {
-        let known: BTreeSet<_> = catalogue.metas().flat_map(|meta| [category(meta), id(meta)]).into_set();
+        let known: BTreeSet<_> = catalogue.metas().flat_map(|meta| [category(meta), id(meta)]).collect();
         return Err(format!("there is no check or category {word:?}{}", hint(word, known.into_iter())));
     }
     Ok(found)

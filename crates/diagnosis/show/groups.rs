@@ -2,7 +2,6 @@
 
 use super::sheet::{Section, joined, row};
 use super::{Showing, node, settings};
-use facts::IntoOrdered as _;
 use facts::service::Service;
 use model::Subject;
 use std::collections::BTreeSet;
@@ -28,7 +27,7 @@ impl<'a> Showing<'a> {
                     joined(BTreeSet::from_iter(caller.dependencies.iter().map(ToString::to_string))),
                 )
             })
-            .into_set();
+            .collect();
         vec![
             findings,
             self.services(is_member),
@@ -41,7 +40,7 @@ impl<'a> Showing<'a> {
         const MOST: usize = 50;
         let mut services: Vec<&'a Service> =
             self.view.snapshot.services.items().iter().filter(|service| is_wanted(service)).collect();
-        facts::Order::order_by_key(services.as_mut_slice(), |service| std::cmp::Reverse(service.updated));
+        services.sort_by_key(|service| std::cmp::Reverse(service.updated));
         let rows = services.iter().take(MOST).map(|service| {
             let change = format!(
                 "{} {}",

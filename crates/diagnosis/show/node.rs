@@ -2,7 +2,6 @@
 
 use super::sheet::{Row, Section, joined, row};
 use super::{Showing, log, settings};
-use facts::IntoOrdered as _;
 use facts::host::{Address, Owner, Route};
 use facts::swarm::Node;
 use facts::{Fact, Host, TaskState};
@@ -76,7 +75,7 @@ impl Showing<'_> {
             return vec![row("", "no other node was examined; add --all-nodes")];
         }
         let own = traits(host, &mut harmless);
-        let names: BTreeSet<&String> = others.iter().chain([&own]).flat_map(BTreeMap::keys).into_set();
+        let names: BTreeSet<&String> = others.iter().chain([&own]).flat_map(BTreeMap::keys).collect();
         let value = |traits: &BTreeMap<String, String>, name| {
             traits.get(name).cloned().unwrap_or_else(|| "none".to_owned())
         };
@@ -264,5 +263,5 @@ fn traits(host: &Host, harmless: &mut redaction::Harmless) -> BTreeMap<String, S
     );
     let options = host.daemon_options().ok().flatten().into_iter().flatten();
     rows.extend(options.map(|(name, value)| row(name, harmless.value(name, &value.to_string()))));
-    rows.into_iter().map(|row| (row.key, row.value)).into_map()
+    rows.into_iter().map(|row| (row.key, row.value)).collect()
 }

@@ -3,11 +3,10 @@
 use super::sheet::{Row, Section, joined, row};
 use super::{Showing, log, settings};
 use checks::service::serving::{describe_gauge, usage_of};
-use facts::IntoOrdered as _;
 use facts::connection::{Dependency, Origin};
 use facts::detail::Detail;
 use facts::service::{Service, Task};
-use facts::{NodeName, Order as _, TaskState};
+use facts::{NodeName, TaskState};
 use model::Subject;
 use model::paths::{Caller, Server, listening};
 use std::collections::BTreeSet;
@@ -78,7 +77,7 @@ impl<'a> Showing<'a> {
 
     fn tasks(&self, service: &Service) -> Section {
         let mut tasks: Vec<&Task> = self.view.tasks_of(service).collect();
-        tasks.order_by_key(|task| (task.desired != TaskState::Running, std::cmp::Reverse(task.since)));
+        tasks.sort_by_key(|task| (task.desired != TaskState::Running, std::cmp::Reverse(task.since)));
         let rows = tasks.into_iter().map(|task| {
             let mut parts = vec![format!("{} {}", task.state, self.ago(task.since))];
             match task.state {
@@ -223,7 +222,7 @@ impl<'a> Showing<'a> {
         let nodes: BTreeSet<&str> = running
             .map(|task| self.node_of(task))
             .filter(|node| self.hosts().all(|host| host.name.as_str() != *node))
-            .into_set();
+            .collect();
         let mut rows =
             Vec::from_iter(self.view.snapshot.services.get().err().map(|gap| row("settings", gap.why)));
         rows.extend(

@@ -4,11 +4,8 @@ use super::Proof;
 use super::period::{Period, after, grouped};
 use super::records::{Records, Witness};
 use super::signs::{Kind, Sign};
-use facts::IntoOrdered as _;
-use facts::Order as _;
-use facts::SmallMap;
 use facts::Timestamp;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// For how many seconds gossip may suspect a member before it gives the member up.
 const SUSPECTED: i64 = 45;
@@ -158,12 +155,12 @@ fn sessions(witness: &Witness<'_>) -> Vec<Absence> {
 
 /// The members that gossip lost. A node that is cut off loses the others, so it is the one that more nodes have lost.
 fn gossip(records: &Records<'_>) -> Vec<Absence> {
-    let mut by_node: SmallMap<String, Vec<Absence>> = SmallMap::new();
+    let mut by_node: BTreeMap<String, Vec<Absence>> = BTreeMap::new();
     let mut all = Vec::new();
     for witness in &records.witnesses {
         let (lost, peers) = lost_members(witness, records);
         for (period, mut lost) in grouped(lost, 0, |it| it.period) {
-            let nodes: BTreeSet<_> = lost.iter().map(|it| &it.node).into_set();
+            let nodes: BTreeSet<_> = lost.iter().map(|it| &it.node).collect();
             let together =
                 lost.iter().map(|it| it.period.start).max() <= lost.iter().map(|it| it.period.last()).min();
             let failed =
@@ -183,12 +180,12 @@ fn gossip(records: &Records<'_>) -> Vec<Absence> {
     let by = |absence: &Absence| {
         if let Seen::Gossip { by, .. } = &absence.seen { by.clone() } else { String::new() }
     };
-    let groups: SmallMap<_, _> =
-        by_node.into_iter().map(|(node, lost)| (node, grouped(lost, 0, |it| it.period))).into_small_map();
+    let groups: BTreeMap<_, _> =
+        by_node.into_iter().map(|(node, lost)| (node, grouped(lost, 0, |it| it.period))).collect();
     for (node, (period, lost)) in
         groups.iter().flat_map(|(node, all)| all.iter().map(move |group| (node, group)))
     {
-        let lost_by = |lost: &[Absence]| lost.iter().map(by).into_set();
+        let lost_by = |lost: &[Absence]| lost.iter().map(by).collect::<BTreeSet<_>>();
         let is_away = |witness: &String| {
             let mut own = groups
                 .get(witness)
@@ -207,7 +204,7 @@ fn gossip(records: &Records<'_>) -> Vec<Absence> {
 /// The members that one node lost, and the number of its peers.
 fn lost_members(witness: &Witness<'_>, records: &Records<'_>) -> (Vec<Absence>, usize) {
     let mut all = Vec::new();
-    let mut open: SmallMap<&str, (&str, Absence)> = SmallMap::new();
+    let mut open: BTreeMap<&str, (&str, Absence)> = BTreeMap::new();
     let mut peers = BTreeSet::new();
     // While it shuts down, a node logs the end of its own membership.
     let mut is_stopping = false;
@@ -265,9 +262,9 @@ fn down(records: &Records<'_>) -> Vec<Absence> {
         let signs = witness.signs.iter().filter(|sign| matches!(sign.kind, Kind::Expired | Kind::Registered));
         changes.extend(signs.map(|sign| (sign.value, sign.kind == Kind::Expired, witness.proof(sign))));
     }
-    changes.order_by_key(|(.., proof)| proof.at);
+    changes.sort_by_key(|(.., proof)| proof.at);
     let mut all = Vec::new();
-    let mut open: SmallMap<&str, Proof> = SmallMap::new();
+    let mut open: BTreeMap<&str, Proof> = BTreeMap::new();
     let mut add = |id: &str, proof: Proof, end| {
         all.push(Absence {
             node: records.name(id),

@@ -3,21 +3,20 @@
 use super::period::{Period, grouped};
 use super::records::Records;
 use super::{Episode, Kind, Proof};
-use facts::Order as _;
-use facts::SmallMap;
 use facts::service::{Service, Task};
+use std::collections::BTreeMap;
 
 /// The most seconds between two tasks of one update, where only the tasks tell of it.
 const STEP: i64 = 120;
 
 pub(super) fn of(records: &Records<'_>) -> Vec<Episode> {
     let mut episodes = updates(records);
-    let mut by_service: SmallMap<_, Vec<&Task>> = SmallMap::new();
+    let mut by_service: BTreeMap<_, Vec<&Task>> = BTreeMap::new();
     records.tasks.iter().for_each(|task| by_service.entry(&task.service).or_default().push(task));
     let mut remembered = Vec::new();
     for service in records.services {
         let mut tasks = by_service.remove(&service.id).unwrap_or_default();
-        tasks.order_by_key(|task| task.created);
+        tasks.sort_by_key(|task| task.created);
         let is_known = |new: &Episode| {
             episodes
                 .iter()
@@ -65,7 +64,7 @@ fn lasts(state: &str) -> bool {
 /// The updates in the events.
 fn updates(records: &Records<'_>) -> Vec<Episode> {
     let mut episodes: Vec<Episode> = Vec::new();
-    let mut open: SmallMap<&str, Episode> = SmallMap::new();
+    let mut open: BTreeMap<&str, Episode> = BTreeMap::new();
     for (event, state) in
         records.changes("updatestate").filter(|(_, state)| !matches!(*state, "nil" | "unknown"))
     {
@@ -94,7 +93,7 @@ fn updates(records: &Records<'_>) -> Vec<Episode> {
 /// The updates that a service and its tasks remember: each new specification, and the state of the last update.
 fn remembered_updates(service: &Service, tasks: &[&Task], records: &Records<'_>) -> Vec<Episode> {
     let status = service.update.as_ref().and_then(|it| Some((it, records.of_leader(it.started)?)));
-    let mut slots = SmallMap::new();
+    let mut slots = BTreeMap::new();
     let mut steps = Vec::new();
     for task in tasks {
         // A global service has a slot on each node.

@@ -4,8 +4,8 @@ use super::period::{Period, grouped};
 use super::records::Records;
 use super::signs::Kind as Sign;
 use super::{Episode, Kind, Proof};
-use facts::SmallMap;
 use model::conditions::Condition;
+use std::collections::BTreeMap;
 
 /// The most seconds until a manager notices that the leader is gone: twice the election timeout, and some time to spare.
 const NOTICED: i64 = 25;
@@ -24,7 +24,7 @@ pub(super) fn of(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
         .iter()
         .filter(|outage| outage.breaks(Condition::Quorum) && records.may_manage(&outage.subject))
         .collect();
-    let mut raft_ids = SmallMap::new();
+    let mut raft_ids = BTreeMap::new();
     let mut vacancies = Vec::new();
     for witness in &records.witnesses {
         let mut open: Option<Vacancy<'_>> = None;

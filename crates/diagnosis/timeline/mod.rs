@@ -16,7 +16,6 @@ mod tasks;
 
 pub use asked::{DAY, window};
 
-use facts::Order as _;
 use facts::{Fact, Need, Snapshot, Timestamp};
 use model::conditions::Condition;
 use period::Period;
@@ -189,10 +188,10 @@ impl Timeline {
         episodes.extend(changes::of(&records));
         tasks::add(&mut episodes, &records);
         episodes.retain(|it| it.period().overlaps(Period { start: window.since, end: Some(window.until) }));
-        episodes.order_by_key(|it| it.start);
+        episodes.sort_by_key(|it| it.start);
         let withheld = facts::hidden::withheld_on(snapshots);
         for episode in &mut episodes {
-            episode.evidence.order_by_key(|proof| proof.at);
+            episode.evidence.sort_by_key(|proof| proof.at);
             episode.evidence.truncate(PROOFS);
             let Episode { what, cause, effects, evidence, .. } = episode;
             for text in

@@ -4,8 +4,8 @@ use super::absences::{Absence, Ending, How, Seen};
 use super::period::{Period, grouped};
 use super::records::{Records, Witness};
 use super::{Episode, Kind};
-use facts::SmallMap;
 use model::conditions::Condition;
+use std::collections::BTreeMap;
 use terminal::text::duration;
 
 /// Sources notice the same absence up to so many seconds apart.
@@ -13,7 +13,7 @@ const APART: i64 = 5;
 
 /// The episodes in which nodes were away. Sessions alone are left to [`of_sessions`].
 pub(super) fn of(absences: &[Absence], records: &Records<'_>) -> Vec<Episode> {
-    let mut by_node: SmallMap<&str, Vec<&Absence>> = SmallMap::new();
+    let mut by_node: BTreeMap<&str, Vec<&Absence>> = BTreeMap::new();
     for absence in absences.iter().filter(|it| !matches!(it.seen, Seen::Session(_))) {
         by_node.entry(&absence.node).or_default().push(absence);
     }

@@ -1,6 +1,5 @@
 //! A stretch of time.
 
-use facts::Order as _;
 use facts::{SignedDuration, Timestamp};
 
 /// From a start to an end; it has none while it lasts.
@@ -52,7 +51,7 @@ pub(super) fn grouped<T>(
     gap: i64,
     period: impl Fn(&T) -> Period,
 ) -> Vec<(Period, Vec<T>)> {
-    items.order_by_key(|item| period(item).start);
+    items.sort_by_cached_key(|item| period(item).start);
     let mut groups: Vec<(Period, Vec<T>)> = Vec::new();
     for item in items {
         let own = period(&item);

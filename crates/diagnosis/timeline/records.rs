@@ -3,13 +3,11 @@
 use super::period::Period;
 use super::signs::{self, Kind, Sign};
 use super::{Proof, period};
-use facts::IntoOrdered as _;
-use facts::Order as _;
 use facts::events::Event;
 use facts::service::{Service, Task};
 use facts::swarm::Node;
 use facts::{Fact, Host, SignedDuration, Snapshot, Timestamp};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// The difference in milliseconds from which a clock is corrected. Less may be the delay of the probe.
@@ -43,11 +41,11 @@ pub(super) struct Records<'a> {
 impl<'a> Records<'a> {
     pub(super) fn of(snapshots: &[&'a Snapshot]) -> Self {
         let mut newest = snapshots.to_vec();
-        newest.order_by_key(|snapshot| std::cmp::Reverse(snapshot.taken));
+        newest.sort_by_key(|snapshot| std::cmp::Reverse(snapshot.taken));
         let nodes = listed(&newest, |it| &it.nodes);
         let services = listed(&newest, |it| &it.services);
         let mut hosts: Vec<&Host> = newest.iter().flat_map(|snapshot| &snapshot.hosts).collect();
-        hosts.order_by_key(|host| (&host.name, host.own_id()));
+        hosts.sort_by_cached_key(|host| (&host.name, host.own_id()));
         hosts.dedup_by_key(|host| (host.name.clone(), host.own_id()));
         let names = names(&hosts, nodes, services);
         let witnesses: Vec<_> =
@@ -62,7 +60,7 @@ impl<'a> Records<'a> {
                 events.push(Event { at: corrected(event.at, ahead), ..event.clone() });
             }
         }
-        events.order_by(|one, other| {
+        events.sort_by(|one, other| {
             (one.at, &one.id, &one.changes).cmp(&(other.at, &other.id, &other.changes))
         });
         events.dedup();
@@ -128,11 +126,11 @@ impl<'a> Witness<'a> {
     fn of(host: &'a Host, ahead_ms: Option<i64>, names: &BTreeMap<String, String>) -> Self {
         let log = host.log.get().ok().map(|log| &log.value);
         let mut signs = log.map(|log| signs::of(log, |at| corrected(at, ahead_ms))).unwrap_or_default();
-        signs.order_by_key(|sign| sign.at);
+        signs.sort_by_key(|sign| sign.at);
         let lines =
             log.iter().flat_map(|log| &log.lines).filter(|line| line.program == facts::log::Program::Engine);
         let mut written: Vec<_> = lines.filter_map(|line| Some(corrected(line.at?, ahead_ms))).collect();
-        written.order();
+        written.sort();
         let name = host.own_id().and_then(|id| names.get(id.as_str()).cloned());
         Self { host, name: name.unwrap_or_else(|| host.name.to_string()), ahead_ms, signs, written }
     }
@@ -158,7 +156,7 @@ impl<'a> Witness<'a> {
             Kind::OutOfMemory if sign.value != "dockerd" => Some("it ran out of memory".to_owned()),
             _ => None,
         });
-        said.into_set().into_iter().collect()
+        said.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     pub(super) fn proof(&self, sign: &Sign<'_>) -> Proof {
@@ -192,7 +190,7 @@ fn clocks(hosts: &[&Host]) -> Vec<Option<i64>> {
         |host: &&&Host| host.clocks.get().map_or(0, |all| all.iter().filter_map(|it| it.ahead_ms).count());
     let ahead = hosts.iter().max_by_key(known).map(measured_by).unwrap_or_default();
     let mut sorted: Vec<i64> = ahead.iter().flatten().copied().collect();
-    sorted.order();
+    sorted.sort();
     let median = sorted.get(sorted.len().saturating_sub(1) / 2).copied().unwrap_or(0);
     let skew =
         |ahead: i64| Some(ahead.saturating_sub(median)).filter(|it| it.saturating_abs() >= SKEW).unwrap_or(0);

@@ -5,13 +5,10 @@ use super::records::Records;
 use super::signs::Kind as Sign;
 use super::{Episode, Kind, Proof};
 use catalogue::{Kind as Error, shows};
-use facts::IntoOrdered as _;
-use facts::Order as _;
-use facts::SmallMap;
 use facts::TaskState;
 use facts::service::Task;
 use model::conditions::Condition;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use terminal::text::count;
 
 /// Failures of a service with at most so many seconds between them are one episode.
@@ -36,7 +33,7 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
     {
         episode.effects.extend(moves(episode, &successors, records));
     }
-    let mut by_service: SmallMap<String, Vec<Failure>> = SmallMap::new();
+    let mut by_service: BTreeMap<String, Vec<Failure>> = BTreeMap::new();
     for failure in failures(records) {
         let at = failure.proof.at;
         let of_node = |it: &Episode| {
@@ -63,7 +60,7 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
     for (service, failures) in by_service {
         for (mut period, failures) in grouped(failures, AGAIN, |it| Period::at(it.proof.at)) {
             let Some(last) = failures.last() else { continue };
-            let nodes: BTreeSet<_> = failures.iter().filter_map(|it| it.node.as_deref()).into_set();
+            let nodes: BTreeSet<_> = failures.iter().filter_map(|it| it.node.as_deref()).collect();
             let place = match nodes.first() {
                 Some(node) if nodes.len() == 1 => format!(" on {node}"),
                 Some(_) => format!(" on {}", count(nodes.len(), "node")),
@@ -92,7 +89,7 @@ fn successors<'a>(records: &Records<'a>) -> Vec<(&'a Task, &'a Task)> {
     // A global service has a slot on each node.
     let slot = |task: &'a Task| (&task.service, task.slot, task.node.as_ref().filter(|_| task.slot == 0));
     let mut tasks: Vec<&Task> = records.tasks.iter().collect();
-    tasks.order_by_key(|task| (slot(task), task.created));
+    tasks.sort_by_cached_key(|task| (slot(task), task.created));
     tasks
         .iter()
         .zip(tasks.iter().skip(1))
@@ -108,12 +105,12 @@ fn moves(episode: &Episode, successors: &[(&Task, &Task)], records: &Records<'_>
         records.of_leader(new.created).is_some_and(|at| period.has(at))
             && records.node_of(old).as_ref() == Some(&episode.subject)
     });
-    let mut targets: SmallMap<String, BTreeSet<Option<String>>> = SmallMap::new();
+    let mut targets: BTreeMap<String, BTreeSet<Option<String>>> = BTreeMap::new();
     for (_, new) in replaced {
         targets.entry(records.service(new.service.as_str())).or_default().insert(records.node_of(new));
     }
     // Services that went to the same nodes are named together.
-    let mut alike: SmallMap<BTreeSet<Option<String>>, Vec<String>> = SmallMap::new();
+    let mut alike: BTreeMap<BTreeSet<Option<String>>, Vec<String>> = BTreeMap::new();
     targets.into_iter().for_each(|(service, nodes)| alike.entry(nodes).or_default().push(service));
     let effect = |(nodes, services): (BTreeSet<Option<String>>, Vec<String>)| {
         let others: Vec<_> =
@@ -150,7 +147,7 @@ fn failures(records: &Records<'_>) -> Vec<Failure> {
             });
         }
     }
-    let logged: BTreeSet<String> = all.iter().map(|it| it.task.clone()).into_set();
+    let logged: BTreeSet<String> = all.iter().map(|it| it.task.clone()).collect();
     let failed =
         records.tasks.iter().filter(|task| matches!(task.state, TaskState::Failed | TaskState::Rejected));
     for task in failed.filter(|task| !logged.contains(task.id.as_str())) {
@@ -165,7 +162,7 @@ fn failures(records: &Records<'_>) -> Vec<Failure> {
             error: task.error.clone(),
         });
     }
-    all.order_by_key(|failure| failure.proof.at);
+    all.sort_by_key(|failure| failure.proof.at);
     all
 }
 

@@ -1,7 +1,6 @@
 //! The hops of a connection from a container.
 
 use super::{Asking, State, Unknown};
-use facts::Order as _;
 use facts::connection::{Dependency, Origin};
 use model::networks::network_names::network_name;
 use model::paths::listening::deaf;
@@ -194,7 +193,7 @@ impl<'a, 'v> Asking<'a, 'v> {
         let mut traces: Vec<_> =
             caller.dependencies.iter().map(|it| Trace::of(caller, it, self.view)).collect();
         // Several settings and the output may name one host; a failure that was seen says most.
-        traces.order_by_key(|trace| !trace.is_tried());
+        traces.sort_by_cached_key(|trace| !trace.is_tried());
         for trace in traces.into_iter().filter(|trace| shown.insert(trace.dependency.to_string())) {
             let what = format!("{} reaches {}", caller.name, trace.dependency);
             let is_other = trace.server.as_ref().is_some_and(|it| it.name != caller.name);

@@ -3,8 +3,6 @@
 use super::{Explanation, Hop, State, is_about};
 use crate::Examination;
 use crate::judge::Cause;
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::connection::sockets;
 use facts::host::Protocol;
 use facts::service::{RestartCondition, Service, Task};
@@ -12,6 +10,7 @@ use facts::{ServiceId, SignedDuration, TaskState, Timestamp};
 use model::paths::Server;
 use model::tasks::task_slots::seconds_since;
 use model::{Condition, Finding, Severity, Subject, View};
+use std::collections::BTreeMap;
 use terminal::error::ExpectedError;
 use terminal::spelling::hint;
 
@@ -26,7 +25,7 @@ const LEFT_OVER: SignedDuration = SignedDuration::from_mins(15);
 pub struct Deployment {
     name: String,
     /// When each was changed. What ended before that does not count.
-    began: SmallMap<ServiceId, Option<Timestamp>>,
+    began: BTreeMap<ServiceId, Option<Timestamp>>,
     left_over: Vec<String>,
 }
 
@@ -65,7 +64,7 @@ impl Deployment {
         let (old, new): (Vec<&Service>, Vec<&Service>) = own.into_iter().partition(is_old);
         Ok(Self {
             name: name.to_owned(),
-            began: new.into_iter().map(|service| (service.id.clone(), began(service))).into_small_map(),
+            began: new.into_iter().map(|service| (service.id.clone(), began(service))).collect(),
             left_over: old.into_iter().map(|service| service.name.clone()).collect(),
         })
     }

@@ -11,7 +11,6 @@ use super::swarm::{Job, Service};
 use crate::request::Asked;
 use bundle::Writer;
 use diagnosis::judge::Member;
-use facts::Order as _;
 use facts::bundle::Bundle;
 use facts::{NodeName, Snapshot, Why};
 use futures_util::future::{FutureExt as _, LocalBoxFuture};
@@ -57,18 +56,7 @@ pub struct Wanted<'a> {
 type Ended = (Target, String, Result<Bundle, Why>);
 
 /// Examines all nodes.
-///
-/// The future is boxed, because each caller would compile an `async fn` again.
-pub fn gather<'a>(
-    source: &'a Source,
-    fleet: &'a Fleet,
-    asked: Asked,
-    wanted: Wanted<'a>,
-) -> LocalBoxFuture<'a, Result<Gathered, ExpectedError>> {
-    Box::pin(from_each_node(source, fleet, asked, wanted))
-}
-
-async fn from_each_node(
+pub async fn gather(
     source: &Source,
     fleet: &Fleet,
     asked: Asked,
@@ -163,7 +151,7 @@ async fn from_each_node(
     if let Some(writer) = writer {
         writer.end()?;
     }
-    failed.order_by(|(one, ..), (other, ..)| one.name.cmp(&other.name));
+    failed.sort_by(|(one, ..), (other, ..)| one.name.cmp(&other.name));
     for (target, origin, why) in failed {
         gathered.missing.push(Missing { node: Some(plan.name(&target)), origin, why });
     }

@@ -12,7 +12,6 @@ use bollard::models::{
     TaskSpecLogDriver, TaskSpecPlacement, TaskSpecRestartPolicy, TaskSpecRestartPolicyConditionEnum,
 };
 use collect::{Engine, Options, filters};
-use facts::IntoOrdered as _;
 use facts::bundle::Bundle;
 use facts::swarm::{Node, NodeState};
 use facts::{Availability, NodeId, Why};
@@ -113,7 +112,11 @@ impl Service {
         ));
         let created = engine.call(REQUEST, |client| client.create_service(spec(&run, job), login)).await;
         let id = created.map_err(failed)?.id.unwrap_or_default();
-        let refused = job.nodes.iter().filter_map(|node| Some((node.id.clone(), refusal(node)?))).into_map();
+        let refused = job
+            .nodes
+            .iter()
+            .filter_map(|node| Some((node.id.clone(), refusal(node)?)))
+            .collect::<BTreeMap<_, _>>();
         Ok(Self { engine, options, id, timeout: job.timeout, refused, tasks: Mutex::default() })
     }
 

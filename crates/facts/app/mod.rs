@@ -10,6 +10,7 @@ mod settings;
 
 use crate::host::Address;
 use crate::{ContainerId, ServiceId, TaskId};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -29,8 +30,7 @@ pub const CONSUL_BIND: &str = "-bind '{{ GetAllInterfaces | include \"network\" 
 pub const LABEL: &str = "swarm-doctor.app";
 
 /// The applications on one node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Apps {
     /// The program of a service, by the service's name, where the user named it.
     pub named: BTreeMap<String, String>,
@@ -45,8 +45,7 @@ pub struct Apps {
 }
 
 /// A container of a task that exited.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Exited {
     /// Its name.
     pub name: String,
@@ -66,8 +65,7 @@ pub struct Exited {
 }
 
 /// A container of a task that runs a known program, or ran it and exited.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct App {
     /// Its id.
     pub container: ContainerId,
@@ -116,8 +114,7 @@ pub struct App {
 }
 
 /// A name, as a container resolves it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Resolved {
     /// The name.
     pub name: String,
@@ -150,8 +147,7 @@ impl Resolved {
 }
 
 /// One HTTP request from inside the container's network namespace.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct HttpProbe {
     /// The address with its scheme, name and port, such as `http://nifi1:8080/nifi-api/flow/about`.
     pub url: String,
@@ -167,8 +163,7 @@ pub struct HttpProbe {
 }
 
 /// An answer over HTTP.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Reply {
     /// The status.
     pub status: u16,

@@ -3,6 +3,7 @@
 use super::Line;
 use crate::Timestamp;
 use jiff::SignedDuration;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::net::IpAddr;
@@ -19,8 +20,7 @@ const ABANDONED: u16 = 499;
 const MOST: usize = 12;
 
 /// The recent requests whose paths begin alike.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Requests {
     /// The first two parts of their path, as far as those are plain words.
     pub route: String,
@@ -81,9 +81,7 @@ pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Ve
         (counts.status, counts.at, counts.upstream) = (status, line.at, upstream);
     }
     let mut routes: Vec<Requests> = routes.into_values().map(|(counts, _)| counts).collect();
-    crate::Order::order_by_key(routes.as_mut_slice(), |route| {
-        std::cmp::Reverse((route.failed, route.slow, route.total))
-    });
+    routes.sort_by_key(|route| std::cmp::Reverse((route.failed, route.slow, route.total)));
     routes.truncate(MOST);
     routes
 }

@@ -3,11 +3,11 @@
 use super::address::Address;
 use super::settings::{is_of_others, names_host, stem};
 use super::{Dependency, Origin};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// An address in a file of a container.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FileLine {
     /// The path in the container.
     pub path: String,

@@ -29,6 +29,7 @@ pub use traefik::{traefik_files, traefik_options, traefik_routes};
 use crate::container::{Attachment, Connect};
 use crate::host::{Listener, Protocol};
 use crate::{ContainerId, TaskId, Timestamp, Why};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -46,8 +47,7 @@ pub fn sockets(listeners: &[Listener]) -> impl Iterator<Item = &Listener> + Clon
 }
 
 /// A container: that of a task, or a plain one.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Client {
     /// Its id.
     pub container: ContainerId,
@@ -121,8 +121,7 @@ pub struct Client {
 }
 
 /// A volume without a name, which swarm removes with its task.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AnonymousVolume {
     /// Its path in the container.
     pub path: String,
@@ -145,8 +144,7 @@ impl Client {
 }
 
 /// A host, and usually a TCP port, that a container connects to.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Dependency {
     /// A name or an address.
     pub host: String,
@@ -195,8 +193,7 @@ impl fmt::Display for Dependency {
 }
 
 /// Where a dependency is named.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub enum Origin {
     /// In the environment.
@@ -232,8 +229,7 @@ pub enum Origin {
 }
 
 /// An attempt that failed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Failure {
     /// How.
     pub error: Error,
@@ -255,8 +251,7 @@ impl Failure {
 }
 
 /// The few ways in which a connection fails, whatever the program.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Error {
     /// The name does not resolve.
@@ -270,8 +265,7 @@ pub enum Error {
 }
 
 /// A lookup and half-open connections from the network namespace of a container.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Probe {
     /// The addresses of the host, or the reason why it has none.
     pub resolved: Result<Vec<IpAddr>, String>,

@@ -1,7 +1,6 @@
 //! The containers that run tasks here, and what was seen inside them.
 
 use super::{Stored, or_default};
-use crate::Order as _;
 use crate::bundle::{in_task, member};
 use crate::container::{Attachment, Container, Health};
 use crate::host::Protocol;
@@ -112,7 +111,7 @@ struct EndpointSettings {
 pub(crate) fn containers(list: Stored<'_>) -> Fact<Vec<Container>> {
     list.json().map(|listed: Vec<Listed>| {
         let mut containers: Vec<_> = listed.into_iter().filter_map(|it| container(list, it.id)).collect();
-        containers.order_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
+        containers.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
         containers
     })
 }

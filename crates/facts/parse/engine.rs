@@ -2,7 +2,6 @@
 
 use super::or_default;
 use crate::NodeId;
-use crate::Order as _;
 use crate::engine::{Info, Proxy, Version};
 use crate::swarm::{LocalState, Membership, RemoteManager};
 use serde::Deserialize;
@@ -89,7 +88,7 @@ pub(crate) struct RemoteAnswer {
 pub(crate) fn remote_managers(answers: Vec<RemoteAnswer>) -> Vec<RemoteManager> {
     let one = |a: RemoteAnswer| Some(RemoteManager { addr: a.addr.parse().ok()?, node_id: a.node_id });
     let mut managers: Vec<_> = answers.into_iter().filter_map(one).collect();
-    managers.order();
+    managers.sort();
     managers
 }
 

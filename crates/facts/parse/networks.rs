@@ -1,7 +1,6 @@
 //! `GET /networks`, and the verbose inspection of some of them.
 
 use super::{Stored, or_default};
-use crate::Order as _;
 use crate::bundle::member;
 use crate::network::{EndpointRecord, MeshPort, Network, Peer, VirtualServer};
 use crate::{Fact, NetworkId};
@@ -104,7 +103,7 @@ pub(crate) fn networks(list: Stored<'_>) -> Fact<Vec<Network>> {
     list.json().map(|answers: Vec<Answer>| {
         let mut networks: Vec<_> =
             answers.into_iter().map(|answer| network(inspected(list, answer))).collect();
-        networks.order_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
+        networks.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
         networks
     })
 }
@@ -136,11 +135,11 @@ fn network(answer: Answer) -> Network {
             _ => e.name,
         })
         .collect();
-    endpoints.order();
+    endpoints.sort();
     let peer = |p: PeerAnswer| Some(Peer { addr: p.ip.parse().ok()?, name: p.name });
     let peers = answer.peers.map(|peers| {
         let mut peers: Vec<_> = peers.into_iter().filter_map(peer).collect();
-        peers.order_by_key(|peer| peer.addr);
+        peers.sort_by_key(|peer| peer.addr);
         peers
     });
     // The default name is made of the id (libnetwork `drivers/bridge/bridge.go`).
@@ -185,7 +184,7 @@ fn network(answer: Answer) -> Network {
 
 fn virtual_server(service: &str, answer: &ServiceAnswer) -> Option<VirtualServer> {
     let mut tasks: Vec<_> = answer.tasks.iter().filter_map(|task| task.addr.parse().ok()).collect();
-    tasks.order();
+    tasks.sort();
     Some(VirtualServer {
         service: service.to_owned(),
         vip: answer.vip.parse().ok()?,
@@ -207,7 +206,7 @@ fn endpoint_records(services: &BTreeMap<String, ServiceAnswer>) -> Vec<EndpointR
         answer.tasks.iter().filter_map(|task| record(service, task)).collect::<Vec<_>>()
     };
     let mut records: Vec<_> = services.iter().flat_map(of_service).collect();
-    records.order();
+    records.sort();
     records
 }
 
@@ -218,7 +217,7 @@ fn mesh_ports(service: &str, ports: &[String]) -> Vec<MeshPort> {
         Some(MeshPort { service: service.to_owned(), published, target })
     };
     let mut ports: Vec<_> = ports.iter().filter_map(port).collect();
-    ports.order();
+    ports.sort();
     ports
 }
 

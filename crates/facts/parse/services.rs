@@ -4,8 +4,6 @@ mod changes;
 
 use super::or_default;
 use super::spec_parts::Digested;
-use crate::IntoOrdered as _;
-use crate::Order as _;
 use crate::hidden::{Hidden, ValueFlaw, password_in};
 use crate::host::Protocol;
 use crate::service::{
@@ -443,7 +441,7 @@ struct Port {
 
 pub(crate) fn services(answers: Vec<ServiceAnswer>) -> Vec<Service> {
     let mut services: Vec<_> = answers.into_iter().map(service).collect();
-    services.order_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
+    services.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
     services
 }
 
@@ -452,7 +450,7 @@ pub fn hidden(list: &str) -> Vec<Hidden> {
     let mut numbers: BTreeMap<String, usize> = BTreeMap::new();
     let note = |mut answer: ServiceAnswer| {
         let before = answer.previous_spec.take().map(|spec| spec.fields.task_template.container_spec.env);
-        let before: BTreeMap<_, _> = before.iter().flatten().map(|variable| named(variable)).into_map();
+        let before: BTreeMap<_, _> = before.iter().flatten().map(|variable| named(variable)).collect();
         let Service { env, mut hidden, .. } = service(answer);
         for (name, password) in env.iter().filter_map(|(name, value)| Some((name, password_in(name, value)?)))
         {
@@ -489,10 +487,10 @@ fn service(answer: ServiceAnswer) -> Service {
     let virtual_ips = answer.endpoint.virtual_ips.into_iter();
     let replicated = spec.mode.replicated.map(|replicated| replicated.replicas.unwrap_or(1));
     let completions = || spec.mode.replicated_job.as_ref().map(|job| job.total_completions.unwrap_or(1));
-    let env: BTreeMap<_, _> = container.env.iter().map(|variable| named(variable)).into_map();
+    let env: BTreeMap<_, _> = container.env.iter().map(|variable| named(variable)).collect();
     let visible = env.iter().chain(spec.labels.iter().filter(|(name, _)| name.starts_with("traefik.")));
     let visible = visible.filter_map(|(name, value)| Some((name.clone(), ValueFlaw::of(name, value)?)));
-    let flaws: BTreeMap<_, _> = visible.chain(answer.hidden.flaws).into_map();
+    let flaws: BTreeMap<_, _> = visible.chain(answer.hidden.flaws).collect();
     Service {
         hidden: Hidden { flaws: flaws.into_iter().collect(), ..answer.hidden },
         id: answer.id,

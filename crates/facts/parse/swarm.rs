@@ -2,7 +2,6 @@
 
 use super::or_default;
 use super::services::{Amount, PlatformSpec};
-use crate::Order as _;
 use crate::swarm::{Cluster, ExternalCa, Manager, Node, NodeState, SwarmState};
 use crate::{NodeId, NodeName};
 use serde::Deserialize;
@@ -127,7 +126,7 @@ pub(crate) fn nodes(answers: Vec<NodeAnswer>) -> Vec<Node> {
         plugins: answer.description.engine.plugins.into_iter().map(|p| (p.kind, p.name)).collect(),
     };
     let mut nodes: Vec<_> = answers.into_iter().map(one).collect();
-    nodes.order_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
+    nodes.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
     nodes
 }
 

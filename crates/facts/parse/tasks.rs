@@ -3,7 +3,6 @@
 use super::or_default;
 use super::services::{bare, stamp};
 use super::template::Template;
-use crate::Order as _;
 use crate::service::{Task, TaskAttachment};
 use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId, TaskState};
 use rows::{Row, embedded};
@@ -131,6 +130,6 @@ pub(crate) fn tasks(answers: Vec<TaskAnswer>) -> Vec<Task> {
         }
     };
     let mut tasks: Vec<_> = answers.into_iter().map(one).collect();
-    tasks.order_by(|a, b| a.id.cmp(&b.id));
+    tasks.sort_by(|a, b| a.id.cmp(&b.id));
     tasks
 }

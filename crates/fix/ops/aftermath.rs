@@ -8,7 +8,7 @@ use super::{COPY, Operation, engine, items, swarm_state, text};
 use crate::FixContext;
 use crate::error::Result;
 use crate::journal::{Record, StepState};
-use facts::{NodeName, Order as _};
+use facts::NodeName;
 use model::shell_quote;
 use model::tasks::task_slots::listed;
 use serde_json::Value;
@@ -105,7 +105,7 @@ fn returning(managers: &[&Value], here: &NodeName) -> Vec<Advice> {
         return Vec::new();
     }
     let mut names: Vec<&str> = managers.iter().map(|node| hostname(node)).collect();
-    names.order();
+    names.sort();
     let names = listed(&names);
     let mut all = vec![Advice::from(format!(
         "You can switch {names} on at any time while {here} is running. A former manager rejoins by itself within a few \

@@ -5,7 +5,6 @@ use super::{Change, Operation, Planned};
 use crate::error::{FixError, Result};
 use crate::journal::Receipt;
 use crate::{FixContext, Level};
-use facts::Order as _;
 use model::FirewallChange;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
@@ -334,7 +333,7 @@ fn essence(rule: &[String]) -> Vec<&str> {
             _ => words.push(word.strip_suffix("/32").unwrap_or(word)),
         }
     }
-    words.order();
+    words.sort();
     words
 }
 

@@ -4,7 +4,6 @@ use super::{items, swarm_state, text};
 use crate::FixContext;
 use crate::error::{FixError, Result};
 use crate::raft::{ObjectKind, SavedManager};
-use facts::IntoOrdered as _;
 use os::sha256;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -82,7 +81,7 @@ impl RestoredSwarm {
 fn compare_objects(kind: ObjectKind, saved: &BTreeMap<String, u64>, listed: &Value) -> Result<()> {
     let id_key = if kind == ObjectKind::Network { "Id" } else { "ID" };
     let versions: BTreeMap<&str, Option<u64>> =
-        items(listed).map(|object| (text(&object[id_key]), object["Version"]["Index"].as_u64())).into_map();
+        items(listed).map(|object| (text(&object[id_key]), object["Version"]["Index"].as_u64())).collect();
     for (id, saved_version) in saved {
         let problem = match versions.get(id.as_str()) {
             None => "is missing from the new swarm",

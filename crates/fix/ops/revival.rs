@@ -9,7 +9,6 @@ use super::{Operation, Planned, engine, items, lost_managers, swarm_state, text}
 use crate::FixContext;
 use crate::error::{FixError, Result};
 use crate::raft::{SavedManager, node_key};
-use facts::IntoOrdered as _;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -27,7 +26,7 @@ type Managers = BTreeMap<String, SocketAddr>;
 fn remembered_managers(state: &Path, context: &FixContext<'_>) -> Managers {
     let parse =
         |manager: &Value| Some((text(&manager["node_id"]).to_owned(), text(&manager["addr"]).parse().ok()?));
-    items(&json_file(&state.join(MANAGERS), context)).filter_map(parse).into_map()
+    items(&json_file(&state.join(MANAGERS), context)).filter_map(parse).collect()
 }
 
 /// An unpacked backup that is to become the only manager.

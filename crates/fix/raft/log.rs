@@ -5,7 +5,6 @@ use super::messages::{
     SnapshotMark,
 };
 use super::{RaftKeys, damaged, segment};
-use facts::Order as _;
 use facts::swarm::RaftLog;
 use prost::Message;
 use std::collections::BTreeMap;
@@ -206,6 +205,6 @@ fn numbered_files(state: &Path, folder: &str, suffix: &str) -> io::Result<Vec<(P
             files.push((Path::new(folder).join(name), index));
         }
     }
-    files.order();
+    files.sort();
     Ok(files)
 }

@@ -4,7 +4,6 @@ use super::{Answer, Identity, NeighbourStatus, ServiceManager, System, copy, fil
 use crate::error::{FixError, Result};
 use crate::raft;
 use collect::{self, Engine, Options, Session};
-use facts::Order as _;
 use facts::join::Greeting;
 use facts::log::Log;
 use facts::swarm::RaftLog;
@@ -147,7 +146,7 @@ impl System for RealSystem {
             let entry = entry.map_err(FixError::io("read", directory))?;
             names.push(entry.file_name().to_string_lossy().into_owned());
         }
-        names.order();
+        names.sort();
         Ok(names)
     }
 

@@ -2,7 +2,6 @@
 
 use crate::phrase::joined;
 use crate::{Evidence, Findings, Subject, View};
-use facts::IntoOrdered as _;
 use facts::app::{
     App, Apps, ClusterNode, Config, Endpoint, HostSetting, Program, Setting, Settings, version,
 };
@@ -189,7 +188,7 @@ pub fn members<'a>(view: &View<'a>, out: &mut Findings<'_>) -> Vec<Member<'a>> {
         }
     }
     let Some(services) = services else { return members };
-    let here: BTreeSet<&str> = members.iter().map(|member| member.service).into_set();
+    let here: BTreeSet<&str> = members.iter().map(|member| member.service).collect();
     let programs = view.index.programs.get_or_init(|| {
         let running = services.iter().enumerate().filter(|(_, it)| it.replicas != Some(0) && !it.job);
         running.filter_map(|(at, service)| Some((at, Program::of_service(service, named)?))).collect()

@@ -1,7 +1,6 @@
 //! The host names that a service is configured with in its environment.
 
 use catalogue::programs::PROGRAMS;
-use facts::IntoOrdered as _;
 use facts::service::Service;
 use std::collections::BTreeSet;
 
@@ -45,7 +44,7 @@ pub fn hosts_in<'a>(variable: &str, value: &'a str) -> BTreeSet<&'a str> {
         let host = host.rsplit('=').next().unwrap_or(host);
         (has_scheme || has_port || bare_allowed).then_some(host).filter(|host| !host.is_empty())
     };
-    value.split([',', ' ', ';']).filter_map(one).into_set()
+    value.split([',', ' ', ';']).filter_map(one).collect()
 }
 
 #[cfg(test)]

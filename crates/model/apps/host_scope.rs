@@ -3,7 +3,6 @@
 use super::app_member::Member;
 use crate::phrase::joined;
 use crate::{Evidence, View};
-use facts::Order as _;
 use facts::app::{Endpoint, HostSetting};
 use facts::service::Service;
 use std::net::IpAddr;
@@ -142,7 +141,7 @@ fn service_called<'a>(host: &str, member: &Member<'a>, view: &View<'a>) -> Optio
 
 fn vips(service: &Service) -> String {
     let mut vips: Vec<String> = service.vips.iter().map(|(_, vip)| vip.to_string()).collect();
-    vips.order();
+    vips.sort();
     match vips.is_empty() {
         true => format!("the VIP of service {}", service.name),
         false => format!("{}, the VIP of service {}", vips.join(", "), service.name),

@@ -3,7 +3,6 @@
 use super::observe::Observer;
 use super::{Basis, Condition, Layer, Observation, State};
 use crate::{Finding, Severity, Subject, View};
-use facts::Order as _;
 use std::cmp::Reverse;
 
 /// All that one examination knows about the conditions.
@@ -53,7 +52,7 @@ impl<'m> Model<'m> {
         let mut evaluation = Evaluation::default();
         let mut problems: Vec<&Finding> =
             self.found.iter().filter(|found| found.severity > Severity::Info).collect();
-        problems.order_by_key(|finding| Reverse(finding.severity));
+        problems.sort_by_key(|finding| Reverse(finding.severity));
         for finding in problems {
             let Some(condition) = finding.broken().find(|broken| conditions.contains(broken)) else {
                 continue;

@@ -3,8 +3,8 @@
 use super::{Condition, Layer};
 use crate::paths::callers;
 use crate::{Finding, Subject, View};
-use facts::SmallMap;
 use std::cell::OnceCell;
+use std::collections::BTreeMap;
 
 /// What a fault breaks for users, from the most to the least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,7 +23,7 @@ pub(super) enum Impact {
 pub(super) struct Impacts<'m> {
     view: &'m View<'m>,
     /// Worked out on first use, because a healthy run does not need it.
-    services: OnceCell<SmallMap<&'m str, Impact>>,
+    services: OnceCell<BTreeMap<&'m str, Impact>>,
 }
 
 impl<'m> Impacts<'m> {
@@ -46,9 +46,9 @@ impl<'m> Impacts<'m> {
     }
 }
 
-fn used_services<'m>(view: &View<'m>) -> SmallMap<&'m str, Impact> {
-    let mut impacts = SmallMap::new();
-    let mut servers_by_client: SmallMap<&str, Vec<&str>> = SmallMap::new();
+fn used_services<'m>(view: &View<'m>) -> BTreeMap<&'m str, Impact> {
+    let mut impacts = BTreeMap::new();
+    let mut servers_by_client: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for caller in callers(view, |_, _| ()) {
         let networks = caller.networks();
         for dependency in &caller.dependencies {

@@ -6,7 +6,6 @@ use crate::paths::Server;
 use crate::placement::has_to_run;
 use crate::tasks::task_slots::listed;
 use crate::{Findings, Subject, View};
-use facts::IntoOrdered as _;
 use facts::swarm::{LocalState, NodeState};
 use facts::{Gap, Host, NodeName, Snapshot, Timestamp, Why};
 use std::collections::BTreeSet;
@@ -109,7 +108,7 @@ fn membership(host: &Host) -> Reading {
 pub fn node_list(snapshot: &Snapshot) -> Vec<Observation> {
     let (observer, nodes) = (Observer::of_swarm(snapshot), snapshot.nodes.items());
     let ready: BTreeSet<&NodeName> =
-        nodes.iter().filter(|node| node.state == NodeState::Ready).map(|node| &node.name).into_set();
+        nodes.iter().filter(|node| node.state == NodeState::Ready).map(|node| &node.name).collect();
     let mut observations = Vec::new();
     for node in nodes {
         let state = match node.state {
@@ -143,7 +142,7 @@ fn count_tasks(server: &Server<'_>, snapshot: &Snapshot) -> Reading {
         },
         None => running,
     };
-    let nodes: BTreeSet<_> = server.instances.iter().filter_map(|task| task.node.as_ref()).into_set();
+    let nodes: BTreeSet<_> = server.instances.iter().filter_map(|task| task.node.as_ref()).collect();
     let counted = match nodes.len() {
         0 => format!("{running} of {wanted} tasks"),
         1..=3 => format!("{running} of {wanted} tasks, on {}", listed(&Vec::from_iter(nodes))),

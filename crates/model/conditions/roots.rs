@@ -4,10 +4,8 @@ use super::impact::{Impact, Impacts};
 use super::spread::Spread;
 use super::{Basis, Condition, Layer, Model};
 use crate::{Confidence, Finding, Meta, Severity, Subject};
-use facts::IntoOrdered as _;
-use facts::Order as _;
-use facts::SmallMap;
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 /// A finding with what follows from it.
 #[derive(Clone, Debug)]
@@ -48,8 +46,8 @@ impl Model<'_> {
     /// `counts` is false for each finding that the user ignores: its consequences go to the next cause, or stand alone. Equal
     /// causes keep the order of `checks`.
     pub fn root_causes(self, counts: &[bool], checks: &[&Meta]) -> Vec<Cause> {
-        let positions: SmallMap<&str, usize> =
-            checks.iter().enumerate().map(|(position, check)| (check.id.as_ref(), position)).into_small_map();
+        let positions: BTreeMap<&str, usize> =
+            checks.iter().enumerate().map(|(position, check)| (check.id.as_ref(), position)).collect();
         let position_of = |finding: &Finding| positions.get(finding.check.as_ref()).copied();
 
         let spread = Spread::new(self);
@@ -62,7 +60,7 @@ impl Model<'_> {
             parents[index] = parent.or_else(|| spread.other_end(finding).filter(makes_no_circle));
         }
 
-        let mut by_root: SmallMap<usize, Cause> = SmallMap::new();
+        let mut by_root: BTreeMap<usize, Cause> = BTreeMap::new();
         for index in (0..self.found.len()).filter(|index| counts[*index]) {
             let root = lineage(index, &parents).filter(|above| counts[*above]).last().unwrap_or(index);
             let cause = by_root
@@ -83,10 +81,10 @@ impl Model<'_> {
         let impacts = Impacts::new(self.view);
         let mut causes: Vec<Cause> = by_root.into_iter().map(|(_, cause)| cause).collect();
         if causes.len() > 1 {
-            causes.order_by_key(|cause| (self.priority(cause, &impacts), tie_break(&cause.finding)));
+            causes.sort_by_cached_key(|cause| (self.priority(cause, &impacts), tie_break(&cause.finding)));
         }
         for Cause { finding, consequences } in &mut causes {
-            consequences.order_by_key(tie_break);
+            consequences.sort_by_cached_key(tie_break);
             finding.reveal_suspicion();
             finding.unsettled = self.unknown_need(finding);
             if finding.unsettled.is_some() {
@@ -121,7 +119,7 @@ impl Model<'_> {
                 causes.push(root.clone());
             }
         }
-        causes.order_by_key(|cause| Reverse(cause.severity()));
+        causes.sort_by_cached_key(|cause| Reverse(cause.severity()));
         causes
     }
 

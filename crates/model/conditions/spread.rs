@@ -2,14 +2,11 @@
 
 use super::{Condition, Model, edges};
 use crate::{Finding, Flow, Meta, Severity, Str, Subject};
-use facts::IntoOrdered as _;
-use facts::Order as _;
-use facts::SmallMap;
 use facts::host::Protocol;
 use facts::swarm::GOSSIP_PORT;
 use facts::{NodeName, Timestamp};
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Findings, each with its position.
 type Listed<'a> = Vec<(usize, &'a Finding)>;
@@ -18,8 +15,8 @@ type Listed<'a> = Vec<(usize, &'a Finding)>;
 pub(super) struct Spread<'a> {
     found: &'a [Finding],
     /// Grouped by check: its findings do not explain each other, and there may be thousands.
-    broken: SmallMap<Condition, SmallMap<&'a str, Listed<'a>>>,
-    by_check: SmallMap<&'a str, Listed<'a>>,
+    broken: BTreeMap<Condition, BTreeMap<&'a str, Listed<'a>>>,
+    by_check: BTreeMap<&'a str, Listed<'a>>,
     now: Timestamp,
     has_several_hosts: bool,
 }
@@ -29,8 +26,8 @@ impl<'a> Spread<'a> {
         let (found, snapshot) = (model.found, model.view.snapshot);
         let mut spread = Self {
             found,
-            broken: SmallMap::new(),
-            by_check: SmallMap::new(),
+            broken: BTreeMap::new(),
+            by_check: BTreeMap::new(),
             now: snapshot.taken,
             has_several_hosts: snapshot.hosts.len() > 1,
         };
@@ -62,7 +59,7 @@ impl<'a> Spread<'a> {
                 }
             }
         }
-        causes.order();
+        causes.sort();
         let of_needed = |needed| (0..self.found.len()).filter(move |at| self.found[*at].stops(needed));
         // One that needs nothing further comes first: services may need each other in a ring.
         let needed = effect.needs.iter().flat_map(of_needed).min_by_key(|at| self.found[*at].needs.is_some());
@@ -90,7 +87,7 @@ impl<'a> Spread<'a> {
             .iter()
             .filter(|(.., its_peers)| its_peers.is_empty())
             .map(|(_, reporter, _)| *reporter)
-            .into_set();
+            .collect();
         let are_peers_cut_off = peers.iter().all(|peer| cut_off.contains(peer));
         let rank = |reporter, its_peers: &[NodeName]| (!its_peers.is_empty(), its_peers.len() == 1, reporter);
 
@@ -125,8 +122,8 @@ impl<'a> Spread<'a> {
 }
 
 /// The conditions whose failure may lead to a finding of a check, each with the number of needs between them.
-fn below(check: &str, shown: &[Condition], rests_on: &[Condition]) -> SmallMap<Condition, usize> {
-    let mut distances = SmallMap::new();
+fn below(check: &str, shown: &[Condition], rests_on: &[Condition]) -> BTreeMap<Condition, usize> {
+    let mut distances = BTreeMap::new();
     let rests_on = edges::of(check).chain(rests_on.iter().copied());
     let mut next: VecDeque<_> = shown.iter().map(|it| (*it, 0)).chain(rests_on.map(|it| (it, 1))).collect();
     while let Some((condition, distance)) = next.pop_front() {

@@ -4,12 +4,11 @@ use super::regressions::{Condition, REGRESSIONS, Regression};
 use crate::networks::gateway_bridge::GATEWAY;
 use crate::{Evidence, Findings, Judged, Remedy, Subject, Target};
 use catalogue::engine_version::EngineVersion;
-use facts::IntoOrdered as _;
-use facts::Order as _;
 use facts::engine::Info;
 use facts::host::Protocol;
 use facts::swarm::{LocalState, Node, NodeState};
 use facts::{Gap, Host, Snapshot};
+use std::collections::BTreeSet;
 
 /// A regression that concerns a host.
 pub struct Concern {
@@ -143,7 +142,7 @@ fn applies(row: &Regression, host: &Host, info: &Info, snapshot: &Snapshot) -> R
         Condition::EncryptedOverlayOfMixedVersions => {
             encrypted()? && {
                 let nodes = snapshot.nodes.get()?;
-                ready(nodes).map(|node| has_engine(row, &node.engine)).into_set().len() > 1
+                ready(nodes).map(|node| has_engine(row, &node.engine)).collect::<BTreeSet<_>>().len() > 1
             }
         }
         Condition::EncryptedOverlayOnCustomPort => {
@@ -157,7 +156,7 @@ fn applies(row: &Regression, host: &Host, info: &Info, snapshot: &Snapshot) -> R
             let networks = host.networks.get()?;
             let overlays = networks.iter().filter(|network| network.driver == "overlay");
             let mut subnets: Vec<&String> = overlays.flat_map(|network| &network.subnets).collect();
-            subnets.order();
+            subnets.sort();
             subnets.windows(2).any(|pair| pair.first() == pair.last())
         }
         Condition::SeveralManagers => info.swarm.control_available && info.swarm.managers.len() > 1,

@@ -112,7 +112,7 @@ pub static REGRESSIONS: LazyLock<Vec<Regression>> = LazyLock::new(|| {
     struct File {
         regression: Vec<Regression>,
     }
-    embedded::<File>(&rows::unpack(rows::include_packed!("engine/regressions.toml"))).regression
+    embedded::<File>(include_str!("regressions.toml")).regression
 });
 
 impl Regression {

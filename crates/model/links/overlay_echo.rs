@@ -5,14 +5,13 @@ use crate::links::gossip::gossip_datagrams::member_without_udp;
 use crate::links::gossip::gossip_members::{self, Event};
 use crate::{Evidence, Findings, Flow, Thresholds};
 use catalogue::{Kind, shows};
-use facts::SmallMap;
 use facts::link::Outcome;
 use facts::log::{Line, Log};
 use facts::network::Network;
 use facts::overlay::{Capture, DataPlane, Echo, EchoPath, Overlay, Peer, SizedEcho};
 use facts::swarm::{SwarmState, saved_ip};
 use facts::{Gap, Host, Seen, Timestamp, Why};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// The echoes of one node over every shared overlay.
@@ -36,7 +35,7 @@ pub struct OverlayEcho<'a> {
 
 /// The echoes by node.
 pub fn by_node(overlays: &[Overlay]) -> Vec<NodeEchoes<'_>> {
-    let mut nodes: SmallMap<IpAddr, Vec<OverlayEcho<'_>>> = SmallMap::new();
+    let mut nodes: BTreeMap<IpAddr, Vec<OverlayEcho<'_>>> = BTreeMap::new();
     for overlay in overlays {
         let Ok(plane) = &overlay.data_plane else { continue };
         for peer in &plane.peers {
@@ -173,7 +172,7 @@ const CUT_OFF: (i64, usize) = (30, 2);
 pub struct Joins<'a> {
     log: &'a Seen<Log>,
     /// How many seconds ago each joined.
-    by_addr: SmallMap<IpAddr, i64>,
+    by_addr: BTreeMap<IpAddr, i64>,
     /// When this node last learned that others had given it up: any of them may have forgotten its endpoints.
     refuted: Option<i64>,
 }
@@ -185,7 +184,7 @@ impl<'a> Joins<'a> {
     /// Source: moby `daemon/libnetwork/networkdb/event_delegate.go`, `NotifyJoin`, `NotifyLeave`; memberlist `state.go`,
     /// `refute`.
     pub fn lately(log: &'a Seen<Log>, now: Timestamp, (first, again): (i64, i64)) -> Self {
-        let mut joins = Self { log, by_addr: SmallMap::new(), refuted: None };
+        let mut joins = Self { log, by_addr: BTreeMap::new(), refuted: None };
         let (mut left, mut unreached) = (BTreeSet::new(), Vec::new());
         for Line { at, message, .. } in &log.lines {
             let Some(ago) = at.map(|at| now.as_second() - at.as_second()) else { continue };

@@ -2,9 +2,9 @@
 
 use crate::Flow;
 use crate::links::local_addresses::{is_docker_bridge, is_public, is_routable, uplink_address};
+use facts::Host;
 use facts::host::{Address, Interface, Protocol};
 use facts::join::Found;
-use facts::{Host, IntoOrdered as _};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
@@ -55,7 +55,7 @@ impl Sender {
             nodes.push(manager.addr.ip());
         }
         let sender = |node: IpAddr| is_routable(node).then(|| Self::of(node, interfaces));
-        let mut senders: BTreeSet<Self> = nodes.into_iter().filter_map(sender).into_set();
+        let mut senders: BTreeSet<Self> = nodes.into_iter().filter_map(sender).collect();
         let has_subnet = |senders: &BTreeSet<Self>| senders.iter().any(Self::is_subnet);
         let uplink = uplink_address(interfaces).filter(|_| !has_subnet(&senders)).map(|(_, own)| own.addr);
         senders.extend(host.info.peek().and_then(|info| info.swarm.node_addr).or(uplink).and_then(sender));

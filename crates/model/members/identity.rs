@@ -4,10 +4,9 @@
 //! its ID, with the address that the swarm has for it and the one that it has now.
 
 use crate::links::local_addresses::{is_docker_bridge, uplink_address};
-use facts::IntoOrdered as _;
 use facts::host::Address;
 use facts::swarm::{LocalState, saved_ip};
-use facts::{Host, NodeId, NodeName, Order as _, Snapshot};
+use facts::{Host, NodeId, NodeName, Snapshot};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -137,12 +136,12 @@ pub struct Roster(Vec<Identity>);
 impl Roster {
     /// What examined hosts say about themselves, and what they know of the rest. A host knows itself best.
     pub fn new(examined: Vec<Identity>, mut known: Vec<Identity>) -> Self {
-        let mut ids: BTreeSet<_> = examined.iter().map(|node| node.id.clone()).into_set();
+        let mut ids: BTreeSet<_> = examined.iter().map(|node| node.id.clone()).collect();
         // Of several accounts of one node, one that has found it counts.
-        known.order_by_key(|node| node.present.is_none());
+        known.sort_by_key(|node| node.present.is_none());
         known.retain(|node| ids.insert(node.id.clone()));
         let mut nodes = [examined, known].concat();
-        nodes.order_by(|one, other| (!one.is_manager, &one.name).cmp(&(!other.is_manager, &other.name)));
+        nodes.sort_by(|one, other| (!one.is_manager, &one.name).cmp(&(!other.is_manager, &other.name)));
         Self(nodes)
     }
 

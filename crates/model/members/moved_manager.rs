@@ -2,7 +2,6 @@
 
 use crate::View;
 use crate::links::local_addresses::{is_docker_bridge, is_routable};
-use facts::IntoOrdered as _;
 use facts::link::Outcome;
 use facts::swarm::{Node, NodeState};
 use facts::{Gap, Host, Seen};
@@ -74,7 +73,7 @@ pub fn unlisted_caller(host: &Host, view: &View<'_>) -> Result<Option<Seen<IpAdd
     };
     let interfaces = host.interfaces.get()?;
     let own = |addr: IpAddr| addr.is_loopback() || interfaces.iter().any(|interface| interface.holds(addr));
-    let listed: BTreeSet<IpAddr> = nodes.iter().flat_map(addresses).into_set();
+    let listed: BTreeSet<IpAddr> = nodes.iter().flat_map(addresses).collect();
     let unlisted: Vec<_> = callers.iter().filter(|addr| !listed.contains(addr) && !own(**addr)).collect();
     Ok(match unlisted.as_slice() {
         [one] => Some(Seen { value: **one, source: callers.source.clone() }),

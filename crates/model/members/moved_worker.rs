@@ -3,7 +3,6 @@
 use super::moved_manager::addresses;
 use crate::links::gossip::gossip_members::{self, Event};
 use crate::{Confidence, Evidence, Finding, Subject, View};
-use facts::IntoOrdered as _;
 use facts::host::Protocol;
 use facts::link::{Attempt, Outcome};
 use facts::log::{Line, Log};
@@ -41,7 +40,7 @@ impl MovedWorker<'_> {
 /// the node list has. On hosts with two networks the two addresses always differ; gossip answers at the one it knows.
 pub fn moved_workers<'a>(host: &'a Host, view: &View<'a>) -> Result<Vec<MovedWorker<'a>>, Gap> {
     let nodes = view.snapshot.nodes.get()?;
-    let listed: BTreeSet<IpAddr> = nodes.iter().flat_map(addresses).into_set();
+    let listed: BTreeSet<IpAddr> = nodes.iter().flat_map(addresses).collect();
     let networks = host.networks.get()?;
     let Some(peers) = networks.iter().find(|network| network.ingress).and_then(|n| n.peers.as_ref()) else {
         return Ok(Vec::new());
@@ -63,7 +62,7 @@ pub fn moved_workers<'a>(host: &'a Host, view: &View<'a>) -> Result<Vec<MovedWor
     };
     let log = host.log.get()?;
     let own: BTreeSet<IpAddr> =
-        host.info.get().ok().and_then(|info| info.swarm.node_addr).into_iter().into_set();
+        host.info.get().ok().and_then(|info| info.swarm.node_addr).into_iter().collect();
     // The log may go back to an earlier swarm.
     let created = view.snapshot.cluster.get().ok().and_then(|cluster| cluster.created);
     let mut events = last_events(&log.lines);

@@ -3,7 +3,6 @@
 use crate::networks::network_names::network_name;
 use crate::tasks::task_slots::seconds_since;
 use crate::{Evidence, Subject, Target, View};
-use facts::Order as _;
 use facts::connection::{Client, Dependency, FAILED_WITHIN, Line, Origin, add_failures, sockets};
 use facts::host::Protocol;
 use facts::service::Service;
@@ -154,7 +153,7 @@ pub fn callers<'a>(view: &View<'a>, mut unseen: impl FnMut(Subject, Gap)) -> Vec
         }
     }
     // A look from inside shows more than the output alone.
-    callers.order_by_key(|caller| caller.container.is_none());
+    callers.sort_by_key(|caller| caller.container.is_none());
     let mut examined = BTreeSet::new();
     callers.retain(|caller| examined.insert(caller.name) || caller.container.is_some());
     for caller in &callers {

@@ -8,7 +8,6 @@ use crate::service_value::ServiceValue;
 use crate::tasks::task_slots::listed;
 use crate::{Effect, Remedy, Step, Target, View};
 use catalogue::programs::PROGRAMS;
-use facts::IntoOrdered as _;
 pub use facts::connection::sockets;
 use facts::host::{Listener, Owner};
 use facts::service::Service;
@@ -39,8 +38,8 @@ pub fn deaf(listeners: &[Listener], addrs: &[IpAddr], port: u16) -> Option<Deaf>
         return None;
     }
     let at: BTreeSet<IpAddr> =
-        sockets(listeners).filter(|it| it.port == port).map(|it| it.addr.to_canonical()).into_set();
-    let ports: BTreeSet<u16> = sockets(listeners).filter(|it| takes(it.addr)).map(|it| it.port).into_set();
+        sockets(listeners).filter(|it| it.port == port).map(|it| it.addr.to_canonical()).collect();
+    let ports: BTreeSet<u16> = sockets(listeners).filter(|it| takes(it.addr)).map(|it| it.port).collect();
     Some(match (at.is_empty(), ports.is_empty()) {
         (false, _) => Deaf::Elsewhere(at.into_iter().collect()),
         (true, false) => Deaf::OtherPorts(ports.into_iter().collect()),

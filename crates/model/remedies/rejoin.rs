@@ -4,7 +4,6 @@ use super::retried;
 use crate::data_root::root;
 use crate::remedy::shell_quote;
 use crate::{Remedy, Step, Target, View};
-use facts::Order as _;
 use facts::{Host, NodeId, NodeName};
 use std::net::{IpAddr, SocketAddr};
 
@@ -74,7 +73,7 @@ pub fn join_target(node: &NodeName, view: &View<'_>) -> Option<SocketAddr> {
             .filter(|manager| manager.leader || manager.reachable)
             .filter_map(|manager| Some((!manager.leader, manager.addr?)))
             .collect();
-        managers.order();
+        managers.sort();
         managers.first().map(|(_, addr)| *addr)
     });
     let known = || {

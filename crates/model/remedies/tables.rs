@@ -102,7 +102,7 @@ enum Engine {
 }
 
 macro_rules! files {
-    ($($category:literal)*) => { [$(File::new($category, rows::include_packed!("remedies/tables/", $category, ".toml"))),*] };
+    ($($category:literal)*) => { [$(File::new($category, include_str!(concat!("tables/", $category, ".toml")))),*] };
 }
 
 static FILES: [File; 14] = files!(
@@ -112,16 +112,16 @@ static FILES: [File; 14] = files!(
 /// The tables of one category. A run needs few of them, and reading all takes longer than the checks.
 struct File {
     category: &'static str,
-    packed: &'static [u8],
-    tables: OnceLock<HashMap<String, Unread>>,
+    text: &'static str,
+    tables: OnceLock<HashMap<&'static str, Unread>>,
 }
 
 /// The text of a table, and its content once it was needed.
-type Unread = (String, OnceLock<HashMap<String, Entry>>);
+type Unread = (&'static str, OnceLock<HashMap<String, Entry>>);
 
 impl File {
-    const fn new(category: &'static str, packed: &'static [u8]) -> Self {
-        Self { category, packed, tables: OnceLock::new() }
+    const fn new(category: &'static str, text: &'static str) -> Self {
+        Self { category, text, tables: OnceLock::new() }
     }
 
     fn entry(&self, name: &str) -> &Entry {
@@ -130,15 +130,15 @@ impl File {
     }
 
     /// The tables by their names. Each begins with a line `[name]`.
-    fn split(&self) -> HashMap<String, Unread> {
+    fn split(&self) -> HashMap<&'static str, Unread> {
         let mut tables = HashMap::new();
-        let file = rows::unpack(self.packed);
+        let file = self.text;
         let mut end = file.len();
         for (start, _) in file.rmatch_indices("\n[") {
             let name = file[start + 2..].split(']').next().unwrap_or_default();
             let is_step = name.starts_with('[');
             if !is_step {
-                tables.insert(name.to_owned(), (file[start..end].to_owned(), OnceLock::new()));
+                tables.insert(name, (&file[start..end], OnceLock::new()));
                 end = start;
             }
         }

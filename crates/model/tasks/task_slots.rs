@@ -3,13 +3,10 @@
 use super::missing_image::is_missing_image;
 use crate::View;
 use catalogue::{Kind, shows};
-use facts::IntoOrdered as _;
-use facts::Order as _;
-use facts::SmallMap;
 use facts::service::{Service, Task};
 use facts::swarm::NodeState;
 use facts::{NodeId, NodeName, TaskState, Timestamp};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How long a single rejection counts as a retry and not yet as a failure, in seconds.
 const RETRY_SECONDS: i64 = 15;
@@ -39,14 +36,14 @@ fn all_slots<'a>(service: &Service, view: &View<'a>) -> Vec<Slot<'a>> {
     if service.replicas == Some(0) {
         return Vec::new();
     }
-    let mut slots: SmallMap<(u64, Option<&NodeId>), Vec<&Task>> = SmallMap::new();
+    let mut slots: BTreeMap<(u64, Option<&NodeId>), Vec<&Task>> = BTreeMap::new();
     for task in view.tasks_of(service) {
         let node = task.node.as_ref().filter(|_| task.slot == 0);
         slots.entry((task.slot, node)).or_default().push(task);
     }
     let mut slots: Vec<Slot<'_>> = slots.into_iter().map(|(_, tasks)| Slot { tasks }).collect();
     for slot in &mut slots {
-        slot.tasks.order_by(|a, b| (b.created, &b.id).cmp(&(a.created, &a.id)));
+        slot.tasks.sort_by(|a, b| (b.created, &b.id).cmp(&(a.created, &a.id)));
     }
     slots
 }
@@ -171,12 +168,12 @@ pub fn is_on_down_node(task: &Task, nodes: &[facts::swarm::Node]) -> bool {
 
 /// The nodes of these tasks, by name where the node list has them.
 pub fn nodes_of<'a>(tasks: impl IntoIterator<Item = &'a Task>, view: &View<'_>) -> Vec<NodeName> {
-    let ids: BTreeSet<&NodeId> = tasks.into_iter().filter_map(|task| task.node.as_ref()).into_set();
+    let ids: BTreeSet<&NodeId> = tasks.into_iter().filter_map(|task| task.node.as_ref()).collect();
     let name = |id: &NodeId| match view.node(id) {
         Ok(Some(node)) => node.name.clone(),
         _ => NodeName(id.to_string()),
     };
-    let names: BTreeSet<NodeName> = ids.into_iter().map(name).into_set();
+    let names: BTreeSet<NodeName> = ids.into_iter().map(name).collect();
     names.into_iter().collect()
 }
 

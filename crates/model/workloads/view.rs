@@ -2,7 +2,6 @@
 
 use crate::View;
 use crate::networks::network_names::network_name;
-use facts::IntoOrdered as _;
 use facts::service::Service;
 use facts::stack::{At, StackService};
 use std::collections::BTreeMap;
@@ -40,7 +39,7 @@ impl<'a> Workload<'a> {
     pub fn planned(service: &'a StackService) -> Self {
         let text = |it: &'a At<String>| At { line: it.line, value: it.value.as_str() };
         let map = |map: &'a BTreeMap<String, At<String>>| {
-            map.iter().map(|(key, it)| (key.as_str(), text(it))).into_map()
+            map.iter().map(|(key, it)| (key.as_str(), text(it))).collect::<BTreeMap<_, _>>()
         };
         let mounts = service.mounts.iter().map(|At { line, value }| At {
             line: *line,
@@ -68,7 +67,7 @@ impl<'a> Workload<'a> {
     pub fn running(service: &'a Service, view: &View<'_>) -> Self {
         let text = |value: &'a String| At { line: 0, value: value.as_str() };
         let map = |map: &'a BTreeMap<String, String>| {
-            map.iter().map(|(key, it)| (key.as_str(), text(it))).into_map()
+            map.iter().map(|(key, it)| (key.as_str(), text(it))).collect::<BTreeMap<_, _>>()
         };
         let mounts = service.mounts.iter().map(|it| At {
             line: 0,

@@ -3,10 +3,8 @@
 use super::layout::{Layout, Point};
 use diagnosis::judge::{Diagnosis, Link, Map, Role, Spot};
 use diagnosis::matrix::{Layer, State};
-use facts::IntoOrdered as _;
-use facts::Order as _;
-use facts::SmallMap;
 use model::{Severity, Subject};
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 use terminal::text::{clean, cut, markup};
 
@@ -51,19 +49,19 @@ pub(super) struct Picture<'a> {
     /// The state of each node.
     pub(super) spots: Vec<Health>,
     /// The paths between two nodes, both directions together.
-    links: SmallMap<(usize, usize), Health>,
+    links: BTreeMap<(usize, usize), Health>,
     /// What is broken between two nodes, in a word or two.
-    labels: SmallMap<(usize, usize), String>,
+    labels: BTreeMap<(usize, usize), String>,
 }
 
 impl<'a> Picture<'a> {
     pub(super) fn of(diagnosis: &'a Diagnosis) -> Self {
         let map = &diagnosis.map;
-        let labels: SmallMap<&str, usize> =
-            map.spots.iter().enumerate().map(|(at, spot)| (spot.label.as_str(), at)).into_small_map();
+        let labels: BTreeMap<&str, usize> =
+            map.spots.iter().enumerate().map(|(at, spot)| (spot.label.as_str(), at)).collect();
         let mut spots: Vec<Health> = map.spots.iter().map(standing).collect();
-        let mut links = SmallMap::new();
-        let mut broken = SmallMap::new();
+        let mut links = BTreeMap::new();
+        let mut broken = BTreeMap::new();
         for link in map.links.iter().filter(|link| link.from != link.to) {
             worsen(&mut links, link.from, link.to, quality(link));
             if let Some(label) = label(link) {
@@ -171,7 +169,7 @@ impl<'a> Picture<'a> {
         }
         // Broken links are drawn last, on top of the others.
         let mut links: Vec<_> = links.iter().collect();
-        links.order_by_key(|(_, health)| **health);
+        links.sort_by_key(|(_, health)| **health);
         let mut broken = 0;
         for ((from, to), health) in links {
             let unhealthy = *health > Health::Healthy;
@@ -250,7 +248,7 @@ fn label(link: &Link) -> Option<String> {
     order.iter().find(|layer| broken(layer)).map(|layer| format!("{layer} ✗"))
 }
 
-fn worsen(links: &mut SmallMap<(usize, usize), Health>, from: usize, to: usize, health: Health) {
+fn worsen(links: &mut BTreeMap<(usize, usize), Health>, from: usize, to: usize, health: Health) {
     let entry = links.entry((from.min(to), from.max(to))).or_insert(Health::Unknown);
     *entry = health.max(*entry);
 }

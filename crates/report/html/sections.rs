@@ -6,12 +6,9 @@ use crate::page_of;
 use crate::{evidence, grouping};
 use diagnosis::judge::{Cause, Diagnosis, Ignored, Status, Verdict};
 use diagnosis::matrix::{Layer, State};
-use facts::IntoOrdered as _;
-use facts::Order as _;
-use facts::SmallMap;
 use facts::Timestamp;
 use model::{Evidence, Finding, Remedy, Step};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use terminal::risk_line;
 use terminal::text::{clean, count, cut, cut_end, markup};
@@ -194,7 +191,7 @@ pub(super) fn paths(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
     }
     let title = if few { "Network paths" } else { "Broken network paths" };
     let layers: BTreeSet<Layer> =
-        map.links.iter().flat_map(|link| link.paths.iter().map(|path| path.layer)).into_set();
+        map.links.iter().flat_map(|link| link.paths.iter().map(|path| path.layer)).collect();
     writeln!(
         out,
         "<section>\n<h2>{title}</h2>\n<div class=\"scroll\">\n<table>\n<thead><tr><th>from</th><th>to</th>"
@@ -253,7 +250,7 @@ pub(super) fn checks(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<(
     incomplete(diagnosis, out)?;
     let of = |status: Status| diagnosis.verdicts.iter().filter(move |verdict| verdict.status == status);
     let skipped = of(Status::Skipped).map(|verdict| {
-        let reasons: BTreeSet<String> = verdict.unknown.iter().map(|(_, gap)| gap.why.to_string()).into_set();
+        let reasons: BTreeSet<String> = verdict.unknown.iter().map(|(_, gap)| gap.why.to_string()).collect();
         (verdict, reasons.into_iter().collect::<Vec<_>>().join("; "))
     });
     listed("skipped", skipped.collect(), out)?;
@@ -269,7 +266,7 @@ pub(super) fn checks(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<(
 
 /// One missing fact stops many checks, so they are grouped by the reason.
 fn incomplete(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-    let mut reasons: SmallMap<String, (BTreeSet<&str>, BTreeSet<&str>)> = SmallMap::new();
+    let mut reasons: BTreeMap<String, (BTreeSet<&str>, BTreeSet<&str>)> = BTreeMap::new();
     for verdict in diagnosis.open() {
         for (_, gap) in verdict.open() {
             let (origins, checks) = reasons.entry(gap.why.to_string()).or_default();
@@ -281,7 +278,7 @@ fn incomplete(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         return Ok(());
     }
     let mut reasons: Vec<_> = reasons.into_iter().collect();
-    reasons.order_by_key(|(_, (_, checks))| std::cmp::Reverse(checks.len()));
+    reasons.sort_by_key(|(_, (_, checks))| std::cmp::Reverse(checks.len()));
     writeln!(out, "<section>\n<h2>{} incomplete</h2>", count(diagnosis.open().count(), "check"))?;
     for (reason, (origins, checks)) in reasons {
         let origins: Vec<&str> = origins.into_iter().collect();

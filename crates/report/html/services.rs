@@ -1,8 +1,8 @@
 //! The services as trees, and their tasks on the nodes.
 
 use diagnosis::judge::{Branch, Diagnosis, Mapped};
-use facts::SmallMap;
 use model::conditions::State;
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 use terminal::text::markup;
 
@@ -20,7 +20,7 @@ pub(super) fn write(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
     let chips: String = single.iter().take(MOST).map(|tree| whole(tree.service)).collect();
     writeln!(out, "</div>{}<p>{chips}{}</p>", more(trees.len()), more(single.len()))?;
 
-    let mut nodes = SmallMap::<_, SmallMap<usize, usize>>::new();
+    let mut nodes = BTreeMap::<_, BTreeMap<usize, usize>>::new();
     for (at, service) in map.services.iter().enumerate() {
         service.tasks.iter().for_each(|node| *nodes.entry(node).or_default().entry(at).or_default() += 1);
     }

@@ -2,10 +2,8 @@
 
 use comfy_table::{ContentArrangement, Table, presets};
 use diagnosis::matrix::{Layer, Matrix, Path, State};
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use serde::Serialize;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use terminal::Terminal;
 use terminal::text::count;
@@ -73,7 +71,7 @@ fn worst(paths: &[Path]) -> State {
 }
 
 fn grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<()> {
-    let mut nodes: BTreeSet<&str> = matrices.iter().map(|matrix| matrix.host.as_str()).into_set();
+    let mut nodes: BTreeSet<&str> = matrices.iter().map(|matrix| matrix.host.as_str()).collect();
     nodes.extend(matrices.iter().flat_map(|matrix| &matrix.peers).map(|row| row.name.as_str()));
     let all = nodes.len();
     if all > MOST {
@@ -81,7 +79,8 @@ fn grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<()> {
             let rows = matrix.peers.iter().filter(|row| worst(&row.paths) == State::Refuted);
             rows.flat_map(|row| [matrix.host.as_str(), row.name.as_str()])
         });
-        nodes = broken.take(MOST * MOST).into_set().into_iter().take(MOST).into_set();
+        nodes =
+            broken.take(MOST * MOST).collect::<BTreeSet<_>>().into_iter().take(MOST).collect::<BTreeSet<_>>();
         let text = format!("{all} nodes; only the {} with a broken path are shown", nodes.len());
         writer.flow(Indent(0, 2), &[Span::new(Style::Faint, text)])?;
     }
@@ -93,11 +92,11 @@ fn grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<()> {
     );
     for from in &nodes {
         let matrix = matrices.iter().find(|matrix| matrix.host.as_str() == *from);
-        let rows: SmallMap<&str, State> = matrix
+        let rows: BTreeMap<&str, State> = matrix
             .iter()
             .flat_map(|matrix| &matrix.peers)
             .map(|row| (row.name.as_str(), worst(&row.paths)))
-            .into_small_map();
+            .collect();
         let cell = |to: &&str| match rows.get(to) {
             Some(state) => writer.symbol(super::symbol(*state)).to_owned(),
             None if to == from => String::new(),

@@ -1,7 +1,6 @@
 //! Tests of rules: each is run on bundles on which it has to find something, and on others on which it has not.
 
 use diagnosis::policy::{Policy, Selection};
-use facts::Order as _;
 use rules::{Catalogue, files_in};
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -76,7 +75,7 @@ fn bundles(folder: &Path) -> Vec<(String, PathBuf)> {
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let mut bundles: Vec<(String, PathBuf)> =
         entries.map(|entry| (entry.file_name().to_string_lossy().into_owned(), entry.path())).collect();
-    bundles.order();
+    bundles.sort();
     bundles
 }
 

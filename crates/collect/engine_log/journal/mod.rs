@@ -4,7 +4,6 @@ mod record;
 
 use super::below::{Root, is_absent};
 use super::{Artifact, Place, Span, broken, gap, mebibytes, why};
-use facts::Order as _;
 use facts::parse::log::{Reading, read, without_echoes};
 use facts::{Need, Timestamp, Why};
 use journald::JournalFile;
@@ -80,7 +79,7 @@ pub(super) fn logs(root: &Root, span: &Span) -> Vec<Artifact> {
     for (at, part) in parts.iter_mut().enumerate() {
         engine_writes |= part.mark(at, span, &mut marks);
     }
-    marks.order();
+    marks.sort();
     // An entry can have two of the values.
     marks.dedup();
     let (lines, left_out) = lines(&mut parts, &marks, span);

@@ -1,7 +1,6 @@
 //! Redis and Valkey: clusters, and replicas with Sentinel.
 
 use super::{is_name, is_wildcard};
-use crate::IntoOrdered as _;
 use crate::app::program::{Config, Endpoint, HostSetting, Malformed, Program, Requirement, Version, host_of};
 use crate::app::settings::{Origin, Setting, Settings};
 use std::collections::BTreeSet;
@@ -104,7 +103,7 @@ fn of_sentinel(settings: &Settings) -> Option<Settings> {
         if let Origin::File { path, .. } = &setting.origin { Some(path) } else { None }
     }
     let own: BTreeSet<_> =
-        settings.entries.iter().filter(|it| it.name == "sentinel").filter_map(file).into_set();
+        settings.entries.iter().filter(|it| it.name == "sentinel").filter_map(file).collect();
     let entries = settings.entries.iter().filter(|it| file(it).is_none_or(|path| own.contains(path)));
     (!own.is_empty()).then(|| Settings { entries: entries.cloned().collect(), files: settings.files.clone() })
 }

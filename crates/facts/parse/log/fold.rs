@@ -3,7 +3,6 @@
 use super::kinds::Kinds;
 use super::syslog::{self, Outer};
 use super::{Reading, logrus, read, select};
-use crate::Order as _;
 use crate::parse::lossy;
 use jiff::Timestamp;
 use memchr::memmem;
@@ -71,7 +70,7 @@ impl Folder {
     /// Adds what is left of the lines, in their order.
     pub fn finish(mut self, into: &mut Vec<u8>) {
         self.series.into_iter().for_each(|series| series.end(&mut self.kept));
-        self.kept.order_by_key(|(at, _)| *at);
+        self.kept.sort_by_key(|(at, _)| *at);
         self.kept.iter().for_each(|(_, line)| select::add(line, into));
     }
 

@@ -1,6 +1,5 @@
 //! Joins the logs of several files into one.
 
-use crate::Order as _;
 use crate::log::{Line, Log, LostLines, Program};
 use jiff::Timestamp;
 use std::collections::{BTreeMap, HashMap};
@@ -66,7 +65,7 @@ fn joined<T>(logs: Vec<Vec<T>>, key: for<'a> fn(&'a T) -> Key<'a>) -> Vec<T> {
             items.push((last, source, item));
         }
     }
-    items.order_by_key(|(at, ..)| *at);
+    items.sort_by_key(|(at, ..)| *at);
     let mut is_copy = Vec::with_capacity(items.len());
     for moment in items.chunk_by(|(a, ..), (b, ..)| a == b) {
         mark_copies(moment, key, &mut is_copy);

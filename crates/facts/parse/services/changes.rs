@@ -1,7 +1,6 @@
 //! What the last update of a service changed, by its two specifications.
 
 use super::{Amount, ContainerSpec, MountSpec, Reference, is_set, named};
-use crate::IntoOrdered as _;
 use crate::service::{Changed, Edit};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,7 +41,7 @@ impl ContainerSpec {
 
     pub(super) fn changed_since(&self, previous: &Self) -> Vec<Changed> {
         let (now, before) = (self.settings(), previous.settings());
-        let changed: BTreeSet<_> = now.symmetric_difference(&before).map(|(what, _)| what.clone()).into_set();
+        let changed: BTreeSet<_> = now.symmetric_difference(&before).map(|(what, _)| what.clone()).collect();
         changed.into_iter().collect()
     }
 
@@ -80,6 +79,6 @@ impl ContainerSpec {
         // `Withheld` is a mark of bundles, not a setting.
         let rest = rest.filter(|(key, value)| *key != "Withheld" && is_set(value));
         let rest = rest.map(|(key, value)| (Changed::Setting(key.to_owned()), value.to_string()));
-        variables.chain(secrets).chain(configs).chain(mounts).chain(others).chain(rest).into_set()
+        variables.chain(secrets).chain(configs).chain(mounts).chain(others).chain(rest).collect()
     }
 }

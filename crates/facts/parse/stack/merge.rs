@@ -4,7 +4,6 @@
 
 use super::service::{mount, ports};
 use super::yaml::{Kind, Style, Yaml};
-use crate::IntoOrdered as _;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
@@ -21,7 +20,7 @@ pub(super) fn merge(base: &mut Yaml, over: Yaml) {
 fn by_key(base: &mut Yaml, over: Yaml, combine: &dyn Fn(&str, &mut Yaml, Yaml)) {
     let Kind::Map(entries) = &mut base.kind else { return *base = over };
     let Kind::Map(added) = over.kind else { return };
-    let places: BTreeMap<String, usize> = entries.iter().map(|it| it.0.clone()).zip(0..).into_map();
+    let places: BTreeMap<String, usize> = entries.iter().map(|it| it.0.clone()).zip(0..).collect();
     for (key, line, value) in added {
         match places.get(&key).and_then(|at| entries.get_mut(*at)) {
             Some((_, own_line, own)) => {
@@ -72,7 +71,7 @@ fn setting(key: &str, base: &mut Yaml, over: Yaml) {
         "environment" | "labels" | "sysctls" => {
             let (mut all, added) = (as_list(base, '='), as_list(&over, '='));
             let name = |entry: &Yaml| entry.text().unwrap_or_default().split('=').next().map(str::to_owned);
-            let known: BTreeSet<_> = all.iter().map(name).into_set();
+            let known: BTreeSet<_> = all.iter().map(name).collect();
             // An empty value replaces none in the environment.
             let has_value =
                 |it: &Yaml| it.text().and_then(|it| it.split_once('=')).is_some_and(|it| !it.1.is_empty());

@@ -14,8 +14,6 @@ mod withhold;
 mod yaml;
 
 use super::{Stored, source};
-use crate::IntoOrdered as _;
-use crate::Order as _;
 use crate::encoding::undecoded_line;
 use crate::engine::Fault;
 use crate::stack::{
@@ -124,7 +122,7 @@ fn stored<'a>(Stored { bundle, need, .. }: Stored<'a>, folder: &str) -> Vec<Seen
             Some(Seen { value: bundle.artifacts.get(&entry.artifact)?.as_slice(), source: source(entry) })
         })
         .collect();
-    all.order_by(|a, b| a.source.artifact.cmp(&b.source.artifact));
+    all.sort_by(|a, b| a.source.artifact.cmp(&b.source.artifact));
     all
 }
 
@@ -134,7 +132,7 @@ fn files(file: Stored<'_>) -> Vec<Seen<MountedFile>> {
         Seen { value: MountedFile { path: source.origin.clone(), text }, source }
     };
     let mut files: Vec<_> = stored(file, MOUNTED_FILES).into_iter().map(mounted).collect();
-    files.order_by(|a, b| a.path.cmp(&b.path));
+    files.sort_by(|a, b| a.path.cmp(&b.path));
     files
 }
 
@@ -221,7 +219,7 @@ pub fn compose_files(texts: &[&str], variables: &BTreeMap<String, Option<String>
         judged.refused_before.extend(own.refused_before);
         merge::merge(&mut root, later);
     }
-    met.order_by(|a, b| (&a.name, a.line).cmp(&(&b.name, b.line)));
+    met.sort_by(|a, b| (&a.name, a.line).cmp(&(&b.name, b.line)));
     met.dedup();
     let version = root.get("version");
     let services = root.get("services").ok_or_else(|| Fault {
@@ -256,7 +254,7 @@ pub fn compose_files(texts: &[&str], variables: &BTreeMap<String, Option<String>
             judged.faults.push(fault);
         }
     }
-    judged.faults.order_by_key(|fault| fault.line);
+    judged.faults.sort_by_key(|fault| fault.line);
     Ok(Compose {
         version: version.and_then(|v| Some(At { line: v.line, value: v.text()?.to_owned() })),
         version_is_number: version.is_some_and(Yaml::is_number),
@@ -360,7 +358,7 @@ fn resource(kind: Kind, key: &str, line: u32, value: &Yaml) -> StackResource {
             .filter_map(|(name, line, value)| {
                 Some((name.clone(), At { line: *line, value: value.text()?.to_owned() }))
             })
-            .into_map(),
+            .collect(),
     }
 }
 

@@ -3,7 +3,6 @@
 use super::refused_at;
 use super::service::size;
 use super::yaml::{Kind, Style, Yaml};
-use crate::Order as _;
 use crate::stack::{At, Refused};
 use std::collections::BTreeSet;
 
@@ -276,8 +275,8 @@ pub(super) struct Judged {
 pub(super) fn judge(root: &Yaml) -> Judged {
     let mut judged = Judged::default();
     map(root, root.line, ROOT, &[], &mut judged);
-    judged.faults.order_by_key(|fault| fault.line);
-    judged.since.order_by_key(|since| since.line);
+    judged.faults.sort_by_key(|fault| fault.line);
+    judged.since.sort_by_key(|since| since.line);
     judged
 }
 

@@ -1,7 +1,6 @@
 //! One service of a compose file.
 
 use super::yaml::{Kind as Value, Yaml};
-use crate::IntoOrdered as _;
 use crate::host::Protocol;
 use crate::service::Resources;
 use crate::stack::{At, Ignored, Kind, LogServer, StackMount, StackPort, StackService};
@@ -168,7 +167,7 @@ fn environment(yaml: Option<&Yaml>) -> BTreeMap<String, At<String>> {
         let (name, value) = text.split_once('=').unwrap_or((text, ""));
         Some((name.to_owned(), At { line: item.line, value: value.to_owned() }))
     });
-    pairs.chain(listed).into_map()
+    pairs.chain(listed).collect()
 }
 
 /// One entry of `ports`, which may be a range.

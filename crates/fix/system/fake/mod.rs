@@ -8,7 +8,6 @@ mod programs;
 use super::{Answer, Identity, NeighbourStatus, ServiceManager, System};
 use crate::error::{CommandFailure, FixError, Result};
 use crate::signals::{Interrupts, Signal};
-use facts::IntoOrdered as _;
 use facts::join::{Greeting, RootCa, TlsAnswer};
 use facts::log::Log;
 use facts::swarm::RaftLog;
@@ -164,8 +163,11 @@ impl FakeSystem {
         for network in state.networks.values_mut() {
             network["Id"] = Value::Null;
         }
-        state.networks =
-            state.networks.into_values().map(|network| (network["Name"].to_string(), network)).into_map();
+        state.networks = state
+            .networks
+            .into_values()
+            .map(|network| (network["Name"].to_string(), network))
+            .collect::<BTreeMap<_, _>>();
         state
     }
 
@@ -378,7 +380,7 @@ impl System for FakeSystem {
             let names: BTreeSet<String> = all
                 .filter_map(|path| path.strip_prefix(directory).ok()?.components().next())
                 .map(|name| name.as_os_str().to_string_lossy().into_owned())
-                .into_set();
+                .collect();
             names.into_iter().collect()
         })
     }

@@ -6,13 +6,13 @@ use crate::links::open_port::{Direction, open_port};
 use crate::links::reachability::by_peer;
 use crate::{Confidence, Evidence, Findings, Flow, Remedy, Subject, View};
 use catalogue::{Kind, sign};
-use facts::SmallMap;
 use facts::gossip_capture::{Gossip, PeerCapture};
 use facts::join_progress::since_gossip_start;
 use facts::link::Outcome;
 use facts::log::{Line, Log};
 use facts::swarm::{GOSSIP_PORT, LocalState};
 use facts::{Host, NodeName, Seen};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 /// memberlist probes one node each second, so that it repeats its complaint every 1 to 5 seconds in a small swarm, and
@@ -52,7 +52,7 @@ pub fn report(host: &Host, view: &View<'_>, out: &mut Findings<'_>) {
     let logged = log.and_then(|log| members_by_log(log)).unwrap_or_default();
     let members = i64::try_from(logged.max(reaches.len() + 1)).unwrap_or(i64::MAX);
     let recent = FRESH_SECONDS.max(members.saturating_mul(ROUNDS));
-    let mut cuts: SmallMap<NodeName, Cut<'_>> = SmallMap::new();
+    let mut cuts: BTreeMap<NodeName, Cut<'_>> = BTreeMap::new();
     for (member, lines) in log.map(|log| complaints(log, view, recent)).unwrap_or_default() {
         let addr = log.and_then(|log| addr_of(log, &member));
         if !addr.is_some_and(is_cleared) {
@@ -157,10 +157,10 @@ fn members_by_log(log: &Log) -> Option<usize> {
 }
 
 /// memberlist's complaints that TCP passes and UDP does not, by member, where they go on.
-fn complaints<'a>(log: &'a Seen<Log>, view: &View<'_>, recent: i64) -> SmallMap<String, Vec<&'a Line>> {
+fn complaints<'a>(log: &'a Seen<Log>, view: &View<'_>, recent: i64) -> BTreeMap<String, Vec<&'a Line>> {
     let now = log.now(view.snapshot.taken).as_second();
     let fresh = |line: &&Line| line.at.is_none_or(|at| now - at.as_second() <= recent);
-    let mut complaints: SmallMap<String, Vec<&Line>> = SmallMap::new();
+    let mut complaints: BTreeMap<String, Vec<&Line>> = BTreeMap::new();
     for line in since_gossip_start(log).iter().filter(fresh) {
         if let Some(member) = member_without_udp(&line.message) {
             complaints.entry(member).or_default().push(line);

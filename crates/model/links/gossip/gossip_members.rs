@@ -1,9 +1,8 @@
 //! The names that nodes have in gossip.
 
 use facts::Host;
-use facts::IntoOrdered as _;
-use facts::SmallMap;
 use facts::log::Line;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 /// A node joined or left gossip: `Node 5f0c/192.0.2.1, joined gossip cluster`.
@@ -36,7 +35,7 @@ pub fn suspect(message: &str) -> Option<&str> {
 }
 
 /// Addresses by gossip name, from the peers of networks and from the log.
-pub fn addresses<'a>(host: &'a Host, lines: &'a [Line]) -> SmallMap<&'a str, IpAddr> {
+pub fn addresses<'a>(host: &'a Host, lines: &'a [Line]) -> BTreeMap<&'a str, IpAddr> {
     let joined = lines
         .iter()
         .filter_map(|line| event(&line.message))
@@ -44,7 +43,7 @@ pub fn addresses<'a>(host: &'a Host, lines: &'a [Line]) -> SmallMap<&'a str, IpA
         .map(|it| (it.member, it.addr));
     let networks = host.networks.items();
     let peers = networks.iter().flat_map(|network| network.peers.iter().flatten());
-    joined.chain(peers.map(|peer| (peer.name.as_str(), peer.addr))).into_small_map()
+    joined.chain(peers.map(|peer| (peer.name.as_str(), peer.addr))).collect()
 }
 
 #[cfg(test)]

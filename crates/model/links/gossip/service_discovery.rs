@@ -2,7 +2,6 @@
 
 use crate::{Findings, View};
 use catalogue::engine_version::EngineVersion;
-use facts::IntoOrdered as _;
 use facts::container::{Container, Netns};
 use facts::network::{EndpointRecord, Network};
 use facts::service::{Service, Task};
@@ -62,8 +61,8 @@ impl<'a> Expected<'a> {
             services,
             taken: snapshot.taken,
             services_by_id: services.iter().map(|service| (&service.id, service)).collect(),
-            ready: ready.map(|node| (&node.id, node)).into_map(),
-            node_addresses: nodes.iter().flat_map(addresses).into_set(),
+            ready: ready.map(|node| (&node.id, node)).collect(),
+            node_addresses: nodes.iter().flat_map(addresses).collect(),
         })
     }
 
@@ -129,7 +128,7 @@ impl<'a> Expected<'a> {
             self.task(&record.task()?).filter(|task| is_live(task))?;
             record.host
         });
-        of_live.into_set()
+        of_live.collect()
     }
 }
 
