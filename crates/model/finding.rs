@@ -1,11 +1,19 @@
-//! What a check says when something is wrong, and the evidence it has to bring.
+//! A problem that a check has found.
+//!
+//! A check calls [`Findings::report`], and adds details to the [`Finding`] that it gets back. Most checks only need
+//! [`Finding::with`] and [`Finding::remedy`].
 
-use crate::{Condition, Meta, Remedy, Role, Str};
-use catalogue::Severity;
-use catalogue::{Found, Row};
-use facts::host::Protocol;
-use facts::{Gap, NodeName, Seen, Source, Timestamp};
-use std::fmt;
+mod evidence;
+mod output;
+mod subject;
+
+use crate::{Condition, Remedy, Role, Str};
+use catalogue::{Found, Row, Severity};
+use facts::{NodeName, Source, Timestamp};
+
+pub use evidence::Evidence;
+pub use output::Findings;
+pub use subject::{Flow, Subject};
 
 /// Confidence of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,226 +37,56 @@ impl Confidence {
     }
 }
 
-/// What a finding is about.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Subject {
-    /// The swarm as a whole.
-    Cluster,
-    /// One node.
-    Node(NodeName),
-    /// The way from one node to another, by the names they go by.
-    Link {
-        /// Where it begins.
-        from: NodeName,
-        /// Where it ends.
-        to: NodeName,
-    },
-    /// A service, by name.
-    Service(String),
-    /// A network, by name.
-    Network(String),
-}
-
-/// Makes a fact the subject of findings. A container stands for its service.
-macro_rules! subjects {
-    ($($fact:ty => $kind:ident by $name:ident,)*) => {$(
-        impl From<&$fact> for Subject {
-            fn from(fact: &$fact) -> Self {
-                Self::$kind(fact.$name.clone())
-            }
-        }
-    )*};
-}
-
-subjects! {
-    facts::Host => Node by name,
-    facts::swarm::Node => Node by name,
-    facts::service::Service => Service by name,
-    facts::container::Container => Service by service_name,
-    facts::network::Network => Network by name,
-}
-
-impl Subject {
-    /// The path from a host to another node.
-    pub fn link(from: &facts::Host, to: NodeName) -> Self {
-        Self::Link { from: from.name.clone(), to }
-    }
-
-    /// The word for its kind.
-    pub fn kind(&self) -> &'static str {
-        match self {
-            Self::Cluster => "cluster",
-            Self::Node(_) => "node",
-            Self::Link { .. } => "link",
-            Self::Service(_) => "service",
-            Self::Network(_) => "network",
-        }
-    }
-
-    /// Whether a problem on `self` can show at `other`: they are the same, one is the whole swarm, or one is
-    /// an end of the other.
-    pub fn overlaps(&self, other: &Self) -> bool {
-        match (self, other) {
-            (Self::Cluster, _) | (_, Self::Cluster) => true,
-            (Self::Node(node), Self::Link { from, to }) | (Self::Link { from, to }, Self::Node(node)) => {
-                node == from || node == to
-            }
-            // A path has no direction here: both ends report it, each from its own side.
-            (Self::Link { from, to }, Self::Link { from: other_from, to: other_to }) => {
-                (from, to) == (other_from, other_to) || (from, to) == (other_to, other_from)
-            }
-            _ => self == other,
-        }
-    }
-}
-
-/// A protocol and port between nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Flow {
-    /// The protocol.
-    pub protocol: Protocol,
-    /// The port; 0 for ESP, which has none.
-    pub port: u16,
-}
-
-impl Flow {
-    /// A TCP port.
-    pub fn tcp(port: u16) -> Self {
-        Self { protocol: Protocol::Tcp, port }
-    }
-
-    /// A UDP port.
-    pub fn udp(port: u16) -> Self {
-        Self { protocol: Protocol::Udp, port }
-    }
-
-    /// IP protocol 50.
-    pub fn esp() -> Self {
-        Self { protocol: Protocol::Esp, port: 0 }
-    }
-}
-
-impl fmt::Display for Flow {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.port, self.protocol)
-    }
-}
-
-impl fmt::Display for Subject {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Cluster => f.write_str("the swarm"),
-            Self::Node(name) => write!(f, "{name}"),
-            Self::Link { from, to } => write!(f, "{from} -> {to}"),
-            Self::Service(name) => write!(f, "service {name}"),
-            Self::Network(name) => write!(f, "network {name}"),
-        }
-    }
-}
-
-/// Something the reader can go and see.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Evidence {
-    /// A line of a text.
-    Line {
-        /// Where the text is.
-        source: Source,
-        /// The number of the line, from 1.
-        line: u32,
-        /// When it was logged; `None` where the line has no time.
-        at: Option<Timestamp>,
-        /// The line.
-        text: String,
-    },
-    /// A value.
-    Value {
-        /// Where it was read.
-        source: Source,
-        /// The value, named.
-        shown: String,
-    },
-    /// Something that is not there, or could not be had.
-    Absent {
-        /// Where it was looked for.
-        source: Source,
-        /// What was looked for.
-        what: String,
-    },
-}
-
-impl Evidence {
-    /// A value that was seen.
-    pub fn value<T>(seen: &Seen<T>, shown: impl fmt::Display) -> Self {
-        Self::Value { source: seen.source.clone(), shown: shown.to_string() }
-    }
-
-    /// A line that was seen.
-    pub fn line<T>(seen: &Seen<T>, line: u32, text: impl Into<String>) -> Self {
-        Self::Line { source: seen.source.clone(), line, at: None, text: text.into() }
-    }
-
-    /// A line of the engine's log, with its error.
-    pub fn log<T>(seen: &Seen<T>, line: &facts::log::Line) -> Self {
-        let source = Source { origin: line.file.clone(), ..seen.source.clone() };
-        Self::Line { source, line: line.number, at: line.at, text: line.text() }
-    }
-
-    /// What is not where it would have to be.
-    pub fn absent<T>(seen: &Seen<T>, what: impl Into<String>) -> Self {
-        Self::Absent { source: seen.source.clone(), what: what.into() }
-    }
-
-    /// An attempt to look that says something by the way it failed.
-    pub fn gap(gap: &Gap) -> Self {
-        Self::Absent { source: gap.source.clone(), what: gap.why.to_string() }
-    }
-}
-
-/// Something that is wrong.
+/// One problem, with its evidence and its remedy.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Finding {
+    // What the reader sees.
     /// The id of the check.
     pub check: Str,
-    /// Severity of the finding.
+    /// How much damage the problem does.
     pub severity: Severity,
-    /// How sure it is.
+    /// How well the evidence rules out other explanations.
     pub confidence: Confidence,
-    /// What it is about.
+    /// The object that has the problem.
     pub subject: Subject,
-    /// One sentence with the values first-hand, and no advice.
+    /// One sentence that names the object and its values. Advice belongs in the remedy.
     pub summary: String,
-    /// The id of the row of the catalogue that names its cause.
-    pub known_error: Option<&'static str>,
-    /// Never empty: [`Findings::report`] demands the first.
+    /// Never empty, because [`Findings::report`] demands the first piece.
     pub evidence: Vec<Evidence>,
-    /// Where else it is felt.
-    felt: Vec<Subject>,
-    /// What to do.
+    /// The steps that solve the problem.
     pub remedy: Option<Remedy>,
-    /// For a root cause with a need that is unknown: which one, and what would settle it.
-    pub unsettled: Option<String>,
-    /// Where the summary counts log lines: what a single one adds to the title of the check, possibly nothing.
-    pub gist: Option<String>,
-    /// The node from which it was seen, where several were examined.
-    pub vantage: Option<NodeName>,
-    /// For a broken path, its hops from the client on; the last one is broken.
+    /// The id of the catalogue row that explains the error.
+    pub known_error: Option<&'static str>,
+    /// The hops of a broken path, from the client to the broken hop.
     pub hops: Vec<String>,
-    /// The nodes on which it shows: a problem on one of them may be its cause.
-    pub on_nodes: Vec<NodeName>,
-    /// The other ends of the paths that it is about, where its subject is the node at this end; empty for all.
-    pub peers: Vec<NodeName>,
-    /// The flows that it is about; empty for all.
-    pub flows: Vec<Flow>,
-    /// What it says about conditions.
-    pub role: Role,
-    /// The conditions that its evidence points to, besides the needs of those that it shows.
-    pub rests_on: Vec<Condition>,
-    /// The service that its subject needs: an error of that service is its cause.
-    pub needs: Option<Subject>,
+    /// Replaces a summary that counts log lines, when `explain` has only one line. It follows the title of the check.
+    pub gist: Option<String>,
     /// The service whose last update the remedy describes.
     pub named_update: Option<String>,
-    /// A guess at the cause, which holds only while no other finding is the cause.
+    /// A guess at the cause. It is added to the summary if no other finding turns out to be the cause.
     pub(crate) suspicion: Option<String>,
+
+    // What the model uses to link it to its cause and its consequences.
+    /// The conditions that it shows to be broken, or explains.
+    pub role: Role,
+    /// Further conditions that its evidence points to.
+    pub rests_on: Vec<Condition>,
+    /// A service that the subject depends on. An error of that service becomes the cause.
+    pub needs: Option<Subject>,
+    /// The nodes on which it shows. A problem of one of them may be the cause.
+    pub on_nodes: Vec<NodeName>,
+    /// Limits a finding about a node to its paths to these peers. Empty means all peers.
+    pub peers: Vec<NodeName>,
+    /// Limits it to these ports and protocols. Empty means all traffic.
+    pub flows: Vec<Flow>,
+    /// The objects besides the subject that suffer from it.
+    also_affected: Vec<Subject>,
+
+    // What the diagnosis adds after the check has run.
+    /// Names something unknown that may be the real root cause, and how to find out.
+    pub unsettled: Option<String>,
+    /// The node from which it was seen, if several were examined.
+    pub vantage: Option<NodeName>,
 }
 
 impl Finding {
@@ -274,17 +112,17 @@ impl Finding {
         self
     }
 
-    /// What proves it.
+    /// Returns the evidence.
     pub fn evidence(&self) -> &[Evidence] {
         &self.evidence
     }
 
-    /// Its subject, and where else it shows.
+    /// Returns the subject, and then the other affected objects.
     pub fn places(&self) -> impl Iterator<Item = &Subject> {
-        std::iter::once(&self.subject).chain(&self.felt)
+        std::iter::once(&self.subject).chain(&self.also_affected)
     }
 
-    /// Changes where its evidence was seen.
+    /// Edits the source of each piece of evidence.
     pub fn sources(&mut self, change: impl Fn(&mut Source)) {
         for piece in &mut self.evidence {
             let (Evidence::Line { source, .. }
@@ -294,15 +132,15 @@ impl Finding {
         }
     }
 
-    /// Says where else it is felt: a service on the node where its tasks are, for one. A finding there may then
+    /// Adds an affected object, such as the node that runs the tasks of a service. A finding about it may then
     /// be its cause, or follow from it.
     pub fn also_affects(&mut self, place: impl Into<Subject>) -> &mut Self {
         self.also_affects_all([place])
     }
 
-    /// The same for several places.
+    /// Adds several affected objects.
     pub fn also_affects_all(&mut self, places: impl IntoIterator<Item: Into<Subject>>) -> &mut Self {
-        self.felt.extend(places.into_iter().map(Into::into));
+        self.also_affected.extend(places.into_iter().map(Into::into));
         self
     }
 
@@ -321,21 +159,27 @@ impl Finding {
 
     /// Says that its evidence points to the conditions of these rows, as far as its check lists them.
     pub fn rests_on_those_of(&mut self, rows: impl Iterator<Item = &'static Row>) -> &mut Self {
-        let listed = self.role.may_rest_on;
-        self.rests_on.extend(
-            rows.filter_map(|row| Condition::named(row.condition.as_deref()?))
-                .filter(|it| listed.contains(it)),
-        );
+        for row in rows {
+            if let Some(condition) = row.condition.as_deref().and_then(Condition::named)
+                && self.role.may_rest_on.contains(&condition)
+            {
+                self.rests_on.push(condition);
+            }
+        }
         self
     }
 
     /// The time of its newest log line, if it has no other evidence.
     pub(crate) fn last_logged(&self) -> Option<Timestamp> {
-        let logged = |piece: &Evidence| if let Evidence::Line { at, .. } = piece { *at } else { None };
-        self.evidence.iter().map(logged).collect::<Option<Vec<_>>>()?.into_iter().max()
+        let mut newest = None;
+        for piece in &self.evidence {
+            let Evidence::Line { at: Some(at), .. } = piece else { return None };
+            newest = newest.max(Some(*at));
+        }
+        newest
     }
 
-    /// Whether only old log lines speak for it.
+    /// Whether its only evidence is old log lines.
     pub fn is_past(&self, now: Timestamp) -> bool {
         self.last_logged().is_some_and(|at| now.duration_since(at) > crate::freshness::RECENT)
     }
@@ -383,13 +227,13 @@ impl Finding {
         self
     }
 
-    /// Adds each piece of evidence that there is.
+    /// Adds several pieces of evidence.
     pub fn with_all(&mut self, evidence: impl IntoIterator<Item = Evidence>) -> &mut Self {
         self.evidence.extend(evidence);
         self
     }
 
-    /// Says how sure it is; a finding is proven unless it says less.
+    /// Sets the confidence, which is high by default.
     pub fn confidence(&mut self, confidence: Confidence) -> &mut Self {
         self.confidence = confidence;
         self
@@ -401,81 +245,9 @@ impl Finding {
         self
     }
 
-    /// Says what to do.
+    /// Sets the remedy.
     pub fn remedy(&mut self, remedy: Remedy) -> &mut Self {
         self.remedy = Some(remedy);
         self
-    }
-}
-
-/// What one check found, and what it could not judge.
-pub struct Findings<'a> {
-    /// The check.
-    pub meta: &'a Meta,
-    /// What is wrong.
-    pub found: Vec<Finding>,
-    /// What could not be judged, and why.
-    pub unknown: Vec<(Subject, Gap)>,
-}
-
-impl<'a> Findings<'a> {
-    /// Nothing yet.
-    pub fn of(meta: &'a Meta) -> Self {
-        Self { meta, found: Vec::new(), unknown: Vec::new() }
-    }
-
-    /// Something is wrong with `subject`, and here is the first proof.
-    pub fn report(
-        &mut self,
-        subject: impl Into<Subject>,
-        summary: impl Into<String>,
-        first: Evidence,
-    ) -> &mut Finding {
-        let at = self.found.len();
-        self.found.push(Finding {
-            check: self.meta.id.clone(),
-            severity: self.meta.severity,
-            confidence: Confidence::High,
-            subject: subject.into(),
-            summary: summary.into(),
-            known_error: None,
-            evidence: vec![first],
-            felt: Vec::new(),
-            remedy: None,
-            unsettled: None,
-            vantage: None,
-            gist: None,
-            on_nodes: Vec::new(),
-            peers: Vec::new(),
-            flows: Vec::new(),
-            role: self.meta.role,
-            rests_on: Vec::new(),
-            needs: None,
-            named_update: None,
-            suspicion: None,
-            hops: Vec::new(),
-        });
-        &mut self.found[at]
-    }
-
-    /// The same with several proofs. Without any there is no finding.
-    pub fn report_all(
-        &mut self,
-        subject: impl Into<Subject>,
-        summary: impl Into<String>,
-        evidence: impl IntoIterator<Item = Evidence>,
-    ) -> Option<&mut Finding> {
-        let mut evidence = evidence.into_iter();
-        Some(self.report(subject, summary, evidence.next()?).with_all(evidence))
-    }
-
-    /// `subject` could not be judged. For loops, where `?` would give up on the rest.
-    pub fn inconclusive(&mut self, subject: impl Into<Subject>, gap: Gap) {
-        self.unknown.push((subject.into(), gap));
-    }
-
-    /// The value; in its place a gap leaves `subject` inconclusive.
-    pub fn known<T>(&mut self, subject: impl Into<Subject>, value: Result<T, Gap>) -> Option<T> {
-        value.map_err(|gap| self.inconclusive(subject, gap)).ok()
     }
 }

@@ -1,6 +1,7 @@
 //! Findings that come from outside the facts, such as from the receipts of this host.
 
-use super::{Cause, Diagnosis, Ignored, verdict};
+use super::conclude::verdict;
+use super::{Cause, Diagnosis, Ignored};
 use crate::policy::Policy;
 use model::Findings;
 use std::time::Duration;

@@ -5,10 +5,12 @@
 //! Hosts are judged while others are read. Afterwards only the facts stay that the checks of the swarm read, so that memory does
 //! not limit how many nodes there are.
 
+use super::conclude::conclude;
 use super::gather::{Gathered, Member, Profile};
 use super::map::{PathsTo, observe_host};
+use super::runner::run_check;
 use super::scattered::scattered;
-use super::{Diagnosis, Header, Map, concluded, header, looked};
+use super::{Diagnosis, Header, Map, header};
 use crate::policy::Policy;
 use facts::bundle::Manifest;
 use facts::log::Level;
@@ -189,7 +191,7 @@ impl<'a, 'p> Judging<'a, 'p> {
                     continue;
                 }
                 let began = Instant::now();
-                let mut judged = looked(*check, &view, &found);
+                let mut judged = run_check(*check, &view, &found);
                 locate_on(&mut judged, view.snapshot.hosts.first());
                 *out = Some((judged, began.elapsed()));
             }
@@ -234,7 +236,7 @@ impl<'a, 'p> Judging<'a, 'p> {
         let view = view(&whole, &self.gathered, self.policy);
         for out in outs.iter_mut().filter(|out| !out.check.each_host()) {
             let began = Instant::now();
-            let mut judged = looked(out.check, &view, &[]);
+            let mut judged = run_check(out.check, &view, &[]);
             locate(&mut judged, |source| {
                 if of_cluster(source.need) {
                     source.origin = format!("{}: {}", manifest.host, source.origin);
@@ -247,7 +249,7 @@ impl<'a, 'p> Judging<'a, 'p> {
         let header = Header { members: hosts.clone(), ..header::header(&whole, &manifest) };
         let map = Map::of(&whole, paths);
         let view = self::view(&whole, &self.gathered, self.policy);
-        let mut diagnosis = concluded(looked, observed, &view, header, map, &manifest, self.policy);
+        let mut diagnosis = conclude(looked, observed, &view, header, map, &manifest, self.policy);
         diagnosis.notes.splice(0..0, notes.clone());
         diagnosis.notes.extend(scattered(&diagnosis.findings));
         Some((whole, diagnosis))
@@ -290,7 +292,7 @@ fn explain_remaining(
         for out in outs.iter_mut().filter(|out| *unexplained && out.check.meta().remaining) {
             let began = Instant::now();
             let view = view(whole, gathered, policy);
-            let mut judged = looked(out.check, &view, &found);
+            let mut judged = run_check(out.check, &view, &found);
             locate_on(&mut judged, whole.hosts.first());
             out.found.retain(|(of, _)| of != place);
             out.add(*place, judged, began.elapsed());

@@ -1,0 +1,186 @@
+//! Applies the user's policy to the results of the checks, and groups the findings under their root causes.
+
+use super::runner::TimedFindings;
+use super::{Diagnosis, Header, Ignored, Map, MountedSecrets, ServiceMap, Status, Verdict, too_early};
+use crate::policy::{Excuse, Policy};
+use facts::bundle::{ArtifactStatus, Entry, Manifest};
+use facts::{Need, Why};
+use model::conditions::observe::{self, Observer};
+use model::conditions::{Cause, Model, Observation};
+use model::{Finding, Findings, Severity, View};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Builds the diagnosis from the results of all checks.
+pub(super) fn conclude(
+    mut results: Vec<TimedFindings<'_>>,
+    mut observed: Vec<Observation>,
+    view: &View<'_>,
+    header: Header,
+    map: Map,
+    manifest: &Manifest,
+    policy: &Policy,
+) -> Diagnosis {
+    let snapshot = view.snapshot;
+    observed.splice(0..0, observe::node_list(snapshot));
+    too_early::sort_out(results.iter_mut().map(|(out, _)| out).collect(), &observed, view);
+
+    // Move all findings into one list. Each result keeps its gaps.
+    let observer = Observer::of_swarm(snapshot);
+    let withheld = facts::hidden::withheld_on(&[snapshot]);
+    let mut found = Vec::new();
+    let mut selected = Vec::new();
+    for (index, (out, _)) in results.iter_mut().enumerate() {
+        bundle::leave_unknown(out, manifest);
+        out.withhold_in_gaps(&withheld);
+        out.unknown.sort();
+        out.unknown.dedup();
+        override_severity(out, policy);
+        observed.extend(observer.misses(out));
+        if policy.selection.asks(out.meta) && is_part_of_run(out, manifest) {
+            selected.push(index);
+        }
+        found.append(&mut out.found);
+    }
+
+    // Adapt the findings to this swarm, and take its secrets out of them.
+    checks::service::drop_removed_services(&mut found, snapshot);
+    checks::engine::name_in_effects(&mut found, snapshot);
+    model::fit_remedies(&mut found, snapshot);
+    for finding in &mut found {
+        finding.withhold(&withheld, snapshot);
+    }
+
+    // Decide which findings count.
+    let is_complete = |id: &str| results.iter().any(|(out, _)| out.meta.id == id && !is_incomplete(out));
+    let (ignore_reasons, ignore_notes) = policy.excuses(&found, manifest.taken, is_complete);
+    let counts: Vec<bool> = ignore_reasons.iter().map(Option::is_none).collect();
+    let mut verdicts = Vec::new();
+    for index in selected {
+        let (out, took) = &results[index];
+        verdicts.push(verdict(out, found.iter().zip(&counts), *took));
+    }
+
+    let checks: Vec<_> = results.iter().map(|(out, _)| out.meta).collect();
+    let mut causes = Model { view, observed: &observed, found: &found }.root_causes(&counts, &checks);
+    keep_selected(&mut causes, &verdicts);
+
+    let reported: Vec<&Finding> = causes.iter().flat_map(Cause::findings).collect();
+    let secrets = MountedSecrets::of(view, !manifest.unprivileged);
+    let mut notes = Vec::from_iter(policy.selection.note());
+    notes.extend(ignore_notes);
+    notes.extend(secrets.warning_for(reported.iter().copied()));
+    Diagnosis {
+        header,
+        map,
+        services: ServiceMap::of(view, &reported),
+        change: None,
+        findings: causes,
+        observed,
+        verdicts,
+        ignored: ignored_findings(found, ignore_reasons),
+        notes,
+        secrets,
+        requested: Vec::new(),
+        collected: collection_times(manifest),
+        next: Vec::new(),
+        open_steps: Vec::new(),
+        timeline: None,
+    }
+}
+
+fn override_severity(out: &mut Findings<'_>, policy: &Policy) {
+    let Some(severity) = policy.severities.get(out.meta.id.as_ref()) else { return };
+    for finding in &mut out.found {
+        finding.severity = *severity;
+    }
+}
+
+/// False for a check whose facts this run did not collect at all, such as a preflight check in a normal run.
+fn is_part_of_run(out: &Findings<'_>, manifest: &Manifest) -> bool {
+    if !out.found.is_empty() || out.unknown.is_empty() {
+        return true;
+    }
+    for (_, gap) in &out.unknown {
+        let was_collected =
+            manifest.entries.iter().any(|entry| entry.need == gap.source.need && was_attempted(entry));
+        if was_collected || !matches!(gap.why, Why::NotAsked { .. }) {
+            return true;
+        }
+    }
+    false
+}
+
+fn was_attempted(entry: &Entry) -> bool {
+    !matches!(entry.status, ArtifactStatus::Failed { why: Why::NotAsked { .. } })
+}
+
+fn is_incomplete(out: &Findings<'_>) -> bool {
+    out.unknown.iter().any(|(_, gap)| gap.why.leaves_open())
+}
+
+/// Works out the status of one check. `found` has the findings of all checks, each with whether it counts.
+pub(super) fn verdict<'f>(
+    out: &Findings<'_>,
+    found: impl Iterator<Item = (&'f Finding, &'f bool)>,
+    took: Duration,
+) -> Verdict {
+    let mut worst = None;
+    let mut has_ignored = false;
+    for (finding, counts) in found.filter(|(finding, _)| finding.check == out.meta.id) {
+        if *counts {
+            worst = worst.max(Some(finding.severity));
+        } else {
+            has_ignored = true;
+        }
+    }
+    let status = match worst {
+        Some(Severity::Error) => Status::Error,
+        Some(Severity::Warning) => Status::Warning,
+        Some(Severity::Info) => Status::Info,
+        None if is_incomplete(out) => Status::Unknown,
+        None if has_ignored => Status::Ignored,
+        None if !out.unknown.is_empty() => Status::Skipped,
+        None => Status::Healthy,
+    };
+    Verdict {
+        check: out.meta.id.clone(),
+        title: out.meta.title.clone(),
+        healthy: out.meta.healthy.clone(),
+        status,
+        unknown: out.unknown.clone(),
+        took,
+    }
+}
+
+/// Removes the findings of checks that the user did not select, unless one is the root cause of a selected finding.
+fn keep_selected(causes: &mut Vec<Cause>, selected: &[Verdict]) {
+    let is_selected = |finding: &Finding| selected.iter().any(|verdict| verdict.check == finding.check);
+    for cause in causes.iter_mut() {
+        cause.consequences.retain(is_selected);
+    }
+    causes.retain(|cause| is_selected(&cause.finding) || !cause.consequences.is_empty());
+}
+
+fn ignored_findings(found: Vec<Finding>, reasons: Vec<Option<Excuse>>) -> Vec<Ignored> {
+    let mut ignored = Vec::new();
+    for (finding, reason) in found.into_iter().zip(reasons) {
+        if let Some(excuse) = reason {
+            ignored.push(Ignored { finding, excuse });
+        }
+    }
+    ignored.sort_by_cached_key(|Ignored { finding, .. }| {
+        (finding.check.clone(), finding.subject.clone(), finding.summary.clone())
+    });
+    ignored
+}
+
+/// The time of the slowest artifact in each group. They are collected side by side.
+fn collection_times(manifest: &Manifest) -> BTreeMap<Need, Duration> {
+    let mut times = BTreeMap::new();
+    for entry in manifest.entries.iter().filter(|entry| was_attempted(entry)) {
+        let slowest = times.entry(entry.need).or_default();
+        *slowest = Duration::from_micros(entry.took_us).max(*slowest);
+    }
+    times
+}

@@ -1,0 +1,165 @@
+//! The result of a run: its root causes, and the verdict of each check.
+
+use super::{Header, Map, MountedSecrets, Requested, ServiceMap};
+use crate::policy::Excuse;
+use facts::{Gap, Need, Why};
+use model::conditions::{Cause, Observation};
+use model::{Finding, Severity, Step, Str, Subject};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use terminal::exit::{ExitCode, FailOn};
+
+/// The id under which reports list the nodes that were to be examined and were not.
+pub const NOT_EXAMINED: &str = "swarm/node-not-examined";
+
+/// Everything that a report shows.
+#[derive(Clone, Debug)]
+pub struct Diagnosis {
+    /// The node, its engine and the time of the run.
+    pub header: Header,
+    /// The swarm, as far as it is known.
+    pub map: Map,
+    /// Its services, where a manager lists them.
+    pub services: Option<ServiceMap>,
+    /// The change that a preflight predicts, such as `drain node2`.
+    pub change: Option<String>,
+    /// What is wrong: causes, worst first, each with what follows from it.
+    pub findings: Vec<Cause>,
+    /// What facts and probes show about the conditions, and what checks left unknown.
+    pub observed: Vec<Observation>,
+    /// The verdict of each check, in the order of the checks.
+    pub verdicts: Vec<Verdict>,
+    /// The findings that the configuration or a baseline ignores.
+    pub ignored: Vec<Ignored>,
+    /// Remarks on the run itself: what was left out, which ignores have no effect, what is unusual about nodes
+    /// that were judged together.
+    pub notes: Vec<String>,
+    /// Which services may have written a secret into their output.
+    pub secrets: MountedSecrets,
+    /// The outcomes of the URLs in the configuration.
+    pub requested: Vec<Requested>,
+    /// How long each kind of artifact took to collect.
+    pub collected: BTreeMap<Need, Duration>,
+    /// What to do next, where a preflight found nothing in the way.
+    pub next: Vec<Step>,
+    /// What a fix has left to a person, although its check may pass already.
+    pub open_steps: Vec<Step>,
+    /// What happened in the last day, where `run` has the logs of all examined nodes at once.
+    pub timeline: Option<crate::timeline::Timeline>,
+}
+
+/// A finding that does not count.
+#[derive(Clone, Debug)]
+pub struct Ignored {
+    /// The finding.
+    pub finding: Finding,
+    /// Why it does not count.
+    pub excuse: Excuse,
+}
+
+/// The result of one check.
+#[derive(Clone, Debug)]
+pub struct Verdict {
+    /// Its id.
+    pub check: Str,
+    /// Its title: the problem that it detects.
+    pub title: Str,
+    /// What holds where it passed; empty where the check has no words for it.
+    pub healthy: Str,
+    /// Its status.
+    pub status: Status,
+    /// What it could not judge, and why.
+    pub unknown: Vec<(Subject, Gap)>,
+    /// How long it took.
+    pub took: Duration,
+}
+
+/// How a check ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Status {
+    /// It looked, and all is well.
+    Healthy,
+    /// The question does not arise here, or was not asked.
+    Skipped,
+    /// It could not look at everything it had to.
+    Unknown,
+    /// What it found is ignored.
+    Ignored,
+    /// Its worst finding is worth knowing.
+    Info,
+    /// Its worst finding is a warning.
+    Warning,
+    /// Its worst finding is an error.
+    Error,
+}
+
+impl Status {
+    /// The word for it, in lower case.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Healthy => "healthy",
+            Self::Skipped => "skipped",
+            Self::Unknown => "unknown",
+            Self::Ignored => "ignored",
+            Self::Info => "info",
+            Self::Warning => "warning",
+            Self::Error => "error",
+        }
+    }
+}
+
+impl Verdict {
+    /// Whether the check is incomplete. A check with findings may be incomplete too.
+    pub fn is_open(&self) -> bool {
+        self.open().next().is_some()
+    }
+
+    /// The subjects that it could not judge, each with the reason.
+    pub fn open(&self) -> impl Iterator<Item = &(Subject, Gap)> {
+        self.unknown.iter().filter(|(_, gap)| gap.why.leaves_open())
+    }
+}
+
+impl Diagnosis {
+    /// The checks that could not look at everything.
+    pub fn open(&self) -> impl Iterator<Item = &Verdict> {
+        self.verdicts.iter().filter(|verdict| verdict.is_open())
+    }
+
+    /// The nodes that were to be examined and were not, and why.
+    pub fn not_examined(&self) -> impl Iterator<Item = &(Subject, Gap)> {
+        let verdicts = self.verdicts.iter().filter(|verdict| verdict.check == NOT_EXAMINED);
+        verdicts.flat_map(Verdict::open)
+    }
+
+    /// Whether it is too early for a verdict, because a host, an engine or a task is still starting.
+    pub fn is_starting(&self) -> bool {
+        self.verdicts.iter().flat_map(Verdict::open).any(|(_, gap)| matches!(gap.why, Why::Starting { .. }))
+    }
+
+    /// The exit code for this diagnosis.
+    pub fn exit_code(&self, fail_on: FailOn, allow_unknown: bool) -> ExitCode {
+        if fail_on == FailOn::Never {
+            return ExitCode::Healthy;
+        }
+        let worst = self.all_findings().map(|finding| finding.severity).max();
+        // A check with a finding may be incomplete, too.
+        let open = self.verdicts.iter().any(Verdict::is_open);
+        match worst {
+            Some(Severity::Error) => ExitCode::Errors,
+            Some(Severity::Warning) if fail_on == FailOn::Warning => ExitCode::Warnings,
+            _ if open && !allow_unknown => ExitCode::Unknown,
+            _ => ExitCode::Healthy,
+        }
+    }
+
+    /// Counts the checks with this status.
+    pub fn count(&self, status: Status) -> usize {
+        self.verdicts.iter().filter(|verdict| verdict.status == status).count()
+    }
+
+    /// All findings, each cause followed by its consequences.
+    pub fn all_findings(&self) -> impl Iterator<Item = &Finding> {
+        self.findings.iter().flat_map(Cause::findings)
+    }
+}

@@ -1,0 +1,77 @@
+//! The result that a check writes into.
+
+use super::{Confidence, Evidence, Finding, Subject};
+use crate::Meta;
+use facts::Gap;
+
+/// What one check found, and what it could not judge.
+pub struct Findings<'a> {
+    /// The check.
+    pub meta: &'a Meta,
+    /// What is wrong.
+    pub found: Vec<Finding>,
+    /// What could not be judged, and why.
+    pub unknown: Vec<(Subject, Gap)>,
+}
+
+impl<'a> Findings<'a> {
+    /// Creates an empty result.
+    pub fn of(meta: &'a Meta) -> Self {
+        Self { meta, found: Vec::new(), unknown: Vec::new() }
+    }
+
+    /// Adds a finding with its first piece of evidence, and returns it for further details.
+    pub fn report(
+        &mut self,
+        subject: impl Into<Subject>,
+        summary: impl Into<String>,
+        first: Evidence,
+    ) -> &mut Finding {
+        let index = self.found.len();
+        self.found.push(Finding {
+            check: self.meta.id.clone(),
+            severity: self.meta.severity,
+            confidence: Confidence::High,
+            subject: subject.into(),
+            summary: summary.into(),
+            known_error: None,
+            evidence: vec![first],
+            also_affected: Vec::new(),
+            remedy: None,
+            unsettled: None,
+            vantage: None,
+            gist: None,
+            on_nodes: Vec::new(),
+            peers: Vec::new(),
+            flows: Vec::new(),
+            role: self.meta.role,
+            rests_on: Vec::new(),
+            needs: None,
+            named_update: None,
+            suspicion: None,
+            hops: Vec::new(),
+        });
+        &mut self.found[index]
+    }
+
+    /// Adds a finding with several pieces of evidence. Without any, it adds nothing.
+    pub fn report_all(
+        &mut self,
+        subject: impl Into<Subject>,
+        summary: impl Into<String>,
+        evidence: impl IntoIterator<Item = Evidence>,
+    ) -> Option<&mut Finding> {
+        let mut evidence = evidence.into_iter();
+        Some(self.report(subject, summary, evidence.next()?).with_all(evidence))
+    }
+
+    /// Records that `subject` could not be judged. Use it in loops, where `?` would give up on the rest.
+    pub fn inconclusive(&mut self, subject: impl Into<Subject>, gap: Gap) {
+        self.unknown.push((subject.into(), gap));
+    }
+
+    /// Unwraps a value, or records its gap for `subject`.
+    pub fn known<T>(&mut self, subject: impl Into<Subject>, value: Result<T, Gap>) -> Option<T> {
+        value.map_err(|gap| self.inconclusive(subject, gap)).ok()
+    }
+}
