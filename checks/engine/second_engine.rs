@@ -1,8 +1,8 @@
 use facts::engine::{EngineProcess, Process};
-use facts::log::{Line, Program};
-use facts::{Host, Seen, SignedDuration};
+use facts::log::{Line, Log, Program};
+use facts::{Host, Seen, SignedDuration, Timestamp};
 use model::freshness;
-use model::{Evidence, Findings, Judged, Remedy, Severity, View};
+use model::{Evidence, Findings, Judged, Severity, View};
 
 check! {
     /// Two engines run on this host, or a second one tries to start.
@@ -27,110 +27,138 @@ check! {
     for each Host: run
 }
 
-/// For how long after the start of a dockerd the one that it replaces may still log.
-const REPLACED: SignedDuration = SignedDuration::from_secs(10);
+/// How long a dockerd may go on logging after its successor has started.
+const HANDOVER_GRACE: SignedDuration = SignedDuration::from_secs(10);
+/// After this time a dockerd has either exited or begun to serve.
+const START_GRACE: SignedDuration = SignedDuration::from_secs(5);
 
-/// After how many seconds a dockerd has either exited or begun to serve.
-const STARTS: i64 = 5;
+struct SecondEngine {
+    summary: String,
+    evidence: Evidence,
+    /// False if it has only tried to start.
+    is_serving: bool,
+}
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let engine = host.engine.get()?;
     let Some(running) = engine.running() else { return Ok(()) };
-    if let Some((summary, proof)) = beside(host, engine, running, view) {
-        out.report(host, summary, proof).with(shown(engine, running)).remedy(remedy(host));
-        return Ok(());
+    let now = view.snapshot.taken;
+    let mut second = find_running(host, engine, running, now);
+    if second.is_none() {
+        second = find_in_log(host.log.get()?, running, now);
     }
-    let log = host.log.get()?;
-    let lines: Vec<&Line> = log
-        .lines
-        .iter()
-        .filter(|line| line.program == Program::Engine)
-        .filter(|line| line.at.is_some_and(|at| view.snapshot.taken.duration_since(at) <= freshness::DAMAGE))
-        .collect();
-    let own = |line: &Line| line.pid == Some(running.pid);
-    let own_start = lines.iter().rfind(|line| own(line) && line.is_engine_start()).and_then(|line| line.at);
-    let Some(started) = running.started.or(own_start) else { return Ok(()) };
-    let after_start = |line: &Line| line.at.is_some_and(|at| at.duration_since(started) > REPLACED);
-    let later = lines.iter().rfind(|line| !own(line) && line.is_engine_start() && after_start(line));
-    // One that serves its API, was not stopped, and still logs. Without a line of the running one the pids of the log may be
-    // those of another namespace.
-    let known = lines.iter().any(|line| own(line));
-    // At boot both start at once, and one that is replaced does not begin to serve after the start of the other.
-    // The kernel gives the start up to a second too early, so the first line counts where there is one.
-    let first_line = own_start.map_or(started, |at| at.max(started));
-    let serves_later = |line: &Line| line.is_engine_ready() && line.at.is_some_and(|at| at > first_line);
-    let logs_on = |pid: Option<u32>| {
-        let mut of_pid = lines.iter().filter(|line| line.pid == pid);
-        let lasts = of_pid.clone().any(|line| after_start(line) || serves_later(line));
-        lasts && !of_pid.any(|line| line.is_stop_signal())
+    let Some(second) = second else { return Ok(()) };
+
+    let finding = out.report(host, second.summary, second.evidence);
+    finding.with(command_line(engine, running)).remedy(remedy!("engine/keep-one-engine", host));
+    if !second.is_serving && host.ping.get().is_ok() {
+        finding.severity(Severity::Warning);
+    }
+    Ok(())
+}
+
+/// Looks for another process on the default socket, or for a snap that answers in place of the dockerd in the pid file.
+fn find_running(
+    host: &Host,
+    engine: &Seen<EngineProcess>,
+    running: &Process,
+    now: Timestamp,
+) -> Option<SecondEngine> {
+    let info = host.info.get().ok();
+    let rival = engine.others.iter().find(|other| serves_default_socket(other, now));
+    let is_plain_package =
+        !running.args.is_empty() && !is_snap(running) && running.flag("data-root").is_none();
+
+    let (second, evidence) = if let Some(rival) = rival
+        && serves_default_socket(running, now)
+    {
+        let whose = if is_snap(rival) { "the snap's" } else { "a second" };
+        (format!("{whose} dockerd (pid {})", rival.pid), command_line(engine, rival))
+    } else if let Some(info) = info
+        && info.is_snap()
+        && is_plain_package
+        && engine.others.is_empty()
+    {
+        ("the snap's dockerd".to_owned(), Evidence::value(info, format!("DockerRootDir: {}", info.data_root)))
+    } else {
+        return None;
     };
-    let beside = || {
-        let serves = |line: &&&Line| !own(line) && line.pid.is_some() && line.is_engine_ready();
-        lines.iter().filter(|_| known).filter(serves).find(|line| logs_on(line.pid))
-    };
-    let Some(other) = later.or_else(beside) else { return Ok(()) };
+
+    let mut summary = format!("two engines run on this host: dockerd (pid {}) and {second}", running.pid);
+    if let Some(info) = info {
+        summary += &format!("; docker talks to the one in {}", info.data_root);
+    }
+    Some(SecondEngine { summary, evidence, is_serving: true })
+}
+
+fn is_snap(process: &Process) -> bool {
+    process.args.iter().any(|word| word.contains("/snap/"))
+}
+
+fn serves_default_socket(process: &Process, now: Timestamp) -> bool {
+    if process.started.is_none_or(|at| now.duration_since(at) < START_GRACE) {
+        return false;
+    }
+    let names_sockets = process.args.iter().any(|word| word.starts_with("-H") || word.starts_with("--host"));
+    let names_default =
+        process.args.iter().any(|word| word.contains("fd://") || word.ends_with("run/docker.sock"));
+    !names_sockets || names_default
+}
+
+/// Looks for another dockerd that has logged while this one was running.
+fn find_in_log(log: &Seen<Log>, running: &Process, now: Timestamp) -> Option<SecondEngine> {
+    let mut lines = Vec::new();
+    for line in &log.lines {
+        if line.program == Program::Engine
+            && line.at.is_some_and(|at| now.duration_since(at) <= freshness::DAMAGE)
+        {
+            lines.push(line);
+        }
+    }
+    let other = line_of_other_engine(&lines, running)?;
     let pid = other.pid.map(|pid| format!(" (pid {pid})")).unwrap_or_default();
-    let serves = lines.iter().any(|line| line.pid == other.pid && line.is_engine_ready());
-    let summary = if serves {
+    let is_serving = lines.iter().any(|line| line.pid == other.pid && line.is_engine_ready());
+    let summary = if is_serving {
         format!("two engines run on this host: dockerd (pid {}) and a second dockerd{pid}", running.pid)
     } else {
         format!("a second dockerd{pid} is trying to start while dockerd (pid {}) is running", running.pid)
     };
-    let finding = out.report(host, summary, Evidence::log(log, other));
-    finding.with(shown(engine, running));
-    if !serves && host.ping.get().is_ok() {
-        finding.severity(Severity::Warning);
+    Some(SecondEngine { summary, evidence: Evidence::log(log, other), is_serving })
+}
+
+/// Returns the line in which a later dockerd starts, or else one in which an earlier dockerd that is still alive opens its API.
+fn line_of_other_engine<'a>(lines: &[&'a Line], running: &Process) -> Option<&'a Line> {
+    let (own, others): (Vec<&Line>, Vec<&Line>) =
+        lines.iter().partition(|line| line.pid == Some(running.pid));
+    let logged_start = own.iter().rfind(|line| line.is_engine_start()).and_then(|line| line.at);
+    let started = running.started.or(logged_start)?;
+    let is_after_handover =
+        |line: &Line| line.at.is_some_and(|at| at.duration_since(started) > HANDOVER_GRACE);
+
+    if let Some(start) = others.iter().rfind(|line| line.is_engine_start() && is_after_handover(line)) {
+        return Some(start);
     }
-    finding.remedy(remedy(host));
-    Ok(())
+    // Without a line of the running engine, the pids in the log may be those of another namespace.
+    if own.is_empty() {
+        return None;
+    }
+    // The kernel gives the start of a process up to a second too early.
+    let exact_start = logged_start.max(Some(started));
+    for ready in others.iter().filter(|line| line.pid.is_some() && line.is_engine_ready()) {
+        let mut overlaps = false;
+        let mut was_stopped = false;
+        for line in others.iter().filter(|line| line.pid == ready.pid) {
+            // At boot both start at once. An engine that is being replaced would not open its API any more.
+            overlaps |= is_after_handover(line) || (line.is_engine_ready() && line.at > exact_start);
+            was_stopped |= line.is_stop_signal();
+        }
+        if overlaps && !was_stopped {
+            return Some(ready);
+        }
+    }
+    None
 }
 
-/// A second engine that is seen now: a process that serves the default socket too, or answers from a snap while the dockerd of
-/// the pid file is none.
-fn beside(
-    host: &Host,
-    engine: &Seen<EngineProcess>,
-    running: &Process,
-    view: &View<'_>,
-) -> Option<(String, Evidence)> {
-    let is_snap = |process: &Process| process.args.iter().any(|word| word.contains("/snap/"));
-    let serves = |process: &Process| {
-        let sockets = process.args.iter().any(|word| word.starts_with("-H") || word.starts_with("--host"));
-        let has_lasted =
-            process.started.is_some_and(|at| view.snapshot.taken.duration_since(at).as_secs() >= STARTS);
-        has_lasted
-            && (!sockets
-                || process
-                    .args
-                    .iter()
-                    .any(|word| word.contains("fd://") || word.ends_with("run/docker.sock")))
-    };
-    let info = host.info.get().ok();
-    let of_snap = info.filter(|info| info.is_snap() && !running.args.is_empty() && !is_snap(running));
-    let other = engine.others.iter().find(|other| serves(other) && serves(running));
-    let (second, proof) = match (other, of_snap) {
-        (Some(other), _) => (
-            format!("{} dockerd (pid {})", if is_snap(other) { "the snap's" } else { "a second" }, other.pid),
-            shown(engine, other),
-        ),
-        (None, Some(info)) if running.flag("data-root").is_none() && engine.others.is_empty() => (
-            "the snap's dockerd".to_owned(),
-            Evidence::value(info, format!("DockerRootDir: {}", info.data_root)),
-        ),
-        _ => return None,
-    };
-    let answers =
-        info.map(|info| format!("; docker talks to the one in {}", info.data_root)).unwrap_or_default();
-    Some((
-        format!("two engines run on this host: dockerd (pid {}) and {second}{answers}", running.pid),
-        proof,
-    ))
-}
-
-fn shown(engine: &Seen<EngineProcess>, process: &Process) -> Evidence {
+fn command_line(engine: &Seen<EngineProcess>, process: &Process) -> Evidence {
     Evidence::value(engine, format!("dockerd pid {}: {}", process.pid, process.args.join(" ")))
-}
-
-fn remedy(host: &Host) -> Remedy {
-    remedy!("engine/keep-one-engine", host)
 }

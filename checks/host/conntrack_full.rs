@@ -1,6 +1,5 @@
 use super::kernel_log::recent_kernel;
-use facts::Host;
-use facts::log::Line;
+use facts::{Gap, Host};
 use model::freshness;
 use model::{Evidence, Findings, Judged, View};
 
@@ -26,56 +25,98 @@ check! {
     for each Host: run
 }
 
+/// The kernel evicts entries early, so a table under pressure stays just below its limit.
+const FULL_PERCENT: u64 = 98;
+const MIN_RECOMMENDED_LIMIT: u64 = 262_144;
+
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let sysctls = host.sysctls.get();
-    let number = |key: &str| sysctls.as_ref().ok()?.value(key)?.trim().parse::<u64>().ok();
-    let count = number("net.netfilter.nf_conntrack_count");
-    let limit = number("net.netfilter.nf_conntrack_max").filter(|limit| *limit > 0);
-    let is_full = |count: u64, limit: u64| count.saturating_mul(100) >= limit.saturating_mul(98);
-    let full = count.zip(limit).is_some_and(|(count, limit)| is_full(count, limit));
-    // Each network namespace has a separate table, with the same limit.
-    let sandboxes = host.sandboxes.items().iter();
-    let full_sandbox = sandboxes
-        .filter_map(|it| Some((&it.name, it.conntrack_count?, limit?)))
-        .find(|(_, count, limit)| is_full(*count, *limit));
-    let log = host.log.get();
-    let drops = |line: &&Line| line.message.contains("table full, dropping packet");
-    let logged =
-        log.as_ref().ok().and_then(|log| recent_kernel(log, view, freshness::RECENT.as_mins()).find(drops));
-    let used = match (count, limit) {
-        (Some(count), Some(limit)) => format!("{count} of {limit} entries used"),
-        _ => "size unknown".to_owned(),
+    let mut problem = full_table(host);
+    if problem.is_none() {
+        problem = logged_drop(host, view)?;
+    }
+    let Some((summary, evidence)) = problem else {
+        // A quiet log alone does not show that the table has room.
+        host.sysctls.get()?;
+        return Ok(());
     };
-    let (summary, first) = match (&sysctls, full_sandbox, logged, &log) {
-        (Ok(sysctls), ..) if full => (
-            format!("new connections are dropped because the conntrack table is full ({used})"),
-            Evidence::value(sysctls, format!("nf_conntrack_count, nf_conntrack_max: {used}")),
-        ),
-        (Ok(sysctls), Some((name, count, limit)), ..) => {
-            let used = format!("{count} of {limit} entries used");
-            let summary = format!(
-                "new connections through the namespace {name} are dropped because its conntrack table is full ({used})"
-            );
-            (summary, Evidence::value(sysctls, format!("nf_conntrack_count in {name}: {used}")))
-        }
-        (.., Some(line), Ok(log)) => {
-            let now = if sysctls.is_ok() { format!(" (now {used})") } else { String::new() };
-            (
-                format!("the kernel dropped packets because the conntrack table was full{now}"),
-                Evidence::log(log, line),
-            )
-        }
-        (.., None, Err(gap)) | (Err(gap), ..) => return Err(gap.clone()),
-        _ => return Ok(()),
-    };
-    let finding = out.report(host, summary, first);
+
+    let finding = out.report(host, summary, evidence);
     if let Ok(stats) = host.kernel_stats.get()
         && let Some(conntrack) = stats.conntrack
         && conntrack.drop > 0
     {
         finding.with(Evidence::value(stats, format!("{} packets dropped since boot", conntrack.drop)));
     }
-    let larger = limit.map_or(262_144, |limit| limit.saturating_mul(4).max(262_144));
+    let larger = limit(host).unwrap_or(0).saturating_mul(4).max(MIN_RECOMMENDED_LIMIT);
     finding.remedy(remedy!("host/raise-conntrack-max", host, larger));
     Ok(())
+}
+
+/// Describes a table that is full now. Each network namespace has its own table, and all have the same limit.
+fn full_table(host: &Host) -> Option<(String, Evidence)> {
+    let sysctls = host.sysctls.get().ok()?;
+    let limit = limit(host)?;
+    if let Some(count) = count(host)
+        && is_full(count, limit)
+    {
+        let used = describe_usage(count, limit);
+        let summary = format!("new connections are dropped because the conntrack table is full ({used})");
+        return Some((
+            summary,
+            Evidence::value(sysctls, format!("nf_conntrack_count, nf_conntrack_max: {used}")),
+        ));
+    }
+    for sandbox in host.sandboxes.items() {
+        if let Some(count) = sandbox.conntrack_count
+            && is_full(count, limit)
+        {
+            let name = &sandbox.name;
+            let used = describe_usage(count, limit);
+            let summary = format!(
+                "new connections through the namespace {name} are dropped because its conntrack table is full ({used})"
+            );
+            return Some((
+                summary,
+                Evidence::value(sysctls, format!("nf_conntrack_count in {name}: {used}")),
+            ));
+        }
+    }
+    None
+}
+
+/// Describes a recent overflow that the kernel has logged.
+fn logged_drop(host: &Host, view: &View<'_>) -> Result<Option<(String, Evidence)>, Gap> {
+    let log = host.log.get()?;
+    let mut lines = recent_kernel(log, view, freshness::RECENT.as_mins());
+    let Some(line) = lines.find(|line| line.message.contains("table full, dropping packet")) else {
+        return Ok(None);
+    };
+    let now = match (count(host), limit(host)) {
+        (Some(count), Some(limit)) => format!(" (now {})", describe_usage(count, limit)),
+        _ if host.sysctls.get().is_ok() => " (now size unknown)".to_owned(),
+        _ => String::new(),
+    };
+    let summary = format!("the kernel dropped packets because the conntrack table was full{now}");
+    Ok(Some((summary, Evidence::log(log, line))))
+}
+
+fn count(host: &Host) -> Option<u64> {
+    numeric_sysctl(host, "net.netfilter.nf_conntrack_count")
+}
+
+/// The size of a table, or `None` if it is unknown or unlimited.
+fn limit(host: &Host) -> Option<u64> {
+    numeric_sysctl(host, "net.netfilter.nf_conntrack_max").filter(|limit| *limit > 0)
+}
+
+fn numeric_sysctl(host: &Host, key: &str) -> Option<u64> {
+    host.sysctls.get().ok()?.value(key)?.trim().parse().ok()
+}
+
+fn is_full(count: u64, limit: u64) -> bool {
+    count.saturating_mul(100) >= limit.saturating_mul(FULL_PERCENT)
+}
+
+fn describe_usage(count: u64, limit: u64) -> String {
+    format!("{count} of {limit} entries used")
 }

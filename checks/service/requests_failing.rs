@@ -28,107 +28,155 @@ check! {
     for each Cluster: run
 }
 
-const FEWEST: u32 = 5;
-/// The age in seconds up to which the last request shows the present.
+const MIN_BAD_REQUESTS: u32 = 5;
+/// A route whose last request is older than this says nothing about the present.
 const RECENT: i64 = 30;
-/// For how many seconds after the start of a task requests may still fail.
+/// How long after the start of a task its requests may still fail.
 const STARTING: i64 = 10;
+const INTERNAL_SERVER_ERROR: u16 = 500;
+const GATEWAY_TIMEOUT: u16 = 504;
+
+/// A route with bad requests, followed to the service that causes them.
+struct BadRoute<'a, 'c> {
+    requests: &'c Requests,
+    /// The service whose access log shows the requests.
+    logger: &'c Caller<'a>,
+    /// The services that pass the failure on. The last one is the culprit.
+    chain: Vec<&'c Caller<'a>>,
+    culprit: &'c Caller<'a>,
+    /// The culprit and the servers that it connects to.
+    servers: Vec<Server<'a>>,
+}
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let callers = callers(view, |subject, gap| out.inconclusive(subject, gap));
     let mut reported = BTreeSet::new();
     for logger in callers.iter().filter(|caller| !caller.is_plain()) {
-        for requests in logger
-            .read
-            .iter()
-            .flat_map(|(client, _)| &client.requests)
-            .filter(|requests| are_bad(requests, view))
-        {
-            let has_failed = requests.status >= 500;
-            let symptom = if has_failed && requests.status != 504 { Symptom::Error } else { Symptom::Delay };
-            let first = backend(logger, requests, &callers, view);
-            let chain =
-                first.map_or_else(|| vec![logger], |first| chain(first, symptom, &callers, &|_| false, view));
-            let Some(last) = chain.last() else { continue };
-            let mut involved = servers(last, view);
-            involved.extend(last.service.map(|service| Server::of(service, &[], view)));
-            if involved.iter().any(|server| is_starting(server, requests, view))
-                || !reported.insert(last.name)
-            {
+        let Some((client, _)) = logger.read else { continue };
+        for requests in &client.requests {
+            if !are_mostly_bad(requests, view) {
                 continue;
             }
-            let Requests { route, total, failed, slow, status, .. } = requests;
-            let outcome = if has_failed { format!("fail with {status}") } else { "are slow".to_owned() };
-            let summary = format!("requests for {route} {outcome} at {}", last.name);
-            let shown = format!(
-                "the access log of {}: of the last {total} requests for {route}, {failed} failed and {slow} were slow",
-                logger.name
-            );
-            let finding = out.report(Subject::Service(last.name.to_owned()), summary, logger.evidence(shown));
-            let names = chain
-                .iter()
-                .map(|caller| caller.name)
-                .chain([logger.name])
-                .chain(involved.iter().map(|server| server.name));
-            finding
-                .also_affects_all(names.map(|name| Subject::Service(name.to_owned())))
-                .needs_service(last.name);
-            finding.on_nodes(
-                involved.iter().flat_map(|server| &server.instances).filter_map(|task| task.node.clone()),
-            );
-            let lead = lead(last, symptom, view);
-            if !has_failed {
-                // Long polling and downloads look the same.
-                finding.severity(if lead.is_reason { Severity::Warning } else { Severity::Info });
+            let Some(route) = follow(requests, logger, &callers, view) else { continue };
+            if route.servers.iter().any(|server| is_being_deployed(server, requests, view)) {
+                continue;
             }
-            lead.complete(finding);
+            if reported.insert(route.culprit.name) {
+                report(&route, view, out);
+            }
         }
     }
     Ok(())
 }
 
-fn are_bad(requests: &Requests, view: &View<'_>) -> bool {
-    let bad = if requests.status >= 500 { requests.failed } else { requests.slow };
-    let are_most = requests.streak >= FEWEST || requests.streak >= 2 && bad * 2 > requests.total;
-    bad >= FEWEST && are_most && seconds_since(requests.at, view) <= RECENT
+/// Whether the requests end in an error. Otherwise they are only slow.
+fn have_failed(requests: &Requests) -> bool {
+    requests.status >= INTERNAL_SERVER_ERROR
 }
 
-/// The service that got these requests: the one in the log, else one that logs the same route, else the only one behind a proxy.
-/// `None` for a proxy with several sites, of which another one may be logging errors.
-fn backend<'a, 'c>(
+fn symptom(requests: &Requests) -> Symptom {
+    if have_failed(requests) && requests.status != GATEWAY_TIMEOUT { Symptom::Error } else { Symptom::Delay }
+}
+
+fn are_mostly_bad(requests: &Requests, view: &View<'_>) -> bool {
+    let bad = if have_failed(requests) { requests.failed } else { requests.slow };
+    if bad < MIN_BAD_REQUESTS || seconds_since(requests.at, view) > RECENT {
+        return false;
+    }
+    let is_ongoing_majority = requests.streak >= 2 && bad * 2 > requests.total;
+    requests.streak >= MIN_BAD_REQUESTS || is_ongoing_majority
+}
+
+/// Follows the requests from the service that logged them to the last service that fails.
+fn follow<'a, 'c>(
+    requests: &'c Requests,
     logger: &'c Caller<'a>,
+    callers: &'c [Caller<'a>],
+    view: &View<'a>,
+) -> Option<BadRoute<'a, 'c>> {
+    let chain = match backend(requests, logger, callers, view) {
+        Some(backend) => chain(backend, symptom(requests), callers, &|_| false, view),
+        None => vec![logger],
+    };
+    let culprit = *chain.last()?;
+    let mut servers = servers(culprit, view);
+    if let Some(service) = culprit.service {
+        servers.push(Server::of(service, &[], view));
+    }
+    Some(BadRoute { requests, logger, chain, culprit, servers })
+}
+
+/// Finds the service that got the requests. Returns `None` if a proxy has several sites and nothing points to one of them.
+fn backend<'a, 'c>(
     requests: &Requests,
+    logger: &'c Caller<'a>,
     callers: &'c [Caller<'a>],
     view: &View<'a>,
 ) -> Option<&'c Caller<'a>> {
-    let caller = |server: Server<'_>| callers.iter().find(|caller| caller.name == server.name);
     if !logger.is_proxy() {
         return Some(logger);
     }
-    let behind: Vec<_> = servers(logger, view).into_iter().filter_map(caller).collect();
-    let logs_it = |server: &&Caller<'_>| {
-        server.read.is_some_and(|(client, _)| {
-            client.requests.iter().any(|own| own.route == requests.route)
-                || requests.route.len() > 1
-                    && client.repeated.iter().any(|error| error.contains(&requests.route))
-        })
-    };
-    let logged = requests.upstream.and_then(|addr| caller(Server::behind(&addr.to_string(), logger, view)?));
-    logged.or_else(|| {
-        behind.iter().copied().find(|server| logs_it(server) || behind.len() == 1 && requests.status == 500)
-    })
+    let as_caller = |server: Server<'_>| callers.iter().find(|caller| caller.name == server.name);
+    if let Some(addr) = requests.upstream
+        && let Some(upstream) = Server::behind(&addr.to_string(), logger, view).and_then(as_caller)
+    {
+        return Some(upstream);
+    }
+    let backends: Vec<_> = servers(logger, view).into_iter().filter_map(as_caller).collect();
+    // A proxy makes the other errors itself, but it only passes on a 500.
+    if let [only] = backends[..]
+        && requests.status == INTERNAL_SERVER_ERROR
+    {
+        return Some(only);
+    }
+    backends.into_iter().find(|backend| logs_route(backend, &requests.route))
 }
 
-/// Whether a deployment accounts for the failures.
-fn is_starting(server: &Server<'_>, requests: &Requests, view: &View<'_>) -> bool {
-    let is_updating = server
-        .service
-        .and_then(|service| service.update.as_ref())
-        .is_some_and(|update| update.state == "updating");
-    is_updating
-        || server
-            .instances
-            .iter()
-            .filter_map(|task| task.age)
-            .any(|age| age - seconds_since(requests.at, view) < STARTING)
+fn logs_route(service: &Caller<'_>, route: &str) -> bool {
+    let Some((client, _)) = service.read else { return false };
+    if client.requests.iter().any(|requests| requests.route == route) {
+        return true;
+    }
+    // The route `/` is part of almost any error.
+    route.len() > 1 && client.repeated.iter().any(|error| error.contains(route))
+}
+
+fn is_being_deployed(server: &Server<'_>, requests: &Requests, view: &View<'_>) -> bool {
+    if let Some(service) = server.service
+        && let Some(update) = &service.update
+        && update.state == "updating"
+    {
+        return true;
+    }
+    let request_age = seconds_since(requests.at, view);
+    server.instances.iter().filter_map(|task| task.age).any(|task_age| task_age - request_age < STARTING)
+}
+
+fn report<'a>(bad: &BadRoute<'a, '_>, view: &View<'a>, out: &mut Findings<'_>) {
+    let BadRoute { requests, logger, culprit, .. } = *bad;
+    let Requests { route, total, failed, slow, status, .. } = requests;
+    let service = |name: &str| Subject::Service(name.to_owned());
+
+    let outcome = if have_failed(requests) { format!("fail with {status}") } else { "are slow".to_owned() };
+    let summary = format!("requests for {route} {outcome} at {}", culprit.name);
+    let counts = format!(
+        "the access log of {}: of the last {total} requests for {route}, {failed} failed and {slow} were slow",
+        logger.name
+    );
+    let finding = out.report(service(culprit.name), summary, logger.evidence(counts));
+    for caller in &bad.chain {
+        finding.also_affects(service(caller.name));
+    }
+    finding.also_affects(service(logger.name)).needs_service(culprit.name);
+    for server in &bad.servers {
+        finding.also_affects(service(server.name));
+        finding.on_nodes(server.instances.iter().filter_map(|task| task.node.clone()));
+    }
+
+    let hypothesis = lead(culprit, symptom(requests), view);
+    if !have_failed(requests) {
+        // Long polling and downloads are slow too.
+        finding.severity(if hypothesis.is_reason { Severity::Warning } else { Severity::Info });
+    }
+    hypothesis.complete(finding);
 }

@@ -1,7 +1,7 @@
 //! Addresses in the configuration files and scripts of any program.
 
 use super::address::Address;
-use super::settings::{is_of_others, names_host, stem};
+use super::settings::{is_inbound, names_host, stem};
 use super::{Dependency, Origin};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -81,7 +81,7 @@ pub fn of_files(files: &[(String, String)]) -> Vec<Dependency> {
         let is_literal = |word: &str| {
             !is_program || ['"', '\''].iter().any(|quote| text.contains(&format!("{quote}{word}{quote}")))
         };
-        for (number, words) in lines.iter().filter(|(_, words)| !words.iter().any(|it| is_of_others(it))) {
+        for (number, words) in lines.iter().filter(|(_, words)| !words.iter().any(|it| is_inbound(it))) {
             for (at, word) in words.iter().enumerate() {
                 let key = at.checked_sub(1).map(|before| words[before]).filter(|key| names_host(key));
                 // A capital begins a word of a message, as in "Server Error".

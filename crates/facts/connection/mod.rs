@@ -14,6 +14,7 @@ pub mod request;
 pub mod router;
 mod settings;
 mod traefik;
+pub mod traefik_rule;
 
 pub use address::typed_address;
 pub use announced::announced;

@@ -1,10 +1,8 @@
 //! The routers that services ask Traefik for, and which of them takes a request.
 
 use super::request::Url;
+use super::traefik_rule;
 use crate::service::Service;
-
-/// Rules are read by recursion, so their length is limited.
-const LONGEST_RULE: usize = 2_000;
 
 /// A router in the labels of a service.
 #[derive(Clone, Copy)]
@@ -56,78 +54,7 @@ impl<'a> Router<'a> {
 
     /// Whether its rule matches a GET; `None` where it is invalid or asks for more than the URL.
     pub fn matches(&self, url: &Url) -> Option<bool> {
-        let mut reader = Reader { rest: Some(self.rule).filter(|rule| rule.len() <= LONGEST_RULE)?, url };
-        let truth = reader.any().filter(|_| reader.rest.trim().is_empty())?;
-        (truth != Truth::Unknown).then_some(truth == Truth::Yes)
-    }
-}
-
-/// In this order `&&` is the minimum and `||` the maximum.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Truth {
-    No,
-    Unknown,
-    Yes,
-}
-
-/// Each method returns `None` for wrong syntax.
-struct Reader<'a> {
-    rest: &'a str,
-    url: &'a Url,
-}
-
-impl<'a> Reader<'a> {
-    fn take(&mut self, token: &str) -> bool {
-        self.rest.trim_start().strip_prefix(token).inspect(|rest| self.rest = rest).is_some()
-    }
-
-    fn until(&mut self, end: &str) -> Option<&'a str> {
-        let (before, rest) = self.rest.split_once(end)?;
-        self.rest = rest;
-        Some(before)
-    }
-
-    fn any(&mut self) -> Option<Truth> {
-        let mut truth = self.one()?;
-        while self.take("&&") {
-            truth = truth.min(self.one()?);
-        }
-        Some(if self.take("||") { truth.max(self.any()?) } else { truth })
-    }
-
-    fn one(&mut self) -> Option<Truth> {
-        if self.take("!") {
-            return Some(match self.one()? {
-                Truth::No => Truth::Yes,
-                Truth::Unknown => Truth::Unknown,
-                Truth::Yes => Truth::No,
-            });
-        }
-        if self.take("(") {
-            return self.any().filter(|_| self.take(")"));
-        }
-        let (matcher, mut truth) = (self.until("(")?.trim(), Truth::No);
-        while !self.take(")") {
-            let quote = ["`", "\""].into_iter().find(|quote| self.take(quote))?;
-            let value = self.until(quote)?;
-            truth = truth.max(self.matcher(matcher, value));
-            self.take(",");
-        }
-        Some(truth)
-    }
-
-    fn matcher(&self, name: &str, value: &str) -> Truth {
-        let path = self.url.path_alone();
-        let is_match = match name {
-            // A placeholder of version 2, or a word that a bundle withholds.
-            _ if value.contains('{') || value.contains("***") => return Truth::Unknown,
-            "Host" => self.url.is_for(value),
-            "Path" => path == value,
-            "PathPrefix" => path.starts_with(value),
-            "Method" => value.eq_ignore_ascii_case("GET"),
-            _ => return Truth::Unknown,
-        };
-        if is_match { Truth::Yes } else { Truth::No }
+        traefik_rule::matches(self.rule, url)
     }
 }
 

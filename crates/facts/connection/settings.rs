@@ -3,13 +3,14 @@
 use super::address::{Address, is_host};
 use super::{Dependency, Origin};
 use crate::service::Service;
+use std::collections::BTreeSet;
 
 /// The ends of variables that hold a host without a scheme or a port.
-const OF_HOST: &[&str] = &[
+const HOST_SUFFIXES: &[&str] = &[
     "HOST", "HOSTS", "HOSTNAME", "SERVER", "SERVERS", "ADDR", "ADDRESS", "ENDPOINT", "URL", "URI", "BROKERS",
 ];
 /// Parts of the names of settings with an address of the program itself, or one that only browsers use.
-const OF_OTHERS: &[&str] = &[
+const INBOUND_WORDS: &[&str] = &[
     "LISTEN",
     "BIND",
     "ADVERTISE",
@@ -24,7 +25,8 @@ const OF_OTHERS: &[&str] = &[
     "CALLBACK",
 ];
 /// Ports that are usually UDP, which no probe can test.
-const UDP: &[u16] = &[53, 69, 123, 161, 162, 514, 2000, 5775, 6831, 6832, 8089, 8094, 8125, 9125, 12201];
+const UDP_PORTS: &[u16] =
+    &[53, 69, 123, 161, 162, 514, 2000, 5775, 6831, 6832, 8089, 8094, 8125, 9125, 12201];
 
 impl Service {
     /// The servers that its settings name.
@@ -34,39 +36,59 @@ impl Service {
     }
 }
 
-/// The dependencies in these settings, each host and port once.
+/// Finds the servers that variables and arguments name. Each host and port is listed once.
 pub fn of_settings<'a>(
     env: impl Iterator<Item = (&'a str, &'a str)> + Clone,
     arguments: impl Iterator<Item = &'a String>,
 ) -> Vec<Dependency> {
-    let mut found: Vec<Dependency> = Vec::new();
-    for (variable, value) in env.clone().filter(|(name, _)| *name != "HOSTNAME" && !is_of_others(name)) {
-        let stem = stem(variable);
-        for (host, port) in addresses(value, stem.is_some()) {
-            let has_port = |(name, value): (&'a str, &str)| {
-                let is_sibling =
-                    name.to_ascii_uppercase().strip_suffix("PORT") == stem.as_deref() && stem.is_some();
-                Some((name, value.trim().parse::<u16>().ok()?)).filter(|_| is_sibling)
-            };
-            let sibling = env.clone().find_map(has_port).filter(|_| port.is_none());
-            let port_variable = sibling.map(|(name, _)| name.to_owned());
-            let origin = Origin::Variable { variable: variable.to_owned(), port_variable };
-            found.push(Dependency::new(host, port.or(sibling.map(|(_, port)| port)), origin));
+    let mut dependencies = in_variables(&env.collect::<Vec<_>>());
+    for word in arguments.flat_map(|argument| argument.split_whitespace()) {
+        let option = word.split('=').next().unwrap_or_default();
+        if is_inbound(option) {
+            continue;
+        }
+        for (host, port) in addresses(word, false) {
+            dependencies.push(Dependency::new(host, port, Origin::Argument));
         }
     }
-    let words = arguments.flat_map(|argument| argument.split_whitespace());
-    for word in words.filter(|word| !is_of_others(word.split('=').next().unwrap_or_default())) {
-        found.extend(
-            addresses(word, false)
-                .into_iter()
-                .map(|(host, port)| Dependency::new(host, port, Origin::Argument)),
-        );
+    dependencies.retain(|dependency| dependency.port.is_none_or(|port| !UDP_PORTS.contains(&port)));
+    let mut listed = BTreeSet::new();
+    dependencies.retain(|dependency| listed.insert((dependency.host.clone(), dependency.port)));
+    dependencies
+}
+
+fn in_variables(env: &[(&str, &str)]) -> Vec<Dependency> {
+    let mut dependencies = Vec::new();
+    for &(variable, value) in env {
+        if variable == "HOSTNAME" || is_inbound(variable) {
+            continue;
+        }
+        for (host, mut port) in addresses(value, names_host(variable)) {
+            let mut port_variable = None;
+            if port.is_none()
+                && let Some((name, number)) = matching_port(variable, env)
+            {
+                port = Some(number);
+                port_variable = Some(name.to_owned());
+            }
+            let origin = Origin::Variable { variable: variable.to_owned(), port_variable };
+            dependencies.push(Dependency::new(host, port, origin));
+        }
     }
-    let mut seen = std::collections::BTreeSet::new();
-    found.retain(|it| {
-        it.port.is_none_or(|port| !UDP.contains(&port)) && seen.insert((it.host.clone(), it.port))
-    });
-    found
+    dependencies
+}
+
+/// Finds `DB_PORT` for `DB_HOST`, and returns its name and its value.
+fn matching_port<'a>(host_variable: &str, env: &[(&'a str, &str)]) -> Option<(&'a str, u16)> {
+    let wanted = stem(host_variable)? + "PORT";
+    for &(name, value) in env {
+        if name.eq_ignore_ascii_case(&wanted)
+            && let Ok(port) = value.trim().parse()
+        {
+            return Some((name, port));
+        }
+    }
+    None
 }
 
 /// Whether the name of a variable says that it holds a host.
@@ -74,32 +96,47 @@ pub(super) fn names_host(variable: &str) -> bool {
     stem(variable).is_some()
 }
 
-/// What stands before the word for a host in the name of a setting, in upper case: `DB_` in `db_host`.
+/// Returns the part of a name before its word for a host, in upper case: `DB_` for `db_host`.
 pub(super) fn stem(name: &str) -> Option<String> {
     let upper = name.to_ascii_uppercase();
-    OF_HOST.iter().find_map(|end| upper.strip_suffix(end)).map(str::to_owned)
+    HOST_SUFFIXES.iter().find_map(|suffix| upper.strip_suffix(suffix)).map(str::to_owned)
 }
 
-pub(super) fn is_of_others(name: &str) -> bool {
+/// Whether a setting holds an address that the program does not connect to.
+pub(super) fn is_inbound(name: &str) -> bool {
     let name = name.to_ascii_uppercase();
-    OF_OTHERS.iter().any(|part| name.contains(part))
+    INBOUND_WORDS.iter().any(|part| name.contains(part))
 }
 
-/// The addresses in a value. A plain word is one only with `bare`.
-fn addresses(value: &str, bare: bool) -> Vec<(&str, Option<u16>)> {
-    let is_separator = |char: char| char.is_whitespace() || ",;\"'`()|&".contains(char);
-    let words = || value.split(is_separator).filter(|word| !word.is_empty());
-    // `host=db port=5432` of libpq, `Server=db;Port=3306` of ADO.NET.
-    let keyed = |keys: &[&str]| {
-        let mut pairs = words().filter_map(|word| word.split_once('='));
-        pairs.find(|(key, _)| keys.iter().any(|it| key.eq_ignore_ascii_case(it))).map(|(_, value)| value)
-    };
-    if let Some(host) = keyed(&["host", "server"]).filter(|host| is_host(host)) {
-        return vec![(host, keyed(&["port"]).and_then(|port| port.parse().ok()))];
+/// Finds the hosts and ports in a value. A plain word counts only if a host is expected and the value has no clearer address.
+fn addresses(value: &str, expects_host: bool) -> Vec<(&str, Option<u16>)> {
+    if let Some(host) = parameter(value, &["host", "server"])
+        && is_host(host)
+    {
+        return vec![(host, parameter(value, &["port"]).and_then(|port| port.parse().ok()))];
     }
-    let has_evident = words().filter_map(Address::of).any(|address| address.is_evident);
-    let counts = |address: &Address<'_>| address.is_evident || (bare && !has_evident);
-    words().filter_map(Address::of).filter(counts).map(|address| (address.host, address.port)).collect()
+    let mut candidates: Vec<Address<'_>> = words(value).filter_map(Address::of).collect();
+    if !expects_host || candidates.iter().any(|address| address.is_evident) {
+        candidates.retain(|address| address.is_evident);
+    }
+    candidates.iter().map(|address| (address.host, address.port)).collect()
+}
+
+/// Reads a parameter of a connection string: `host=db port=5432` of libpq, or `Server=db;Port=3306` of ADO.NET.
+fn parameter<'a>(text: &'a str, names: &[&str]) -> Option<&'a str> {
+    for word in words(text) {
+        if let Some((key, value)) = word.split_once('=')
+            && names.iter().any(|name| key.eq_ignore_ascii_case(name))
+        {
+            return Some(value);
+        }
+    }
+    None
+}
+
+fn words(value: &str) -> impl Iterator<Item = &str> {
+    let is_separator = |char: char| char.is_whitespace() || ",;\"'`()|&".contains(char);
+    value.split(is_separator).filter(|word| !word.is_empty())
 }
 
 #[cfg(test)]

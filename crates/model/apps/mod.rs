@@ -8,5 +8,4 @@ pub mod single_server;
 pub mod stack_app;
 pub mod traefik;
 pub mod traefik_provider;
-pub mod traefik_rule;
 pub mod workload;

@@ -8,150 +8,189 @@ use jiff::Timestamp;
 use memchr::memmem;
 use std::collections::VecDeque;
 
-/// How many lines of a series are kept as they are, at its beginning and again at its end.
-const EACH: usize = 8;
+/// How many lines of a series are kept at its beginning, and again at its end.
+const KEPT_AT_EACH_END: usize = 8;
+/// A series that drops more lines than this is the routine of a busy engine.
+const ROUTINE_THRESHOLD: u32 = 500;
+const ROUTINE_KEPT_AT_EACH_END: usize = 2;
+/// A series ends after so many bytes of other lines, so that each burst keeps its own beginning and end.
+const MAX_GAP_BYTES: usize = 1 << 20;
+/// Marks a line that the syslog daemon has already folded.
+const REPETITION_MARK: &[u8] = b"message repeated ";
 
-/// A series of more lines is the routine of a busy engine, and of it only so many are kept at each end.
-const ROUTINE: (u32, usize) = (500, 2);
-
-/// After so many bytes of other lines a series is over, so that each burst keeps its beginning and its end.
-const PAUSE: usize = 1 << 20;
-
-/// What a syslog daemon writes that folds lines itself.
-const FOLDED: &[u8] = b"message repeated ";
-
-/// Adds the lines of a part of a log, which have to be relevant ones, as a [`Folder`] leaves them.
+/// Folds lines that are all relevant, and appends the result.
 pub fn fold(lines: &[u8], into: &mut Vec<u8>) {
     let mut folder = Folder::default();
-    select::lines(lines).for_each(|line| folder.line(line));
+    for line in select::lines(lines) {
+        folder.add_line(line);
+    }
     folder.finish(into);
 }
 
-/// Where many lines are alike, the first and the last of them stay, and one stands for those between, as rsyslog writes it:
-/// `message repeated 812 times: [ text]`. [`read`] takes it for as many lines. The others are never parsed or stored.
+/// Keeps the first and the last lines of each series of similar lines. One line replaces those between them, in the form that
+/// rsyslog uses and [`read`] understands: `message repeated 812 times: [ text]`. The dropped lines are never parsed.
 #[derive(Default)]
 pub struct Folder {
     kinds: Kinds,
-    /// The present series of each kind.
-    series: Vec<Series>,
-    /// What is left of the series that are over.
-    kept: Vec<Placed>,
-    /// The kind of the last line, unless that is in `kept`.
-    last: Option<usize>,
-    /// How many bytes were added.
-    at: usize,
-    held: usize,
+    /// The unfinished series of each kind, by the number of the kind.
+    open: Vec<Series>,
+    /// The lines that are certain to be written, in no order.
+    kept: Vec<StoredLine>,
+    /// The kind of the previous line, as long as that line is in an open series.
+    previous_kind: Option<usize>,
+    bytes_read: usize,
+    bytes_stored: usize,
 }
 
-/// A line with its position among all that were added.
-type Placed = (usize, Vec<u8>);
+struct StoredLine {
+    /// Its position in the input, which restores the order at the end.
+    offset: usize,
+    text: Vec<u8>,
+}
 
 /// Lines of one kind that follow each other closely.
 #[derive(Default)]
 struct Series {
-    /// The first lines, with the one that stands for the dropped ones; all of them where none can.
-    first: Vec<Placed>,
-    last: VecDeque<Placed>,
+    /// The first lines, and one more that will carry the count. If that one cannot carry it, all lines go here.
+    head: Vec<StoredLine>,
+    /// The latest lines.
+    tail: VecDeque<StoredLine>,
     dropped: u32,
     is_foldable: bool,
 }
 
 impl Folder {
-    /// Adds the lines that [`select`](super::select()) takes of a piece of a log.
+    /// Adds the lines that [`select`](super::select()) takes from a piece of a log.
     pub fn add(&mut self, piece: &[u8]) {
-        select::relevant(piece, |line| self.line(line));
+        select::relevant(piece, |line| self.add_line(line));
     }
 
-    /// About how many bytes of lines it has stored.
+    /// Estimates how many bytes of lines are stored.
     pub fn held(&self) -> usize {
-        self.held
+        self.bytes_stored
     }
 
-    /// Adds what is left of the lines, in their order.
+    /// Appends the remaining lines in their original order.
     pub fn finish(mut self, into: &mut Vec<u8>) {
-        self.series.into_iter().for_each(|series| series.end(&mut self.kept));
-        self.kept.sort_by_key(|(at, _)| *at);
-        self.kept.iter().for_each(|(_, line)| select::add(line, into));
+        for series in self.open {
+            series.close(&mut self.kept);
+        }
+        self.kept.sort_by_key(|line| line.offset);
+        for line in &self.kept {
+            select::add(&line.text, into);
+        }
     }
 
-    fn line(&mut self, line: &[u8]) {
-        let at = self.at;
-        self.at += line.len();
-        let number = match self.kinds.known(line) {
-            Some(number) => number,
-            None if memmem::find(line, FOLDED).is_some() => return self.repetition(at, line),
-            None => self.kinds.number(line),
+    fn add_line(&mut self, text: &[u8]) {
+        let offset = self.bytes_read;
+        self.bytes_read += text.len();
+        let kind = match self.kinds.known(text) {
+            Some(kind) => kind,
+            None if memmem::find(text, REPETITION_MARK).is_some() => {
+                return self.keep_repetition(offset, text);
+            }
+            None => self.kinds.number(text),
         };
-        if number == self.series.len() {
-            self.series.push(Series::default());
+        if kind == self.open.len() {
+            self.open.push(Series::default());
         }
-        self.last = Some(number);
-        let series = &mut self.series[number];
-        if series.last.back().or(series.first.last()).is_some_and(|(last, _)| at - last > PAUSE) {
-            std::mem::take(series).end(&mut self.kept);
+        self.previous_kind = Some(kind);
+
+        let series = &mut self.open[kind];
+        if series.latest().is_some_and(|latest| offset - latest.offset > MAX_GAP_BYTES) {
+            std::mem::take(series).close(&mut self.kept);
         }
-        self.held += series.add(at, line);
+        self.bytes_stored += series.push(offset, text);
     }
 
-    /// Keeps a line that counts repetitions, and the one before if it refers to that.
-    fn repetition(&mut self, at: usize, line: &[u8]) {
-        if let Some(number) = self.last.take().filter(|_| syslog::repeats_last(&lossy(line))) {
-            let series = &mut self.series[number];
-            self.kept.extend(series.last.pop_back().or_else(|| series.first.pop()));
+    /// Keeps a line that counts repetitions. `last message repeated` needs the line before it too.
+    fn keep_repetition(&mut self, offset: usize, text: &[u8]) {
+        if let Some(kind) = self.previous_kind.take()
+            && syslog::repeats_last(&lossy(text))
+        {
+            self.kept.extend(self.open[kind].take_latest());
         }
-        self.held += line.len();
-        self.kept.push((at, line.to_vec()));
+        self.bytes_stored += text.len();
+        self.kept.push(StoredLine { offset, text: text.to_vec() });
     }
 }
 
 impl Series {
-    /// Returns how many more bytes it stores.
-    fn add(&mut self, at: usize, line: &[u8]) -> usize {
-        if self.first.len() <= EACH || !self.is_foldable {
-            self.is_foldable = self.first.len() == EACH && folded(line, 2).is_some();
-            self.first.push((at, line.to_vec()));
-            return line.len();
-        }
-        let oldest = if self.last.len() == EACH { self.last.pop_front() } else { None };
-        let (added, mut bytes) = oldest.map_or((line.len(), Vec::new()), |(_, bytes)| (0, bytes));
-        self.dropped += u32::from(added == 0);
-        bytes.clear();
-        bytes.extend_from_slice(line);
-        self.last.push_back((at, bytes));
-        added
+    fn latest(&self) -> Option<&StoredLine> {
+        self.tail.back().or(self.head.last())
     }
 
-    fn end(mut self, kept: &mut Vec<Placed>) {
-        if self.dropped > 0 {
-            let each = if self.dropped > ROUTINE.0 { ROUTINE.1 } else { EACH };
-            let surplus = self.first.drain(each + 1..).len()
-                + self.last.drain(..self.last.len().saturating_sub(each)).len();
-            let times = self.dropped + surplus as u32 + 1;
-            if let Some((_, line)) = self.first.last_mut()
-                && let Some(folded) = folded(line, times)
-            {
-                *line = folded.into_bytes();
-            }
+    fn take_latest(&mut self) -> Option<StoredLine> {
+        self.tail.pop_back().or_else(|| self.head.pop())
+    }
+
+    /// Adds a line, and returns by how many bytes the series has grown.
+    fn push(&mut self, offset: usize, text: &[u8]) -> usize {
+        if self.head.len() <= KEPT_AT_EACH_END || !self.is_foldable {
+            self.is_foldable = self.head.len() == KEPT_AT_EACH_END && with_count(text, 2).is_some();
+            self.head.push(StoredLine { offset, text: text.to_vec() });
+            return text.len();
         }
-        kept.extend(self.first.into_iter().chain(self.last));
+        if self.tail.len() == KEPT_AT_EACH_END
+            && let Some(mut oldest) = self.tail.pop_front()
+        {
+            // Most lines of a busy log come here, so the buffer is reused.
+            oldest.offset = offset;
+            text.clone_into(&mut oldest.text);
+            self.tail.push_back(oldest);
+            self.dropped += 1;
+            return 0;
+        }
+        self.tail.push_back(StoredLine { offset, text: text.to_vec() });
+        text.len()
+    }
+
+    /// Writes the count into the last line of the head, and moves all lines to `kept`.
+    fn close(mut self, kept: &mut Vec<StoredLine>) {
+        if self.dropped > ROUTINE_THRESHOLD {
+            self.shorten_ends_to(ROUTINE_KEPT_AT_EACH_END);
+        }
+        if self.dropped > 0
+            && let Some(carrier) = self.head.last_mut()
+            && let Some(text) = with_count(&carrier.text, self.dropped + 1)
+        {
+            carrier.text = text.into_bytes();
+        }
+        kept.extend(self.head);
+        kept.extend(self.tail);
+    }
+
+    fn shorten_ends_to(&mut self, lines: usize) {
+        while self.head.len() > lines + 1 {
+            self.head.pop();
+            self.dropped += 1;
+        }
+        while self.tail.len() > lines {
+            self.tail.pop_front();
+            self.dropped += 1;
+        }
     }
 }
 
-/// A line that stands for so many; `None` if it would not be read as that.
-fn folded(line: &[u8], times: u32) -> Option<String> {
+/// Rewrites a line as `message repeated N times`. Returns `None` if the parser would not read the count back.
+fn with_count(line: &[u8], times: u32) -> Option<String> {
     let line = std::str::from_utf8(line).ok()?.trim_end_matches(['\n', '\r']);
-    let text = match Outer::open(line) {
+    let message = match Outer::open(line) {
         Some(outer) => outer.text,
         None if logrus::is_logrus(line) && !line.starts_with('{') => line,
         None => return None,
     };
-    let before = line.strip_suffix(text)?;
-    let folded = format!("{before}message repeated {times} times: [ {text}]\n");
+    let header = line.strip_suffix(message)?;
+    let folded = format!("{header}message repeated {times} times: [ {message}]\n");
+    // Without a syslog header the parser knows the engine by earlier lines, so this one cannot be tried alone.
+    if header.is_empty() {
+        return Some(folded);
+    }
     let reading = Reading { written: Timestamp::UNIX_EPOCH, offset_seconds: 0, since: None };
-    // An engine without an outer layer is known by the lines before.
-    let is_read = before.is_empty()
-        || matches!(&read("", &folded, &reading).lines[..], [line] if line.repeated == times);
-    is_read.then_some(folded)
+    match &read("", &folded, &reading).lines[..] {
+        [parsed] if parsed.repeated == times => Some(folded),
+        _ => None,
+    }
 }
 
 #[cfg(test)]
@@ -190,7 +229,7 @@ mod tests {
                 short.lines().take(24).eq(log.lines().take(24)) && short.lines().last() == log.lines().last()
             );
             let (all, some) = (lines(&log), lines(&short));
-            assert_eq!(some.len(), 3 * (2 * EACH + 1), "{before}");
+            assert_eq!(some.len(), 3 * (2 * KEPT_AT_EACH_END + 1), "{before}");
             for peer in ["192.0.2.0", "192.0.2.1", "192.0.2.2"] {
                 let count = |lines: &[Line]| -> u32 {
                     lines.iter().filter(|line| line.message.contains(peer)).map(|line| line.repeated).sum()
@@ -220,7 +259,7 @@ mod tests {
             let lines = lines(&short).into_iter().filter(|line| line.message.starts_with(start));
             lines.fold((0, 0), |(kept, all), line| (kept + 1, all + line.repeated))
         };
-        assert_eq!((of("session").1, of("shim")), (65, (2 * ROUTINE.1 + 1, 20_000)));
+        assert_eq!((of("session").1, of("shim")), (65, (2 * ROUTINE_KEPT_AT_EACH_END + 1, 20_000)));
     }
 
     #[test]
@@ -250,7 +289,7 @@ mod tests {
         let short = fold(&log);
         assert!(short.contains("netPeers:7") && short.contains("healthscore:4"), "{short}");
         let kept = lines(&short);
-        assert_eq!(kept.len(), 2 * ROUTINE.1 + 3);
+        assert_eq!(kept.len(), 2 * ROUTINE_KEPT_AT_EACH_END + 3);
         assert_eq!(kept.iter().map(|line| line.repeated).sum::<u32>(), 1000);
     }
 

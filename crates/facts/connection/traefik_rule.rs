@@ -1,0 +1,192 @@
+//! Reads the rules of Traefik's routers, such as ``Host(`a.example`) && !PathPrefix(`/api`)``.
+
+use super::request::Url;
+use std::ops::Range;
+
+/// Rules are evaluated by recursion, so their length is limited.
+const MAX_RULE_BYTES: usize = 2_000;
+/// Matchers that take one value from version 3 on, and took several before.
+const SINGLE_VALUED: &[&str] = &["Host", "HostRegexp", "HostSNI", "Path", "PathPrefix", "Method", "ClientIP"];
+const OPERATORS: [&str; 5] = ["&&", "||", "!", "(", ")"];
+
+#[derive(PartialEq)]
+enum Token<'a> {
+    Operator(&'a str),
+    Matcher(Matcher<'a>),
+}
+
+#[derive(PartialEq)]
+struct Matcher<'a> {
+    name: &'a str,
+    values: Vec<&'a str>,
+    /// Where it stands in the rule.
+    span: Range<usize>,
+}
+
+/// Whether a rule matches a GET. Returns `None` if the rule is invalid or asks for more than the URL.
+pub(super) fn matches(rule: &str, url: &Url) -> Option<bool> {
+    let (tokens, unread) = tokenize(rule);
+    if rule.len() > MAX_RULE_BYTES || !unread.is_empty() {
+        return None;
+    }
+    let mut evaluator = Evaluator { tokens: &tokens, url };
+    let truth = evaluator.alternatives()?;
+    (evaluator.tokens.is_empty() && truth != Truth::Unknown).then_some(truth == Truth::Yes)
+}
+
+/// The values of all matchers with this name. An empty matcher counts as one empty value.
+pub fn values<'a>(rule: &'a str, name: &str) -> Vec<&'a str> {
+    let mut values = Vec::new();
+    for matcher in matchers(rule).filter(|matcher| matcher.name == name) {
+        if matcher.values.is_empty() {
+            values.push("");
+        }
+        values.extend(matcher.values);
+    }
+    values
+}
+
+/// Rewrites each matcher with several values as version 3 wants it. Returns `None` if there is none.
+pub fn for_version_3(rule: &str) -> Option<String> {
+    let mut corrected = rule.to_owned();
+    for Matcher { name, values, span } in matchers(rule).rev() {
+        if values.len() < 2 || !SINGLE_VALUED.contains(&name) {
+            continue;
+        }
+        let singles: Vec<String> = values.iter().map(|value| format!("{name}(`{value}`)")).collect();
+        let either = singles.join(" || ");
+        if span.len() == rule.len() {
+            return Some(either);
+        }
+        corrected.replace_range(span, &format!("({either})"));
+    }
+    (corrected != rule).then_some(corrected)
+}
+
+fn matchers(rule: &str) -> impl DoubleEndedIterator<Item = Matcher<'_>> {
+    let (tokens, _) = tokenize(rule);
+    tokens.into_iter().filter_map(|token| match token {
+        Token::Matcher(matcher) => Some(matcher),
+        Token::Operator(_) => None,
+    })
+}
+
+/// Returns the tokens up to the first syntax error, and the text from there on.
+fn tokenize(rule: &str) -> (Vec<Token<'_>>, &str) {
+    let mut tokens = Vec::new();
+    let mut rest = rule.trim_start();
+    loop {
+        if let Some(operator) = OPERATORS.iter().find(|operator| rest.starts_with(*operator)) {
+            tokens.push(Token::Operator(operator));
+            rest = rest[operator.len()..].trim_start();
+        } else if let Some(matcher) = Matcher::parse(rule, rule.len() - rest.len()) {
+            rest = rule[matcher.span.end..].trim_start();
+            tokens.push(Token::Matcher(matcher));
+        } else {
+            return (tokens, rest);
+        }
+    }
+}
+
+impl<'a> Matcher<'a> {
+    fn parse(rule: &'a str, start: usize) -> Option<Self> {
+        let (name, mut rest) = rule[start..].split_once('(')?;
+        let mut values = Vec::new();
+        loop {
+            rest = rest.trim_start();
+            if let Some(after) = rest.strip_prefix(')') {
+                return Some(Self { name: name.trim(), values, span: start..rule.len() - after.len() });
+            }
+            let quote = rest.chars().next().filter(|quote| matches!(quote, '`' | '"'))?;
+            let (value, after) = rest[1..].split_once(quote)?;
+            values.push(value);
+            rest = after.trim_start().strip_prefix(',').unwrap_or(after);
+        }
+    }
+
+    fn test(&self, value: &str, url: &Url) -> Truth {
+        // A placeholder of version 2, or a word that a bundle withholds.
+        if value.contains('{') || value.contains("***") {
+            return Truth::Unknown;
+        }
+        let is_match = match self.name {
+            "Host" => url.is_for(value),
+            "Path" => url.path_alone() == value,
+            "PathPrefix" => url.path_alone().starts_with(value),
+            "Method" => value.eq_ignore_ascii_case("GET"),
+            _ => return Truth::Unknown,
+        };
+        if is_match { Truth::Yes } else { Truth::No }
+    }
+}
+
+/// In this order `&&` is the minimum and `||` the maximum.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Truth {
+    No,
+    Unknown,
+    Yes,
+}
+
+/// Evaluates tokens from the left. Its methods return `None` at a syntax error.
+struct Evaluator<'a> {
+    tokens: &'a [Token<'a>],
+    url: &'a Url,
+}
+
+impl Evaluator<'_> {
+    fn take(&mut self, operator: &str) -> bool {
+        let is_next = self.tokens.first() == Some(&Token::Operator(operator));
+        if is_next {
+            self.tokens = &self.tokens[1..];
+        }
+        is_next
+    }
+
+    fn alternatives(&mut self) -> Option<Truth> {
+        let mut truth = self.operand()?;
+        while self.take("&&") {
+            truth = truth.min(self.operand()?);
+        }
+        if self.take("||") {
+            truth = truth.max(self.alternatives()?);
+        }
+        Some(truth)
+    }
+
+    fn operand(&mut self) -> Option<Truth> {
+        match self.tokens.split_off_first()? {
+            Token::Operator("!") => Some(match self.operand()? {
+                Truth::No => Truth::Yes,
+                Truth::Unknown => Truth::Unknown,
+                Truth::Yes => Truth::No,
+            }),
+            Token::Operator("(") => {
+                let truth = self.alternatives()?;
+                self.take(")").then_some(truth)
+            }
+            Token::Operator(_) => None,
+            Token::Matcher(matcher) => Some(
+                matcher.values.iter().map(|value| matcher.test(value, self.url)).fold(Truth::No, Ord::max),
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::for_version_3;
+
+    #[test]
+    fn each_matcher_gets_one_value() {
+        let of = |rule: &str| for_version_3(rule).unwrap_or_default();
+        assert_eq!(of("Host(`a.org`, `b.org`)"), "Host(`a.org`) || Host(`b.org`)");
+        assert_eq!(of("Host(`a`,`b`) && PathPrefix(`/x`)"), "(Host(`a`) || Host(`b`)) && PathPrefix(`/x`)");
+        assert_eq!(of("PathPrefix(`/x`) && Host(`a`,`b`)"), "PathPrefix(`/x`) && (Host(`a`) || Host(`b`))");
+        for right in
+            ["Host(`a`) || Host(`b`)", "Header(`X-A`, `b`)", "HostRegexp(`^(a|b)[,.]org$`)", "Host(`a"]
+        {
+            assert_eq!(for_version_3(right), None, "{right}");
+        }
+    }
+}
