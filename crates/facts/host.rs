@@ -1,10 +1,11 @@
 //! The host of a node: its interfaces, sockets, kernel and clock.
 
 use crate::errno;
+use ipnet::IpNet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 
 pub use netfilter::Protocol;
 
@@ -123,15 +124,7 @@ impl Address {
 
     /// The first address of its network.
     pub fn network(&self) -> IpAddr {
-        let shift = |bits: u32| bits.saturating_sub(self.prefix.into());
-        match self.addr {
-            IpAddr::V4(addr) => {
-                Ipv4Addr::from(u32::from(addr) & u32::MAX.checked_shl(shift(32)).unwrap_or(0)).into()
-            }
-            IpAddr::V6(addr) => {
-                Ipv6Addr::from(u128::from(addr) & u128::MAX.checked_shl(shift(128)).unwrap_or(0)).into()
-            }
-        }
+        IpNet::new(self.addr, self.prefix).map_or(self.addr, |network| network.network())
     }
 }
 

@@ -3,6 +3,7 @@
 
 use facts::Snapshot;
 use facts::bundle::Bundle;
+use ipnet::Ipv4Net;
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -146,7 +147,7 @@ impl Addresses {
 
 /// The network mask of a prefix length.
 pub(super) fn mask(prefix: u8) -> u32 {
-    u32::MAX.checked_shl(32_u32.saturating_sub(prefix.into())).unwrap_or(0)
+    Ipv4Net::new(Ipv4Addr::UNSPECIFIED, prefix).map_or(u32::MAX, |network| network.netmask().to_bits())
 }
 
 enum Token {

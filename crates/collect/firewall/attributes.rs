@@ -1,6 +1,6 @@
 //! Netlink attributes of nf_tables and ipset messages.
 
-use netlink_packet_core::NlasIterator;
+use netlink_packet_core::{NLA_ALIGNTO, NLA_HEADER_SIZE, NlasIterator};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// Masks the two flag bits of an attribute type (`NLA_F_NESTED`, `NLA_F_NET_BYTEORDER`).
@@ -28,6 +28,11 @@ impl<'a> Attributes<'a> {
         self.get(number).map(Attributes)
     }
 
+    /// The items of a nested list. A missing list is empty.
+    pub(super) fn list(self, number: u16) -> impl Iterator<Item = Self> {
+        Attributes(self.get(number).unwrap_or_default()).all().map(|(_, item)| Attributes(item))
+    }
+
     pub(super) fn text(self, number: u16) -> Option<String> {
         self.get(number).map(text)
     }
@@ -40,6 +45,15 @@ impl<'a> Attributes<'a> {
     pub(super) fn u64(self, number: u16) -> Option<u64> {
         Some(u64::from_be_bytes(self.get(number)?.try_into().ok()?))
     }
+}
+
+/// Encodes a text attribute: its length, its type, and the text with a terminating zero and padding.
+pub(super) fn encode_text(number: u16, text: &str) -> Vec<u8> {
+    let length = u16::try_from(NLA_HEADER_SIZE + text.len() + 1).unwrap_or(u16::MAX);
+    let mut bytes = [length.to_ne_bytes(), number.to_ne_bytes()].concat();
+    bytes.extend(text.bytes());
+    bytes.resize(usize::from(length).next_multiple_of(NLA_ALIGNTO), 0);
+    bytes
 }
 
 /// Text up to the terminating zero.

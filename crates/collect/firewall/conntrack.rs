@@ -4,7 +4,7 @@
 //! (`nf_conntrack_tcp_timeout_time_wait`), and never has one whose first packet a rule dropped.
 
 use super::attributes::{Attributes, ip};
-use super::tables::{Message, TooShort};
+use super::message::{Message, TooShort};
 use crate::{Artifact, Place, Session, modules, netlink};
 use facts::log::BULK_SYNC;
 use facts::swarm::GOSSIP_PORT;

@@ -1,6 +1,7 @@
 //! Decodes rule expressions from netlink attributes.
 
 use super::attributes::Attributes;
+use super::uapi::*;
 use super::xt;
 use facts::firewall::{Bytes, Expr, Fib, Load, Op, Verdict};
 
@@ -10,104 +11,121 @@ pub(super) fn expressions(list: Attributes<'_>, v6: bool) -> Vec<Expr> {
 }
 
 fn expression(one: Attributes<'_>, v6: bool) -> Vec<Expr> {
-    let name = one.text(1).unwrap_or_default();
-    let data = one.nested(2).unwrap_or(Attributes(&[]));
+    let name = one.text(NFTA_EXPR_NAME).unwrap_or_default();
+    let data = one.nested(NFTA_EXPR_DATA).unwrap_or(Attributes(&[]));
     match name.as_str() {
         "match" => {
-            let revision = data.u32(2).unwrap_or(0);
-            xt::matched(&data.text(1).unwrap_or_default(), revision, data.get(3).unwrap_or_default(), v6)
+            let revision = data.u32(NFTA_MATCH_REV).unwrap_or(0);
+            xt::matched(
+                &data.text(NFTA_MATCH_NAME).unwrap_or_default(),
+                revision,
+                data.get(NFTA_MATCH_INFO).unwrap_or_default(),
+                v6,
+            )
         }
-        "target" => xt::target(&data.text(1).unwrap_or_default(), data.get(3).unwrap_or_default(), v6),
+        "target" => xt::target(
+            &data.text(NFTA_TARGET_NAME).unwrap_or_default(),
+            data.get(NFTA_TARGET_INFO).unwrap_or_default(),
+            v6,
+        ),
         name => vec![native(name, data).unwrap_or_else(|| unknown(name, data))],
     }
 }
 
 fn unknown(name: &str, data: Attributes<'_>) -> Expr {
     // Most expressions that write a register name it in their first attribute.
+    const FIRST_ATTRIBUTE: u16 = 1;
     let writes =
         ["exthdr", "hash", "numgen", "osf", "payload", "meta", "ct", "rt", "socket", "tunnel", "xfrm", "fib"];
-    let to = data.u32(1).filter(|_| writes.contains(&name));
+    let to = if writes.contains(&name) { data.u32(FIRST_ATTRIBUTE) } else { None };
     Expr::Unknown { name: name.to_owned(), to }
 }
 
 fn native(name: &str, data: Attributes<'_>) -> Option<Expr> {
-    let constant =
-        |number| data.nested(number).and_then(|value| value.get(1)).map(|bytes| Bytes(bytes.to_vec()));
+    let constant = |number| {
+        data.nested(number).and_then(|value| value.get(NFTA_DATA_VALUE)).map(|bytes| Bytes(bytes.to_vec()))
+    };
     Some(match name {
-        "immediate" => match data.nested(2)?.nested(2) {
-            Some(said) => Expr::Verdict { verdict: verdict(said)? },
-            None => Expr::Constant { to: data.u32(1)?, data: constant(2)? },
+        "immediate" => match data.nested(NFTA_IMMEDIATE_DATA)?.nested(NFTA_DATA_VERDICT) {
+            Some(attributes) => Expr::Verdict { verdict: verdict(attributes)? },
+            None => {
+                Expr::Constant { to: data.u32(NFTA_IMMEDIATE_DREG)?, data: constant(NFTA_IMMEDIATE_DATA)? }
+            }
         },
         "cmp" => {
             let ops = [Op::Eq, Op::Neq, Op::Lt, Op::Lte, Op::Gt, Op::Gte];
-            let op = *ops.get(data.u32(2)? as usize)?;
-            Expr::Compare { op, reg: data.u32(1)?, data: constant(3)? }
+            let op = *ops.get(data.u32(NFTA_CMP_OP)? as usize)?;
+            Expr::Compare { op, reg: data.u32(NFTA_CMP_SREG)?, data: constant(NFTA_CMP_DATA)? }
         }
         "range" => Expr::Range {
-            reg: data.u32(1)?,
-            negated: data.u32(2)? == 1,
-            from: constant(3)?,
-            to: constant(4)?,
+            reg: data.u32(NFTA_RANGE_SREG)?,
+            negated: data.u32(NFTA_RANGE_OP)? == NFT_RANGE_NEQ,
+            from: constant(NFTA_RANGE_FROM_DATA)?,
+            to: constant(NFTA_RANGE_TO_DATA)?,
         },
-        "bitwise" if data.u32(6).unwrap_or(0) == 0 => {
-            Expr::Bitwise { from: data.u32(1)?, to: data.u32(2)?, mask: constant(4)?, xor: constant(5)? }
-        }
-        "byteorder" => {
-            Expr::Byteorder { from: data.u32(1)?, to: data.u32(2)?, length: data.u32(4)?, size: data.u32(5)? }
-        }
+        "bitwise" if data.u32(NFTA_BITWISE_OP).unwrap_or(0) == NFT_BITWISE_BOOL => Expr::Bitwise {
+            from: data.u32(NFTA_BITWISE_SREG)?,
+            to: data.u32(NFTA_BITWISE_DREG)?,
+            mask: constant(NFTA_BITWISE_MASK)?,
+            xor: constant(NFTA_BITWISE_XOR)?,
+        },
+        "byteorder" => Expr::Byteorder {
+            from: data.u32(NFTA_BYTEORDER_SREG)?,
+            to: data.u32(NFTA_BYTEORDER_DREG)?,
+            length: data.u32(NFTA_BYTEORDER_LEN)?,
+            size: data.u32(NFTA_BYTEORDER_SIZE)?,
+        },
         "lookup" => Expr::Lookup {
-            set: data.text(1)?,
-            reg: data.u32(2)?,
-            to: data.u32(3),
-            negated: data.u32(5).unwrap_or(0) & 1 != 0,
+            set: data.text(NFTA_LOOKUP_SET)?,
+            reg: data.u32(NFTA_LOOKUP_SREG)?,
+            to: data.u32(NFTA_LOOKUP_DREG),
+            negated: data.u32(NFTA_LOOKUP_FLAGS).unwrap_or(0) & NFT_LOOKUP_F_INV != 0,
         },
-        "payload" if data.get(5).is_none() => {
-            let (offset, length) = (data.u32(3)?, data.u32(4)?);
-            let what = match data.u32(2)? {
-                0 if (offset, length) == (6, 6) => Load::SourceMac,
-                1 => Load::Network { offset, length },
-                2 => Load::Transport { offset, length },
+        "payload" if data.get(NFTA_PAYLOAD_SREG).is_none() => {
+            let (offset, length) = (data.u32(NFTA_PAYLOAD_OFFSET)?, data.u32(NFTA_PAYLOAD_LEN)?);
+            let what = match data.u32(NFTA_PAYLOAD_BASE)? {
+                NFT_PAYLOAD_LL_HEADER if (offset, length) == (6, 6) => Load::SourceMac,
+                NFT_PAYLOAD_NETWORK_HEADER => Load::Network { offset, length },
+                NFT_PAYLOAD_TRANSPORT_HEADER => Load::Transport { offset, length },
                 _ => return None,
             };
-            Expr::Load { what, to: data.u32(1)? }
+            Expr::Load { what, to: data.u32(NFTA_PAYLOAD_DREG)? }
         }
         "meta" => return meta(data),
         "ct" => return ct(data),
-        "dynset" if data.get(7).is_none() && data.get(10).is_none() => Expr::Remember { set: data.text(1)? },
+        "dynset" if data.get(NFTA_DYNSET_EXPR).is_none() && data.get(NFTA_DYNSET_EXPRESSIONS).is_none() => {
+            Expr::Remember { set: data.text(NFTA_DYNSET_SET_NAME)? }
+        }
         "fib" => {
-            const INTERFACE: u32 = 1;
-            const ADDRESS_TYPE: u32 = 3;
-            const OF_SOURCE: u32 = 1;
-            const BY_INTERFACE: u32 = 8;
-            const BY_MARK: u32 = 4;
-            const ONLY_WHETHER: u32 = 32;
-            match (data.u32(2)?, data.u32(3)? & !BY_MARK) {
-                (INTERFACE, flags) if flags == OF_SOURCE | BY_INTERFACE | ONLY_WHETHER => {
-                    return Some(Expr::Load { what: Load::ComesBack, to: data.u32(1)? });
+            match (data.u32(NFTA_FIB_RESULT)?, data.u32(NFTA_FIB_FLAGS)? & !NFTA_FIB_F_MARK) {
+                (NFT_FIB_RESULT_OIF, flags)
+                    if flags == NFTA_FIB_F_SADDR | NFTA_FIB_F_IIF | NFTA_FIB_F_PRESENT =>
+                {
+                    return Some(Expr::Load { what: Load::ComesBack, to: data.u32(NFTA_FIB_DREG)? });
                 }
-                (INTERFACE, flags) if flags & !BY_INTERFACE == OF_SOURCE => {
-                    return Some(Expr::Load { what: Load::WayBack, to: data.u32(1)? });
+                (NFT_FIB_RESULT_OIF, flags) if flags & !NFTA_FIB_F_IIF == NFTA_FIB_F_SADDR => {
+                    return Some(Expr::Load { what: Load::WayBack, to: data.u32(NFTA_FIB_DREG)? });
                 }
                 _ => {}
             }
-            let which = match data.u32(3)? {
-                1 => Fib::Source,
-                2 => Fib::Destination,
+            let which = match data.u32(NFTA_FIB_FLAGS)? {
+                NFTA_FIB_F_SADDR => Fib::Source,
+                NFTA_FIB_F_DADDR => Fib::Destination,
                 _ => return None,
             };
-            (data.u32(2)? == ADDRESS_TYPE).then_some(())?;
-            Expr::Load { what: Load::AddressType(which), to: data.u32(1)? }
+            (data.u32(NFTA_FIB_RESULT)? == NFT_FIB_RESULT_ADDRTYPE).then_some(())?;
+            Expr::Load { what: Load::AddressType(which), to: data.u32(NFTA_FIB_DREG)? }
         }
-        "reject" => Expr::Reject { with: reject(data.u32(1)?, data.get(2)) },
+        "reject" => {
+            Expr::Reject { with: reject(data.u32(NFTA_REJECT_TYPE)?, data.get(NFTA_REJECT_ICMP_CODE)) }
+        }
         "counter" | "log" | "last" | "flow_offload" | "dup" => Expr::Aside { name: name.to_owned() },
-        "objref" => {
-            const COUNTER: u32 = 1;
-            const CT_HELPER: u32 = 3;
-            [COUNTER, CT_HELPER].contains(&data.u32(1)?).then(|| Expr::Aside { name: "object".to_owned() })?
-        }
+        "objref" => [NFT_OBJECT_COUNTER, NFT_OBJECT_CT_HELPER]
+            .contains(&data.u32(NFTA_OBJREF_IMM_TYPE)?)
+            .then(|| Expr::Aside { name: "object".to_owned() })?,
         "notrack" => Expr::Notrack,
         "masq" => Expr::Masquerade { name: "masquerade".to_owned() },
-        "nat" if data.u32(1)? == 0 => Expr::Masquerade { name: "snat".to_owned() },
+        "nat" if data.u32(NFTA_NAT_TYPE)? == NFT_NAT_SNAT => Expr::Masquerade { name: "snat".to_owned() },
         "nat" => Expr::Redirect { name: "dnat".to_owned() },
         "redir" => Expr::Redirect { name: "redirect".to_owned() },
         "tproxy" | "synproxy" | "fwd" => Expr::Redirect { name: name.to_owned() },
@@ -117,66 +135,63 @@ fn native(name: &str, data: Attributes<'_>) -> Option<Expr> {
 }
 
 fn meta(data: Attributes<'_>) -> Option<Expr> {
-    const MARK: u32 = 3;
-    let key = data.u32(2)?;
-    if let Some(from) = data.u32(3) {
+    let key = data.u32(NFTA_META_KEY)?;
+    if let Some(from) = data.u32(NFTA_META_SREG) {
         // Priorities and traces have no effect on verdicts.
         let aside = || Expr::Aside { name: "meta".to_owned() };
-        return Some(if key == MARK { Expr::SetMark { from: Some(from) } } else { aside() });
+        return Some(if key == NFT_META_MARK { Expr::SetMark { from: Some(from) } } else { aside() });
     }
     let what = match key {
-        1 => Load::EtherType,
-        MARK => Load::Mark,
-        4 => Load::Iif,
-        5 => Load::Oif,
-        6 => Load::IifName,
-        7 => Load::OifName,
-        8 => Load::LinkType,
-        10 => Load::SocketUser,
-        15 => Load::NfProto,
-        16 => Load::L4Proto,
-        19 => Load::PacketType,
+        NFT_META_PROTOCOL => Load::EtherType,
+        NFT_META_MARK => Load::Mark,
+        NFT_META_IIF => Load::Iif,
+        NFT_META_OIF => Load::Oif,
+        NFT_META_IIFNAME => Load::IifName,
+        NFT_META_OIFNAME => Load::OifName,
+        NFT_META_IIFTYPE => Load::LinkType,
+        NFT_META_SKUID => Load::SocketUser,
+        NFT_META_NFPROTO => Load::NfProto,
+        NFT_META_L4PROTO => Load::L4Proto,
+        NFT_META_PKTTYPE => Load::PacketType,
         _ => return None,
     };
-    Some(Expr::Load { what, to: data.u32(1)? })
+    Some(Expr::Load { what, to: data.u32(NFTA_META_DREG)? })
 }
 
 fn ct(data: Attributes<'_>) -> Option<Expr> {
-    if data.get(4).is_some() {
+    if data.get(NFTA_CT_SREG).is_some() {
         return Some(Expr::SetCtMark);
     }
-    let what = match data.u32(2)? {
-        0 => Load::CtState,
-        1 => Load::CtDirection,
-        2 => Load::CtStatus,
-        3 => Load::CtMark,
+    let what = match data.u32(NFTA_CT_KEY)? {
+        NFT_CT_STATE => Load::CtState,
+        NFT_CT_DIRECTION => Load::CtDirection,
+        NFT_CT_STATUS => Load::CtStatus,
+        NFT_CT_MARK => Load::CtMark,
         _ => return None,
     };
-    Some(Expr::Load { what, to: data.u32(1)? })
+    Some(Expr::Load { what, to: data.u32(NFTA_CT_DREG)? })
 }
 
 /// Decodes a verdict.
-pub(super) fn verdict(said: Attributes<'_>) -> Option<Verdict> {
-    Some(match said.u32(1)?.cast_signed() {
-        0 => Verdict::Drop,
-        1 => Verdict::Accept,
-        -1 => Verdict::Continue,
-        -3 => Verdict::Jump(said.text(2)?),
-        -4 => Verdict::Goto(said.text(2)?),
-        -5 => Verdict::Return,
-        code if code & 0xff == 3 => Verdict::Queue,
+pub(super) fn verdict(attributes: Attributes<'_>) -> Option<Verdict> {
+    Some(match attributes.u32(NFTA_VERDICT_CODE)?.cast_signed() {
+        libc::NF_DROP => Verdict::Drop,
+        libc::NF_ACCEPT => Verdict::Accept,
+        libc::NFT_CONTINUE => Verdict::Continue,
+        libc::NFT_JUMP => Verdict::Jump(attributes.text(NFTA_VERDICT_CHAIN)?),
+        libc::NFT_GOTO => Verdict::Goto(attributes.text(NFTA_VERDICT_CHAIN)?),
+        libc::NFT_RETURN => Verdict::Return,
+        code if code & libc::NF_VERDICT_MASK == libc::NF_QUEUE => Verdict::Queue,
         _ => return None,
     })
 }
 
 /// The kind of rejection, in nft syntax.
 fn reject(kind: u32, code: Option<&[u8]>) -> String {
-    const RESET: u32 = 1;
-    const ANY_FAMILY: u32 = 2;
     let code = code.and_then(|code| code.first()).copied().unwrap_or(0);
     match (kind, code) {
-        (RESET, _) => "tcp reset".to_owned(),
-        (ANY_FAMILY, code) => {
+        (NFT_REJECT_TCP_RST, _) => "tcp reset".to_owned(),
+        (NFT_REJECT_ICMPX_UNREACH, code) => {
             let names = ["no-route", "port-unreachable", "host-unreachable", "admin-prohibited"];
             format!("icmpx {}", names.get(usize::from(code)).copied().unwrap_or("unreachable"))
         }

@@ -5,9 +5,12 @@ mod conntrack;
 mod expressions;
 mod ipsets;
 mod legacy;
+mod message;
+mod sets;
 mod tables;
 #[cfg(test)]
 mod tests;
+mod uapi;
 mod xt;
 
 use super::{Artifact, Session, modules, why};
