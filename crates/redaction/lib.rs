@@ -14,6 +14,7 @@ mod marks;
 mod names;
 mod output;
 mod redact;
+mod scan;
 mod search;
 mod secrets;
 mod suspects;

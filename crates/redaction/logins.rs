@@ -1,6 +1,6 @@
 //! Passwords on the command lines of programs that are known for it.
 
-use super::redact::{Cursor, Quote, begins, next_item, run, value};
+use super::scan::{Cursor, Quote, begins, next_item, run, value};
 use std::ops::Range;
 
 /// How far back the name of a program is looked for.
@@ -107,7 +107,7 @@ pub(super) fn argument(here: &Cursor<'_>) -> Option<Range<usize>> {
     if !rest.starts_with("echo ") && !rest.starts_with("htpasswd ") {
         return None;
     }
-    let near = &rest[..super::redact::floor(rest, REACH)];
+    let near = &rest[..super::scan::floor(rest, REACH)];
     let end = near
         .find(['\n', '"', '\\', '|', ';', '&', '>'])
         .or((near.len() == rest.len()).then_some(rest.len()))?;
@@ -127,7 +127,7 @@ fn unknown(here: &Cursor<'_>, end: usize) -> Option<Range<usize>> {
     let text = here.text;
     const PROTOCOLS: [&str; 8] = ["tcp", "udp", "icmp", "icmpv6", "ipv6-icmp", "esp", "sctp", "all"];
     const REACH: usize = 400;
-    let reach = super::redact::floor(text, end + REACH);
+    let reach = super::scan::floor(text, end + REACH);
     let line = text[end..reach].find('\n').map_or(reach, |length| end + length);
     // A rule of iptables names its target behind.
     if text[end..line].contains(" -j ") {

@@ -1,6 +1,6 @@
 //! Tokens that are known by their looks, wherever they stand.
 
-use super::redact::{begins, run};
+use super::scan::{begins, run};
 use super::search::Search;
 use std::ops::Range;
 use std::sync::LazyLock;

@@ -293,7 +293,7 @@ impl Harmless {
     /// The length of the variable, template or mark that a text begins with, and what is kept of it.
     fn atom(&mut self, kind: Kind, text: &str, in_word: bool) -> Option<(usize, String)> {
         let whole = |length: usize| Some((length, text[..length].to_owned()));
-        let near = &text[..crate::redact::floor(text, LONGEST_ATOM)];
+        let near = &text[..crate::scan::floor(text, LONGEST_ATOM)];
         if text.starts_with(ATOM) {
             return whole(ATOM.len_utf8());
         }
