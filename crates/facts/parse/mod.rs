@@ -8,6 +8,7 @@ pub(crate) mod engine_log;
 pub(crate) mod hosts;
 pub(crate) mod networks;
 pub(crate) mod resolv_conf;
+mod resources;
 pub(crate) mod services;
 mod spec_parts;
 pub(crate) mod stack;
@@ -15,6 +16,7 @@ pub(crate) mod swarm;
 pub(crate) mod tasks;
 mod template;
 mod token;
+mod values;
 
 pub mod log;
 

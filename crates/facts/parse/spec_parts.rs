@@ -1,7 +1,7 @@
 //! Which parts differ between two specifications of a service.
 
-use super::services::is_set;
 use super::template::digest;
+use super::values::is_set;
 use crate::service::SpecPart;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

@@ -1,7 +1,7 @@
 //! The node list, the cluster, and what a node keeps of the swarm on disk.
 
 use super::or_default;
-use super::services::{Amount, PlatformSpec};
+use super::resources::{Amount, PlatformSpec};
 use crate::swarm::{Cluster, ExternalCa, Manager, Node, NodeState, SwarmState};
 use crate::{NodeId, NodeName};
 use serde::Deserialize;
@@ -103,7 +103,7 @@ pub(crate) fn nodes(answers: Vec<NodeAnswer>) -> Vec<Node> {
         _ => answer.description.hostname.clone(),
     };
     let one = |answer: NodeAnswer| Node {
-        updated: super::services::stamp(&answer.updated_at),
+        updated: super::values::stamp(&answer.updated_at),
         name: name(&answer),
         id: answer.id,
         wants_manager: answer.spec.role == "manager",

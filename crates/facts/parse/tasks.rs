@@ -1,8 +1,8 @@
 //! `GET /tasks`.
 
 use super::or_default;
-use super::services::{bare, stamp};
 use super::template::Template;
+use super::values::{bare, stamp};
 use crate::service::{Task, TaskAttachment};
 use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId, TaskState};
 use rows::{Row, embedded};

@@ -1,4 +1,3 @@
-
 use super::*;
 use fuzz::Mutator;
 use serde_json::Value;

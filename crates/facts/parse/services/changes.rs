@@ -1,6 +1,9 @@
 //! What the last update of a service changed, by its two specifications.
 
-use super::{Amount, ContainerSpec, MountSpec, Reference, is_set, named};
+use super::named;
+use super::wire::{ContainerSpec, MountSpec, Reference};
+use crate::parse::resources::Amount;
+use crate::parse::values::is_set;
 use crate::service::{Changed, Edit};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};

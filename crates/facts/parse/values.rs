@@ -1,0 +1,26 @@
+//! Single values, as the engine's API writes them.
+
+use jiff::Timestamp;
+use serde_json::Value;
+use std::net::IpAddr;
+
+/// Whether a setting has a value. One client leaves out what another writes as `false` or `{}`.
+pub(super) fn is_set(value: &Value) -> bool {
+    match value {
+        Value::Null | Value::Bool(false) => false,
+        Value::String(text) => !text.is_empty(),
+        Value::Array(items) => !items.is_empty(),
+        Value::Object(entries) => entries.values().any(is_set),
+        Value::Bool(true) | Value::Number(_) => true,
+    }
+}
+
+/// A time; Go writes the year 1 for "not set".
+pub(super) fn stamp(text: &str) -> Option<Timestamp> {
+    text.parse().ok().filter(|at: &Timestamp| at.as_second() > 0)
+}
+
+/// The address of an address with a prefix length.
+pub(super) fn bare(cidr: &str) -> Option<IpAddr> {
+    cidr.split('/').next()?.parse().ok()
+}
