@@ -4,10 +4,10 @@ use facts::service::{Service, Task};
 use facts::{Seen, TaskState};
 use model::apps::configured_hosts::{configured_hosts, contains_host, has_host_entry};
 use model::paths::Caller;
+use model::phrase::join_names;
 use model::remedy::shell_quote;
 use model::tasks::health_output::Cause;
 use model::tasks::last_words::{exited, is_unresolved_in, unhealthy};
-use model::tasks::task_slots::listed;
 use model::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeSet;
 
@@ -227,7 +227,7 @@ fn report(
     out: &mut Findings<'_>,
 ) {
     let Some((first, mention)) = ring.first() else { return };
-    let list = listed(&names.iter().collect::<Vec<_>>());
+    let list = join_names(&names.iter().collect::<Vec<_>>());
     let summary = if names.len() == 1 {
         format!(
             "{list} never becomes healthy because its {} contains {}, which resolves only once a task is healthy",

@@ -50,7 +50,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let summary = format!(
         "{} cannot be loaded until the host reboots because modules for the running kernel {} are no longer installed",
-        model::tasks::task_slots::listed(&gone),
+        model::phrase::join_names(&gone),
         os.kernel
     );
     let first = Evidence::value(os, format!("/lib/modules/{} does not exist", os.kernel));

@@ -1,6 +1,6 @@
 use facts::TaskState;
 use facts::service::{Service, Task};
-use model::tasks::task_slots::listed;
+use model::phrase::join_names;
 use model::{Evidence, Findings, Judged, View};
 
 check! {
@@ -42,7 +42,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let summary =
             format!("{} ignores memory limits because the memory controller of its kernel is off", host.name);
         out.report(host, summary, Evidence::value(info, "MemoryLimit: false"))
-            .with(Evidence::value(services, format!("a memory limit is set for {}", listed(&names))))
+            .with(Evidence::value(services, format!("a memory limit is set for {}", join_names(&names))))
             .remedy(remedy!("host/enable-memory-controller", host));
     }
     Ok(())

@@ -2,13 +2,13 @@ use super::exit::{Exit, container};
 use catalogue::{Kind, shows};
 use facts::TaskState;
 use facts::service::{Changed, RestartCondition, Service, Task};
-use model::phrase::because;
+use model::phrase::{because, join_names};
 use model::remedies::restart_policy::without_limit;
 use model::remedies::roll_back::or_roll_back;
 use model::tasks::ending::{EndedBy, ended_by};
 use model::tasks::health_output::{Cause, health_output};
 use model::tasks::last_words::{Explained, is_killed, unhealthy};
-use model::tasks::task_slots::{Slot, listed, never_started, nodes_of, seconds_since, slots};
+use model::tasks::task_slots::{Slot, never_started, nodes_of, seconds_since, slots};
 use model::{
     Condition, Confidence, Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject,
     Target, View,
@@ -88,7 +88,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             late.map(|it| format!("it needs {}, which started only after the last attempt", it.service.name));
         let why = late.clone().or_else(|| exit.known()).or_else(|| failing.as_ref().map(Cause::state));
         let is_oom = crashed.is_some_and(|(_, exited)| exited.oom_killed);
-        let (what, how) = ending(service, last, &listed(&nodes), stopped, is_oom);
+        let (what, how) = ending(service, last, &join_names(&nodes), stopped, is_oom);
         let quoted = if why.is_some() { String::new() } else { exit.why() };
         let of_code = meaning(last).filter(|_| !stopped && !unhealthy(last));
         let why = why.as_deref().or(of_code).map(because).unwrap_or_default();

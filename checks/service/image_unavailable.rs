@@ -3,10 +3,10 @@ use facts::service::{Service, Task, name_and_tag};
 use facts::swarm::Node;
 use facts::{NodeName, TaskState};
 use model::freshness;
-use model::phrase::because;
+use model::phrase::{because, join_names};
 use model::remedies::roll_back::reverts;
 use model::remedy::shell_quote;
-use model::tasks::task_slots::{lacks_image, listed, nodes_of, seconds_since, slots};
+use model::tasks::task_slots::{lacks_image, nodes_of, seconds_since, slots};
 use model::{Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
 
 check! {
@@ -66,7 +66,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let stall = if stalled { " (the task stays preparing)" } else { "" };
         let summary = format!(
             "{} {verb} not have image {short} of {} and cannot pull it{why}{stall}",
-            listed(&nodes),
+            join_names(&nodes),
             service.name
         );
         let shown = format!("task {}: {}: {}", first.id, first.state, first.error);
@@ -81,7 +81,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let holders = running_elsewhere(service, view);
         if !holders.is_empty() {
-            let shown = format!("tasks of {} run from this image on {}", service.name, listed(&holders));
+            let shown = format!("tasks of {} run from this image on {}", service.name, join_names(&holders));
             finding.with(Evidence::value(tasks, shown));
         }
         // A name without a registry or an owner that cannot be pulled is that of a local build.
@@ -225,5 +225,5 @@ fn copy(image: &str, from: &NodeName, to: &[NodeName], view: &View<'_>) -> Remed
         let host = node.addr.map_or_else(|| shell_quote(node.name.as_str()), |addr| addr.to_string());
         format!("docker save {} | ssh {host} docker load", shell_quote(image))
     };
-    remedy!("service/copy-image", from, image, to = listed(to)).running(targets.map(load))
+    remedy!("service/copy-image", from, image, to = join_names(to)).running(targets.map(load))
 }

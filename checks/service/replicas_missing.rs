@@ -2,10 +2,11 @@ use super::exit::Exit;
 use super::unallocated::Unallocated;
 use facts::TaskState;
 use facts::service::{RestartCondition, Service, Task};
+use model::phrase::join_names;
 use model::placement::has_to_run;
 use model::remedies::restart_policy::without_limit;
 use model::settling::Settling;
-use model::tasks::task_slots::{Slot, is_on_down_node, listed, nodes_of, seconds_since, slots};
+use model::tasks::task_slots::{Slot, is_on_down_node, nodes_of, seconds_since, slots};
 use model::{Condition, Evidence, Findings, Judged, Remedy, ServiceChange, Step, Subject, Target, View};
 
 check! {
@@ -71,7 +72,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             continue;
         };
         let at = nodes_of(stuck.iter().copied(), view);
-        let place = if at.is_empty() { String::new() } else { format!(" on {}", listed(&at)) };
+        let place = if at.is_empty() { String::new() } else { format!(" on {}", join_names(&at)) };
         let unallocated = if first.state == TaskState::New {
             Unallocated::of(service, first, services, view)
         } else {

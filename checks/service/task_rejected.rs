@@ -3,9 +3,9 @@ use super::start_error::start_step;
 use catalogue::{Found, Kind, Place, When};
 use facts::service::{Service, Task};
 use facts::{NodeName, Seen, TaskState};
-use model::phrase::because;
+use model::phrase::{because, join_names};
 use model::remedies::roll_back::or_roll_back;
-use model::tasks::task_slots::{is_superseded, lacks_image, listed, nodes_of, slots};
+use model::tasks::task_slots::{is_superseded, lacks_image, nodes_of, slots};
 use model::{Evidence, Findings, Judged, Remedy, Subject, Target, View};
 use std::collections::BTreeMap;
 
@@ -76,8 +76,12 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             && !others.is_empty()
         {
             // One remedy helps all of them, so the first finding stands as the cause of the others.
-            out.found[*first].summary =
-                format!("{} cannot start {} services{}", listed(&nodes), positions.len(), because(&state));
+            out.found[*first].summary = format!(
+                "{} cannot start {} services{}",
+                join_names(&nodes),
+                positions.len(),
+                because(&state)
+            );
             for other in others {
                 out.found[*other].needs = Some(out.found[*first].subject.clone());
             }
@@ -126,7 +130,7 @@ fn report<'a>(
     out: &mut Findings<'_>,
 ) {
     let nodes = nodes_of(refused.iter().copied(), view);
-    let place = if nodes.is_empty() { "the nodes".to_owned() } else { listed(&nodes) };
+    let place = if nodes.is_empty() { "the nodes".to_owned() } else { join_names(&nodes) };
     let holder = failure.value("port").and_then(|port| Holder::of(port.parse().ok()?, &nodes, view));
     let state = holder.as_ref().map_or_else(|| failure.cause(), Holder::state);
     let is_quoted = failure.claim("error").is_some();

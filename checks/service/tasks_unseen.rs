@@ -6,8 +6,8 @@ use model::apps::traefik::is_routed;
 use model::apps::workload::base_name;
 use model::networks::network_names::{names_are_known, network_name};
 use model::paths::{Caller, Server};
+use model::phrase::join_names;
 use model::placement::constrain;
-use model::tasks::task_slots::listed;
 use model::{Evidence, Findings, Judged, ServiceChange, Severity, Step, Subject, Target, View};
 use std::collections::BTreeSet;
 
@@ -84,7 +84,7 @@ fn out_of_reach<'a>(
         let holder = view.snapshot.nodes.get().ok().and_then(|all| all.iter().find(|it| it.name == *node));
         reasons.push(format!(
             "sees only the containers of {node}, and {name} runs on {}",
-            listed(&Vec::from_iter(&own))
+            join_names(&Vec::from_iter(&own))
         ));
         changes = constrain(service, format!("node.hostname=={node}"), holder.as_slice());
     }

@@ -5,7 +5,7 @@ use super::traefik_remedy::set_labels;
 use facts::Seen;
 use facts::service::Service;
 use model::apps::traefik::is_routed;
-use model::tasks::task_slots::listed;
+use model::phrase::join_names;
 use model::{Evidence, Findings, ServiceChange, Subject, Target};
 use std::collections::BTreeSet;
 
@@ -108,7 +108,7 @@ impl Defined {
             self.entry_points.iter().rev().max_by_key(|it| {
                 (is_secure(it) == is_secure(first), it.contains("web") || it.contains("http"))
             });
-        let all = listed(&Vec::from_iter(&self.entry_points));
+        let all = join_names(&Vec::from_iter(&self.entry_points));
         Some((format!("there is no entry point {first}, only {all}"), meant.cloned()))
     }
 

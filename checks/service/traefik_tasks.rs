@@ -4,8 +4,9 @@ use super::traefik_remedy::set_labels;
 use facts::TaskState;
 use facts::host::Protocol;
 use facts::service::Service;
+use model::phrase::join_names;
 use model::placement::constrain;
-use model::tasks::task_slots::{listed, seconds_since};
+use model::tasks::task_slots::seconds_since;
 use model::{Confidence, Evidence, Findings, Judged, ServiceChange, Step, Subject, Target, View};
 use std::collections::BTreeSet;
 
@@ -69,7 +70,7 @@ pub(super) fn closed_port(service: &Service, view: &View<'_>, out: &mut Findings
     }) {
         return Ok(());
     }
-    let (name, list) = (&service.name, listed(&open));
+    let (name, list) = (&service.name, join_names(&open));
     let summary =
         format!("Traefik connects to port {port} of {name}, and its task listens on {list} instead");
     let change = match open.as_slice() {

@@ -1,6 +1,7 @@
 use facts::TaskState;
 use facts::service::{Service, Task};
-use model::tasks::task_slots::{is_on_down_node, listed, nodes_of, seconds_since, slots};
+use model::phrase::join_names;
+use model::tasks::task_slots::{is_on_down_node, nodes_of, seconds_since, slots};
 use model::{Evidence, Findings, Judged, Severity, Subject, Target, View};
 
 check! {
@@ -59,7 +60,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let down = nodes_of(stuck.iter().copied(), view);
         let why = match down.as_slice() {
             [] => String::new(),
-            down => format!("; tasks on {} cannot confirm that they stopped", listed(down)),
+            down => format!("; tasks on {} cannot confirm that they stopped", join_names(down)),
         };
         let summary = format!(
             "the update of {} has made no progress for {} min, with {} of its tasks still on the old version{why}",

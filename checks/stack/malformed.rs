@@ -3,6 +3,7 @@ use catalogue::engine_version::EngineVersion;
 use catalogue::programs::PROGRAMS;
 use facts::stack::{At, Compose, Kind, Refused, Stack};
 use facts::{Host, Seen};
+use model::phrase::and_more;
 use model::{Finding, Findings, Judged, Severity, Subject, View};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -157,7 +158,7 @@ fn missing_files<'a>(stack: &Stack, compose: &'a Compose) -> Vec<Missing<'a>> {
 /// One info for the files that an offline check cannot expect to find.
 fn not_in_checkout(stack: &Seen<Stack>, files: &[Missing<'_>], out: &mut Findings<'_>) {
     let Some((first, others)) = files.split_first() else { return };
-    let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    let more = and_more(others.len());
     let summary = format!(
         "the deployment needs {} {}{more}, which this host does not have",
         first.what, first.file.value

@@ -1,7 +1,7 @@
 use super::{compose, file_and_line, files, if_deployable, line, place, subject};
 use facts::Seen;
 use facts::stack::{Compose, SINGLE_DOLLAR_HASH, Stack, StackService};
-use model::phrase::joined;
+use model::phrase::{and_more, joined};
 use model::workloads::Workload;
 use model::workloads::variables::Mistake;
 use model::{Confidence, Findings, Judged, Severity, Subject, View};
@@ -61,10 +61,7 @@ fn quotes(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let Some(first) = service.quoted.iter().min_by_key(|variable| variable.line) else { return };
     let name = &service.name.value;
     let file = service.env_files.iter().find(|file| file.line == first.line);
-    let more = match service.quoted.len() {
-        1 => String::new(),
-        many => format!(" and {} more", many - 1),
-    };
+    let more = and_more(service.quoted.len() - 1);
     let summary = format!("the quotes around {}{more} become part of the value in {name}", first.value);
     let text = match file {
         Some(file) => format!(
@@ -192,10 +189,7 @@ fn without_equals_sign(stack: &Seen<Stack>, service: &StackService, out: &mut Fi
     let lost = workload.variables_with(Mistake::Colon);
     let Some((first, at)) = lost.iter().min_by_key(|(_, at)| at.line).copied() else { return };
     let name = &service.name.value;
-    let more = match lost.len() {
-        1 => String::new(),
-        many => format!(" and {} more", many - 1),
-    };
+    let more = and_more(lost.len() - 1);
     let summary = format!(
         "{name} does not get the variable {first:?}{more}: a list entry needs NAME=value, not a colon"
     );

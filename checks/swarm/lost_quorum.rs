@@ -7,9 +7,9 @@ use facts::{Gap, Host, Need, Source, Timestamp, Why};
 use model::engine::copied_log::is_copy;
 use model::freshness;
 use model::members::managers::{Managers, Standing};
+use model::phrase::join_names;
 use model::remedies::init_flags::init_flags;
 use model::remedies::new_cluster::forced_cluster;
-use model::tasks::task_slots::listed;
 use model::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Step, Subject, Target, View};
 
 check! {
@@ -66,7 +66,7 @@ fn name_departed(finding: &mut Finding, host: &Host, view: &View<'_>) -> Option<
     }
     let lost: Vec<String> = departed.iter().map(|(name, _)| name.to_string()).collect();
     finding.summary =
-        format!("the swarm has no leader because {} left it without being demoted", listed(&lost));
+        format!("the swarm has no leader because {} left it without being demoted", join_names(&lost));
     let mut steps = vec![Step::ForceNewCluster { node: host.into(), lost, flags: init_flags(host) }];
     for (name, manager) in departed {
         let source =

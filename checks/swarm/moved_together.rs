@@ -5,7 +5,7 @@ use facts::link::Outcome;
 use facts::{Gap, Host};
 use model::links::local_addresses::{is_public, stopped_uplink};
 use model::members::identity::{Identity, Roster};
-use model::tasks::task_slots::listed;
+use model::phrase::join_names;
 use model::{Confidence, Evidence, Finding, Findings, Subject};
 
 /// Reports the nodes that have the addresses of one another, as DHCP hands them out after a restart of all.
@@ -15,9 +15,9 @@ pub(super) fn report_swapped(swapped: &[&Identity], host: &Host, out: &mut Findi
     let summary = match swapped {
         [one] => format!("{} has the IP address of a manager in place of its own", one.name),
         [one, other] if (one.joined, one.present) == (other.present, other.joined) => {
-            format!("{} have swapped IP addresses", listed(&names))
+            format!("{} have swapped IP addresses", join_names(&names))
         }
-        _ => format!("the IP addresses of {} are mixed up", listed(&names)),
+        _ => format!("the IP addresses of {} are mixed up", join_names(&names)),
     };
     let (mut evidence, mut steps) = (Vec::new(), Vec::new());
     for node in swapped {

@@ -6,7 +6,7 @@ use catalogue::engine_version::EngineVersion;
 use facts::swarm::Node;
 use facts::{Fact, Gap, Host, Need, Snapshot, Why};
 use model::Condition::{Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions, Unit};
-use model::tasks::task_slots::listed;
+use model::phrase::join_names;
 use model::{Check, Effect, Evidence, Finding, Findings, Judged, Severity, Step, Subject, Target, View};
 
 pub(super) static QUORUM: Kind = Kind {
@@ -77,7 +77,7 @@ fn quorum(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'_>) 
             ),
             match down {
                 [] => "promote a further manager, and save the swarm state".to_owned(),
-                down => format!("bring back {}, and save the swarm state", listed(down)),
+                down => format!("bring back {}, and save the swarm state", join_names(down)),
             },
         ),
     };

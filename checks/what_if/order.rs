@@ -4,8 +4,8 @@ use super::Change;
 use facts::service::Task;
 use facts::swarm::Node;
 use facts::{Availability, Gap, TaskState};
+use model::phrase::join_names;
 use model::remedies::BACKUP;
-use model::tasks::task_slots::listed;
 use model::{Effect, Step, Target, View, shell_quote};
 
 pub(super) fn steps(change: &Change, view: &View<'_>) -> Result<Vec<Step>, Gap> {
@@ -29,7 +29,7 @@ pub(super) fn steps(change: &Change, view: &View<'_>) -> Result<Vec<Step>, Gap> 
                     "what-if/upgrade-in-order",
                     Target::AnyManager,
                     version,
-                    names = listed(&names),
+                    names = join_names(&names),
                     node_name = node.name
                 ),
             ]
@@ -54,7 +54,7 @@ fn drain(node: &Node, view: &View<'_>) -> Result<Step, Gap> {
     let jobs: Vec<_> = jobs.map(|job| &job.name).collect();
     let mut text = format!("drain {}, and wait until its tasks have stopped", node.name);
     if !jobs.is_empty() {
-        text += &format!(". A drain does not stop jobs, so this waits for the end of {}", listed(&jobs));
+        text += &format!(". A drain does not stop jobs, so this waits for the end of {}", join_names(&jobs));
     }
     let id = shell_quote(node.id.as_str());
     Ok(Step::manual(

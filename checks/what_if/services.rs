@@ -4,7 +4,7 @@ use super::local_data::{LocalData, local_data};
 use super::schedule::{Fate, Obstacle, without};
 use super::{Kind, Prediction, meta};
 use facts::swarm::Node;
-use model::tasks::task_slots::listed;
+use model::phrase::join_names;
 use model::{Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View, shell_quote};
 
 pub(super) static NO_NODE: Kind = Kind {
@@ -110,7 +110,7 @@ fn no_node(fate: &Fate<'_>, node: &Node) -> Option<Loss> {
             ("no other node accepts tasks".into(), "add a node, or set one active", None)
         }
         Obstacle::Constraints => (
-            format!("no other node satisfies {}", listed(&service.placement.constraints)),
+            format!("no other node satisfies {}", join_names(&service.placement.constraints)),
             "give another node what the constraints require, and the data of the service",
             None,
         ),

@@ -17,9 +17,9 @@ use diagnosis::policy::{Policy, Selection};
 use examine::examine;
 use examine::request::Asked;
 use facts::NodeName;
+use model::phrase::join_names;
 use model::remedies::rejoin::{promote_again, role_name};
 use model::remedy::Relocation;
-use model::tasks::task_slots::listed;
 use model::{Evidence, Finding, Severity, Step, Subject};
 use options::{Fixing, Run};
 use std::collections::BTreeSet;
@@ -669,7 +669,7 @@ fn question(plan: &Plan, here: &NodeName, name: Option<&str>) -> String {
             let who = match lost {
                 [] => "Are the other managers".to_owned(),
                 [one] => format!("Is {one}"),
-                several => format!("Are {}", listed(several)),
+                several => format!("Are {}", join_names(several)),
             };
             format!("{who} gone for good? This makes {here} the only manager and restarts its tasks.")
         }

@@ -3,7 +3,7 @@
 use crate::FixContext;
 use crate::error::{FixError, Result};
 use crate::ops::{items, text};
-use model::tasks::task_slots::listed;
+use model::phrase::join_names;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -48,11 +48,11 @@ impl fmt::Display for Outage {
             Self::SwarmStopped => {
                 f.write_str("this node starts no task because it is locked or its swarm component has failed")
             }
-            Self::Services(names) => write!(f, "tasks of {} are not running", listed(names)),
+            Self::Services(names) => write!(f, "tasks of {} are not running", join_names(names)),
             Self::NotBackOnWorker(names) => write!(
                 f,
                 "no task of {} runs on this worker; `docker service ls` on a manager shows whether the tasks moved",
-                listed(names)
+                join_names(names)
             ),
         }
     }

@@ -51,3 +51,18 @@ pub fn bytes(bytes: u64) -> String {
         _ => format!("{} GiB", bytes >> 30),
     }
 }
+
+/// `a, b and c`.
+pub fn join_names<T: ToString>(names: &[T]) -> String {
+    let names: Vec<String> = names.iter().map(T::to_string).collect();
+    match names.split_last() {
+        Some((last, [])) => last.clone(),
+        Some((last, rest)) => format!("{} and {last}", rest.join(", ")),
+        None => String::new(),
+    }
+}
+
+/// ` and 2 more`, to follow the items that are named. Empty if none are left.
+pub fn and_more(left: usize) -> String {
+    if left == 0 { String::new() } else { format!(" and {left} more") }
+}

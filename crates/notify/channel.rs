@@ -135,7 +135,7 @@ impl Channel {
         };
         let response = request.send().await.map_err(|error| {
             let error: &dyn std::error::Error = &error.without_url();
-            let root = std::iter::successors(Some(error), |cause| (*cause).source()).last().unwrap_or(error);
+            let root = os::error_chain::innermost(error);
             Refusal::temporary(root)
         })?;
         if response.status().is_success() {

@@ -2,6 +2,7 @@
 
 pub mod atomic_file;
 pub mod container;
+pub mod error_chain;
 pub mod input;
 pub mod process_group;
 pub mod sha256;

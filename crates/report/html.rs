@@ -12,6 +12,7 @@ use super::tally::Tally;
 use super::{Format, TOOL_VERSION};
 use diagnosis::judge::Diagnosis;
 use model::Severity;
+use model::phrase::and_more;
 use picture::Picture;
 use std::io::{self, Write};
 use std::time::Duration;
@@ -180,7 +181,7 @@ fn swarm(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         .collect();
     if !unhealthy.is_empty() {
         let more = unhealthy.len().saturating_sub(NAMED);
-        let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+        let more = and_more(more);
         let names: Vec<_> = unhealthy.iter().take(NAMED).map(String::as_str).collect();
         writeln!(out, "<p>With errors or warnings: {}{more}</p>", names.join(", "))?;
     }

@@ -2,6 +2,7 @@
 
 use diagnosis::judge::{Diagnosis, NOT_EXAMINED};
 use facts::{Gap, Need, Why};
+use model::phrase::and_more;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,10 +64,7 @@ pub(super) fn denied(diagnosis: &Diagnosis) -> Option<String> {
     others.sort_by_key(|need| !matches!(need, Need::Firewall | Need::EngineLog));
     let engine = without_engine.then_some("the engine's API");
     let names: Vec<&str> = engine.into_iter().chain(others.iter().map(|need| need.name())).collect();
-    let more = match names.len().saturating_sub(NAMED) {
-        0 => String::new(),
-        more => format!(" and {more} more"),
-    };
+    let more = and_more(names.len().saturating_sub(NAMED));
     (!names.is_empty())
         .then(|| format!("permission denied for {}{more}", names[..names.len().min(NAMED)].join(", ")))
 }

@@ -1,7 +1,7 @@
 use super::{at_rest, inside};
 use facts::Host;
 use facts::balancer::{Difference, Sandbox};
-use model::tasks::task_slots::listed;
+use model::phrase::join_names;
 use model::{Evidence, Findings, Judged, View};
 
 check! {
@@ -33,16 +33,19 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Some(first) = differences.iter().max_by_key(|it| it.stale.len()) else { continue };
         let service = &first.server.service;
         let flaw = match first.stale.as_slice() {
-            [] => format!("is missing the tasks of {service} at {}", listed(&first.missing)),
+            [] => format!("is missing the tasks of {service} at {}", join_names(&first.missing)),
             stale => {
-                format!("sends connections for {service} to {}, where {service} has no task", listed(stale))
+                format!(
+                    "sends connections for {service} to {}, where {service} has no task",
+                    join_names(stale)
+                )
             }
         };
         let summary = format!("the load balancer of {} on {} {flaw}", network.name, host.name);
         let (mut table, mut records) = (Vec::new(), Vec::new());
         for Difference { server, .. } in &differences {
             let backends: Vec<_> = sandbox.backends_of(server).map(|it| it.addr).collect();
-            let backends = if backends.is_empty() { "none".to_owned() } else { listed(&backends) };
+            let backends = if backends.is_empty() { "none".to_owned() } else { join_names(&backends) };
             table.push(format!(
                 "{}: real servers of {} (FWM {}): {backends}",
                 sandbox.name, server.service, server.mark
@@ -51,7 +54,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 "tasks of {} on {}: {}",
                 server.service,
                 network.name,
-                listed(&server.tasks)
+                join_names(&server.tasks)
             ));
         }
         let commands = differences.iter().flat_map(|it| correction(sandbox, it));

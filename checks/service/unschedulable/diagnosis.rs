@@ -4,12 +4,12 @@ use catalogue::{Kind, first_sign};
 use facts::service::{PublishedPort, Service, Task};
 use facts::swarm::Node;
 use facts::{Availability, NodeName, TaskState};
+use model::phrase::join_names;
 use model::placement::{Constraint, closed_because, fits_platform, is_open, satisfies};
 use model::port_option::{free_port, published};
 use model::remedies::host_mode::publish_in_host_mode;
 use model::remedies::remove_service::save_and_remove;
 use model::remedy::shell_quote;
-use model::tasks::task_slots::listed;
 use model::{Remedy, Risk, ServiceChange, Step, Target};
 
 /// Why the scheduler finds no node, and what to do about it.
@@ -72,7 +72,7 @@ impl Scheduling<'_> {
     fn overlooked(&self, open: &[&Node]) -> Diagnosis {
         let names: Vec<&NodeName> = open.iter().map(|node| &node.name).collect();
         let reason =
-            format!("the scheduler has not tried again, although it could use {} now", listed(&names));
+            format!("the scheduler has not tried again, although it could use {} now", join_names(&names));
         let step =
             Step::update(&self.service.name, "let swarm create the tasks again", [ServiceChange::Force]);
         Diagnosis::new(reason, Vec::new(), [step])
@@ -163,8 +163,10 @@ impl Scheduling<'_> {
             .collect();
         let constrained = !self.service.placement.constraints.is_empty();
         let reason = match constrained {
-            true => format!("the nodes that satisfy its constraints accept no tasks ({})", listed(&standing)),
-            false => listed(&standing),
+            true => {
+                format!("the nodes that satisfy its constraints accept no tasks ({})", join_names(&standing))
+            }
+            false => join_names(&standing),
         };
         let closed = fit.iter().filter(|node| node.availability != Availability::Active);
         let open = |node: &&Node| Step::ActivateNode {
@@ -268,7 +270,7 @@ impl Scheduling<'_> {
         let remove = lacking.iter().map(|(kind, _)| format!("--generic-resource-rm {}", shell_quote(kind)));
         let text = "list the node's devices under `node-generic-resources` in its daemon.json and restart its engine, or reserve less";
         let step = Step::update_by_hand(&self.service.name, text, remove.collect::<Vec<_>>().join(" "));
-        let reason = format!("each task reserves {}, and no node has that much", listed(&asked));
+        let reason = format!("each task reserves {}, and no node has that much", join_names(&asked));
         Diagnosis::new(reason, open.iter().take(8).map(has).collect(), [step])
     }
 
@@ -304,7 +306,7 @@ impl Scheduling<'_> {
         let standing: Vec<String> = standing.collect();
         let closed = match standing.is_empty() {
             true => String::new(),
-            false => format!("; {}", listed(&standing)),
+            false => format!("; {}", join_names(&standing)),
         };
         let (reason, count, other) = match wanted <= room && self.service.update_config.start_first {
             true => (
@@ -331,7 +333,7 @@ impl Scheduling<'_> {
             other.id != self.service.id
                 && other.ports.iter().any(|port| !port.ingress && own.contains(&port.published))
         });
-        let ports = listed(&own);
+        let ports = join_names(&own);
         let fewer = self
             .service
             .replicas
@@ -404,7 +406,7 @@ impl Scheduling<'_> {
         let (wanted, name) = (open.first().map(platform).unwrap_or_default(), &self.service.name);
         let image = self.service.image.split('@').next().unwrap_or_default();
         let step = step!("scheduling/build-for-platform", Target::AnyManager, wanted, image, name);
-        Diagnosis::new(format!("the image is built only for {}", listed(&built)), nodes, [step])
+        Diagnosis::new(format!("the image is built only for {}", join_names(&built)), nodes, [step])
     }
 
     /// A cluster volume, which the managers create through its CSI plugin and give to a node.
@@ -418,7 +420,11 @@ impl Scheduling<'_> {
             )
         });
         let step = step!("scheduling/create-cluster-volume", Target::AnyManager).running(create);
-        Diagnosis::new(format!("no node can use its cluster volume {}", listed(&volumes)), Vec::new(), [step])
+        Diagnosis::new(
+            format!("no node can use its cluster volume {}", join_names(&volumes)),
+            Vec::new(),
+            [step],
+        )
     }
 
     fn plugin(&self) -> Diagnosis {
@@ -438,7 +444,7 @@ impl Scheduling<'_> {
         let name = &self.service.name;
         let (reason, steps) = match (lacking.first(), log, faulty) {
             (Some(plugin), ..) => (
-                format!("no node has the volume plugin {}", listed(&lacking)),
+                format!("no node has the volume plugin {}", join_names(&lacking)),
                 vec![step!("scheduling/load-volume-plugin", Target::EachNode, plugin)],
             ),
             (None, Some(driver), _) => (

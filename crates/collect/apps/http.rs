@@ -146,7 +146,7 @@ fn targets(container: &Container, config: &Config, names: &[Resolved]) -> Vec<Ta
 /// A client that resolves nothing on its own, follows nothing and trusts anyone.
 fn client(targets: &[Target]) -> Result<Client, Why> {
     let failed = |error: &(dyn Error + 'static)| Why::Unreachable {
-        what: format!("set up HTTP: {}", innermost(error)),
+        what: format!("set up HTTP: {}", describe_cause(error)),
     };
     let mut builder = Client::builder()
         .tls_backend_preconfigured(tls::accepting().map_err(|error| failed(&error))?)
@@ -192,15 +192,12 @@ fn words(error: &reqwest::Error) -> String {
     if error.is_timeout() {
         return format!("no answer within {} ms", TIMEOUT.as_millis());
     }
-    innermost(error)
+    describe_cause(error)
 }
 
-/// What happened: the errors around it only say during what.
-fn innermost(error: &(dyn Error + 'static)) -> String {
-    let mut innermost = error;
-    while let Some(inner) = innermost.source() {
-        innermost = inner;
-    }
+/// The innermost error, without the number of an errno.
+fn describe_cause(error: &(dyn Error + 'static)) -> String {
+    let innermost = os::error_chain::innermost(error);
     match innermost.downcast_ref::<io::Error>().and_then(io::Error::raw_os_error) {
         Some(code) => nix::Error::from_raw(code).desc().to_owned(),
         None => innermost.to_string(),

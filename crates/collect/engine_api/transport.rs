@@ -12,7 +12,6 @@ use hyper::header::{HOST, HeaderMap, HeaderValue};
 use hyper::{Response, StatusCode, body::Incoming, client::conn::http1};
 use hyper_util::rt::TokioIo;
 use serde::Deserialize;
-use std::error::Error;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -181,11 +180,7 @@ fn unanswered(asked: &str, error: &hyper::Error) -> Why {
     if error.is_parse() {
         return malformed(asked, error);
     }
-    // hyper wraps the cause in the stage that failed; the innermost error is the cause.
-    let mut what: &dyn Error = error;
-    while let Some(inner) = what.source() {
-        what = inner;
-    }
+    let what = os::error_chain::innermost(error);
     Why::Unreachable { what: format!("{asked}: {what}") }
 }
 

@@ -11,7 +11,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http2;
 use hyper::{Request, header};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use std::error::Error;
+use os::error_chain::innermost;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,21 +54,24 @@ async fn handshake(addr: SocketAddr) -> Result<TlsStream<TcpStream>, String> {
     config.alpn_protocols = vec![b"h2".to_vec()];
     let stream = TcpStream::connect(addr).await.map_err(|error| error.to_string())?;
     let connector = TlsConnector::from(Arc::new(config));
-    connector.connect(ServerName::from(addr.ip()), stream).await.map_err(|error| innermost(&error))
+    connector
+        .connect(ServerName::from(addr.ip()), stream)
+        .await
+        .map_err(|error| innermost(&error).to_string())
 }
 
 async fn root_ca(stream: TlsStream<TcpStream>, addr: SocketAddr) -> Result<RootCa, String> {
     let handshake = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await;
-    let (mut sender, connection) = handshake.map_err(|error| innermost(&error))?;
+    let (mut sender, connection) = handshake.map_err(|error| innermost(&error).to_string())?;
     let request = Request::post(format!("https://{addr}/{CALL}"))
         .header(header::CONTENT_TYPE, "application/grpc")
         .header(header::TE, "trailers")
         .body(Full::new(Bytes::from_static(EMPTY)))
         .map_err(|error| error.to_string())?;
     let exchange = async move {
-        let answer = sender.send_request(request).await.map_err(|error| innermost(&error))?;
+        let answer = sender.send_request(request).await.map_err(|error| innermost(&error).to_string())?;
         let (head, body) = answer.into_parts();
-        let body = Limited::new(body, MAX_SIZE).collect().await.map_err(|error| innermost(error.as_ref()))?;
+        let body = Limited::new(body, MAX_SIZE).collect().await.map_err(|error| innermost(error.as_ref()).to_string())?;
         // A gRPC answer without a message (trailers-only) has its trailers in the headers.
         let trailers = body.trailers().cloned().unwrap_or_default();
         let trailer = |name| trailers.get(name).or_else(|| head.headers.get(name))?.to_str().ok();
@@ -105,15 +108,6 @@ fn pem(body: &[u8]) -> Option<Vec<u8>> {
         }
     }
     None
-}
-
-/// The innermost error: hyper and rustls wrap the cause in the stage that failed.
-fn innermost(error: &(dyn Error + 'static)) -> String {
-    let mut what = error;
-    while let Some(inner) = what.source() {
-        what = inner;
-    }
-    what.to_string()
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! What several services share: the swarm, a stack, a network, a volume.
 
-use super::sheet::{Section, joined, row};
+use super::sheet::{Section, join_present, row};
 use super::{Showing, node, settings};
 use facts::service::Service;
 use model::Subject;
@@ -24,7 +24,7 @@ impl<'a> Showing<'a> {
             .map(|caller| {
                 (
                     caller.name,
-                    joined(BTreeSet::from_iter(caller.dependencies.iter().map(ToString::to_string))),
+                    join_present(BTreeSet::from_iter(caller.dependencies.iter().map(ToString::to_string))),
                 )
             })
             .collect();
@@ -50,10 +50,10 @@ impl<'a> Showing<'a> {
             let image = service.image.split('@').next().unwrap_or_default().to_owned();
             row(
                 &service.name,
-                joined([
+                join_present([
                     self.replicas(service),
                     image,
-                    joined(service.ports.iter().map(settings::port)),
+                    join_present(service.ports.iter().map(settings::port)),
                     change,
                 ]),
             )
@@ -79,18 +79,24 @@ impl<'a> Showing<'a> {
         ];
         let settings = [
             row("driver", format!("{}, scope {}", network.driver, network.scope)),
-            row("subnets", joined(&network.subnets)),
+            row("subnets", join_present(&network.subnets)),
             row("MTU", network.mtu.map_or_else(|| "the default".to_owned(), |mtu| mtu.to_string())),
-            row("VNIs", joined(&network.vnis)),
-            row("options", joined(flags.into_iter().filter_map(|(is_set, word)| is_set.then_some(word)))),
+            row("VNIs", join_present(&network.vnis)),
+            row(
+                "options",
+                join_present(flags.into_iter().filter_map(|(is_set, word)| is_set.then_some(word))),
+            ),
         ];
         let peers = seen().map(|(host, own)| {
-            row(&host.name, joined(own.peers.iter().flatten().map(|peer| self.view.name_of(peer.addr))))
+            row(&host.name, join_present(own.peers.iter().flatten().map(|peer| self.view.name_of(peer.addr))))
         });
         let endpoints = network.records.iter().flatten().map(|record| {
             row(
                 record.addr,
-                joined([record.name.clone(), joined(record.host.map(|addr| self.view.name_of(addr)))]),
+                join_present([
+                    record.name.clone(),
+                    join_present(record.host.map(|addr| self.view.name_of(addr))),
+                ]),
             )
         });
         vec![

@@ -13,7 +13,7 @@ use crate::Examination;
 use facts::{Host, Timestamp};
 use model::paths::{Caller, callers};
 use model::{Subject, View};
-use sheet::{joined, row};
+use sheet::{join_present, row};
 use std::collections::BTreeSet;
 use terminal::error::ExpectedError;
 use terminal::spelling::hint;
@@ -130,7 +130,7 @@ impl<'a> Showing<'a> {
             (Some((kind, name)), _) | (None, Some([(kind, name)])) => Ok((*kind, (*name).to_owned())),
             (None, Some(several)) => Err(ExpectedError::usage(format!(
                 "{name:?} may be any of {}",
-                joined(several.iter().take(LISTED).map(|(_, name)| name))
+                join_present(several.iter().take(LISTED).map(|(_, name)| name))
             ))),
             (None, None) => {
                 let hint = hint(name, names.iter().map(|(_, name)| *name));
@@ -146,7 +146,7 @@ impl<'a> Showing<'a> {
             format!(
                 "{}s: {}",
                 same[0].0.word(),
-                joined(same.iter().take(LISTED).map(|(_, name)| *name).chain(more))
+                join_present(same.iter().take(LISTED).map(|(_, name)| *name).chain(more))
             )
         });
         let unlisted =

@@ -1,6 +1,6 @@
 //! A node: who it is, its network, its firewall, its disks, and how it differs from the others.
 
-use super::sheet::{Row, Section, joined, row};
+use super::sheet::{Row, Section, join_present, row};
 use super::{Showing, log, settings};
 use facts::host::{Address, Owner, Route};
 use facts::swarm::Node;
@@ -30,13 +30,13 @@ impl Showing<'_> {
                 row("resources", settings::resources(node.resources)),
                 row(
                     "labels",
-                    joined(
+                    join_present(
                         node.labels.iter().map(|(name, value)| harmless.entry(&format!("{name}={value}"))),
                     ),
                 ),
                 row(
                     "runs",
-                    joined(
+                    join_present(
                         tasks
                             .filter_map(|task| self.view.service(&task.service))
                             .map(|service| &service.name),
@@ -91,7 +91,7 @@ impl Showing<'_> {
                     format!(
                         "{} here, and {} elsewhere",
                         value(&own, name),
-                        joined(BTreeSet::from_iter(unlike))
+                        join_present(BTreeSet::from_iter(unlike))
                     ),
                 )
             })
@@ -113,11 +113,11 @@ pub(super) fn listed(node: &Node) -> String {
         Some(_) => "unreachable manager",
         None => "worker",
     };
-    joined([
+    join_present([
         role,
         node.state.as_str(),
         &node.availability.to_string(),
-        &joined(node.addr),
+        &join_present(node.addr),
         &format!("engine {}", node.engine),
         &node.message,
     ])
@@ -127,9 +127,9 @@ fn own_view(host: &Host) -> Vec<Row> {
     let mut rows = seen(&host.info, |info| {
         let swarm = &info.swarm;
         vec![
-            row("its engine says", joined([&format!("swarm {}", swarm.state.as_str()), &swarm.error])),
-            row("advertises", joined(swarm.node_addr)),
-            row("knows managers", joined(swarm.managers.iter().map(|manager| manager.addr))),
+            row("its engine says", join_present([&format!("swarm {}", swarm.state.as_str()), &swarm.error])),
+            row("advertises", join_present(swarm.node_addr)),
+            row("knows managers", join_present(swarm.managers.iter().map(|manager| manager.addr))),
         ]
     });
     rows.extend(host.os.peek().map(|os| row("system", format!("{}, kernel {}", os.pretty_name, os.kernel))));
@@ -141,7 +141,7 @@ fn own_view(host: &Host) -> Vec<Row> {
     let options = host.daemon_options().ok().flatten().into_iter().flatten();
     rows.push(row(
         "daemon.json",
-        joined(options.map(|(name, value)| {
+        join_present(options.map(|(name, value)| {
             if value.is_boolean() || value.is_number() { format!("{name}={value}") } else { name.clone() }
         })),
     ));
@@ -157,7 +157,7 @@ fn route(route: &Route) -> Row {
     let kind = (!route.kind.leads()).then(|| route.kind.as_str().to_owned());
     row(
         format!("{}/{}", route.network, route.prefix),
-        joined([kind, via, route.interface.clone()].into_iter().flatten()),
+        join_present([kind, via, route.interface.clone()].into_iter().flatten()),
     )
 }
 
@@ -177,7 +177,10 @@ fn network(host: &Host) -> [Section; 5] {
                 _ => "up",
             };
             let addresses = link.addresses.iter().map(cidr).filter(|address| !address.starts_with("fe80:"));
-            row(&link.name, joined([state.to_owned(), format!("mtu {}", link.mtu), joined(addresses)]))
+            row(
+                &link.name,
+                join_present([state.to_owned(), format!("mtu {}", link.mtu), join_present(addresses)]),
+            )
         });
         rows.collect()
     });
@@ -192,7 +195,9 @@ fn network(host: &Host) -> [Section; 5] {
                 format!(
                     "table {}: {}",
                     table.number,
-                    joined(table.routes.iter().map(route).map(|row| format!("{} {}", row.key, row.value)))
+                    join_present(
+                        table.routes.iter().map(route).map(|row| format!("{} {}", row.key, row.value))
+                    )
                 )
             },
         );
@@ -254,7 +259,7 @@ fn traits(host: &Host, harmless: &mut redaction::Harmless) -> BTreeMap<String, S
     rows.extend(
         Route::to(OUTSIDE, host.routes.items()).map(|default| row("default route", route(default).value)),
     );
-    rows.extend(host.resolv_conf.peek().map(|file| row("DNS servers", joined(&file.servers))));
+    rows.extend(host.resolv_conf.peek().map(|file| row("DNS servers", join_present(&file.servers))));
     let sysctls = host.sysctls.peek().into_iter().flat_map(|all| &all.0);
     rows.extend(
         sysctls

@@ -1,6 +1,6 @@
 //! A service as it runs: its tasks, its connections, its use of limits and its data.
 
-use super::sheet::{Row, Section, joined, row};
+use super::sheet::{Row, Section, join_present, row};
 use super::{Showing, log, settings};
 use checks::service::serving::{describe_gauge, usage_of};
 use facts::connection::{Dependency, Origin};
@@ -81,12 +81,12 @@ impl<'a> Showing<'a> {
         let rows = tasks.into_iter().map(|task| {
             let mut parts = vec![format!("{} {}", task.state, self.ago(task.since))];
             match task.state {
-                TaskState::Running => parts.push(joined(&task.addresses)),
+                TaskState::Running => parts.push(join_present(&task.addresses)),
                 _ => parts.extend(task.exit_code.map(|code| format!("exit code {code}"))),
             }
             parts.extend((task.template != service.template).then(|| "an earlier version".to_owned()));
             parts.push(task.error.clone());
-            row(self.node_of(task), joined(parts))
+            row(self.node_of(task), join_present(parts))
         });
         Section::up_to(12, "Tasks", rows).untrusted()
     }
@@ -112,8 +112,12 @@ impl<'a> Showing<'a> {
                 let links = netns.interfaces.iter().filter(|link| link.name != "lo");
                 rows.push(row(
                     "interfaces",
-                    joined(links.map(|link| {
-                        format!("{} mtu {}", joined(link.addresses.iter().map(|own| own.addr)), link.mtu)
+                    join_present(links.map(|link| {
+                        format!(
+                            "{} mtu {}",
+                            join_present(link.addresses.iter().map(|own| own.addr)),
+                            link.mtu
+                        )
                     })),
                 ));
             }
@@ -128,7 +132,7 @@ impl<'a> Showing<'a> {
             rows.push(row("limits", usage.gauges.iter().map(describe_gauge).collect::<Vec<_>>().join("; ")));
             rows.push(row(
                 "processes",
-                joined(
+                join_present(
                     usage
                         .processes
                         .iter()
@@ -148,7 +152,7 @@ impl<'a> Showing<'a> {
                     open.port
                 )
             });
-            rows.push(row("connections", joined(connections)));
+            rows.push(row("connections", join_present(connections)));
         }
         rows
     }
@@ -225,11 +229,9 @@ impl<'a> Showing<'a> {
             .collect();
         let mut rows =
             Vec::from_iter(self.view.snapshot.services.get().err().map(|gap| row("settings", gap.why)));
-        rows.extend(
-            (!nodes.is_empty()).then(|| {
-                row("tasks", format!("those on {} were not examined; add --all-nodes", joined(nodes)))
-            }),
-        );
+        rows.extend((!nodes.is_empty()).then(|| {
+            row("tasks", format!("those on {} were not examined; add --all-nodes", join_present(nodes)))
+        }));
         rows.extend(
             self.examination
                 .diagnosis
@@ -260,9 +262,9 @@ fn dependency(dependency: &Dependency) -> Row {
     let probed = match dependency.probe.as_ref().map(|probe| (&probe.resolved, &probe.connects[..])) {
         None => "not probed".to_owned(),
         Some((Err(error), _)) => format!("does not resolve ({error})"),
-        Some((Ok(addrs), [])) => format!("resolves to {}", joined(addrs)),
+        Some((Ok(addrs), [])) => format!("resolves to {}", join_present(addrs)),
         Some((_, connects)) => {
-            joined(connects.iter().map(|connect| format!("{} {}", connect.addr, connect.outcome)))
+            join_present(connects.iter().map(|connect| format!("{} {}", connect.addr, connect.outcome)))
         }
     };
     row(dependency, format!("from {origin}; {probed}"))

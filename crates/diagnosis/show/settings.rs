@@ -1,7 +1,7 @@
 //! The specification of a service, with its values as a bundle would keep them.
 
 use super::Showing;
-use super::sheet::{Section, joined, row};
+use super::sheet::{Section, join_present, row};
 use facts::service::{Edit, Mount, PublishedPort, Resources, Service};
 use model::networks::network_names::network_name;
 use model::phrase::bytes;
@@ -14,7 +14,7 @@ impl Showing<'_> {
         let order = if service.update_config.start_first { "start-first" } else { "stop-first" };
         let attempts =
             (service.restart_attempts > 0).then(|| format!(", at most {} times", service.restart_attempts));
-        let vips = joined(service.vips.iter().map(|(_, vip)| vip));
+        let vips = join_present(service.vips.iter().map(|(_, vip)| vip));
         let rows = [
             row("image", &service.image),
             row("replicas", self.replicas(service)),
@@ -22,19 +22,24 @@ impl Showing<'_> {
             row("health check", command(&mut harmless, &service.health_test)),
             row("user", &service.user),
             row("hostname", service.hostname.as_deref().unwrap_or_default()),
-            row("networks", joined(service.networks.iter().map(|id| network_name(id, &self.view)))),
-            row("aliases", joined(service.aliases())),
+            row("networks", join_present(service.networks.iter().map(|id| network_name(id, &self.view)))),
+            row("aliases", join_present(service.aliases())),
             row("endpoint", if service.dnsrr { "dnsrr".to_owned() } else { format!("vip {vips}") }),
-            row("ports", joined(service.ports.iter().map(port))),
-            row("extra hosts", joined(&service.hosts)),
-            row("constraints", joined(&service.placement.constraints)),
+            row("ports", join_present(service.ports.iter().map(port))),
+            row("extra hosts", join_present(&service.hosts)),
+            row("constraints", join_present(&service.placement.constraints)),
             row("limits", resources(service.limits)),
             row("reserved", resources(service.reserved)),
-            row("capabilities", joined(&service.capabilities)),
-            row("secrets", joined(service.secrets.iter().map(|(name, path)| format!("{name} as {path}")))),
+            row("capabilities", join_present(&service.capabilities)),
+            row(
+                "secrets",
+                join_present(service.secrets.iter().map(|(name, path)| format!("{name} as {path}"))),
+            ),
             row(
                 "configs",
-                joined(service.configs.iter().map(|config| format!("{} as {}", config.name, config.path))),
+                join_present(
+                    service.configs.iter().map(|config| format!("{} as {}", config.name, config.path)),
+                ),
             ),
             row("log driver", service.log_driver.as_deref().unwrap_or_default()),
             row("restart", format!("{}{}", service.restart, attempts.unwrap_or_default())),
@@ -72,7 +77,7 @@ impl Showing<'_> {
             [old, new].into_iter().flatten().for_each(|value| *value = harmless.value(name, value));
         }
         let state = service.update.as_ref().map(|update| update.message.clone());
-        let mut rows = vec![row("", joined([self.ago(service.updated)].into_iter().chain(state)))];
+        let mut rows = vec![row("", join_present([self.ago(service.updated)].into_iter().chain(state)))];
         rows.extend(edits(&shown, &self.view).into_iter().map(|edit| row("", edit)));
         for file in
             changed_files(service, &self.view).filter(|file| file.added.len().max(file.removed.len()) > 2)
@@ -103,13 +108,13 @@ pub(super) fn port(port: &PublishedPort) -> String {
 
 pub(super) fn resources(Resources { nano_cpus, memory_bytes }: Resources) -> String {
     let cpus = (nano_cpus > 0).then(|| format!("{} CPUs", nano_cpus as f64 / 1e9));
-    joined(cpus.into_iter().chain((memory_bytes > 0).then(|| bytes(memory_bytes.unsigned_abs()))))
+    join_present(cpus.into_iter().chain((memory_bytes > 0).then(|| bytes(memory_bytes.unsigned_abs()))))
 }
 
 pub(super) fn mount(mount: &Mount) -> String {
     let size = if mount.size_bytes > 0 { bytes(mount.size_bytes) } else { String::new() };
     let kind = mount.options.get("type").map_or("", String::as_str);
-    joined([
+    join_present([
         format!("{} {}", mount.kind, mount.source).trim(),
         &mount.driver,
         kind,

@@ -45,10 +45,10 @@ pub(super) fn row(key: impl ToString, value: impl ToString) -> Row {
     Row { key: key.to_string(), value: value.to_string() }
 }
 
-/// Items with commas between them.
-pub(super) fn joined(items: impl IntoIterator<Item: ToString>) -> String {
+/// Joins the items that are not empty with commas.
+pub(super) fn join_present(items: impl IntoIterator<Item: ToString>) -> String {
     let texts = items.into_iter().map(|item| item.to_string()).filter(|text| !text.is_empty());
-    texts.collect::<Vec<_>>().join(", ")
+    model::phrase::joined(texts)
 }
 
 impl Section {

@@ -4,6 +4,7 @@ use super::period::after;
 use super::records::{Records, Witness, corrected};
 use super::{Hole, Window};
 use facts::Timestamp;
+use model::phrase::and_more;
 use terminal::text::{count, duration};
 
 /// A running member of a swarm logs the statistics of its gossip every five minutes.
@@ -39,8 +40,7 @@ fn of_node(witness: &Witness<'_>, window: Window) -> Vec<Hole> {
             let lost: Vec<_> =
                 log.lost.iter().filter(|it| it.at.is_none_or(|at| own(at) >= window.since)).collect();
             if let Some(first) = lost.first() {
-                let more =
-                    if lost.len() > 1 { format!(" and {} more", lost.len() - 1) } else { String::new() };
+                let more = and_more(lost.len().saturating_sub(1));
                 add(
                     first.at.map(own),
                     format!("the log is incomplete ({}{more}){}", first.text, first.at.map_or("", |_| " at")),

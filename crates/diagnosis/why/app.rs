@@ -2,7 +2,7 @@
 
 use super::{Asking, State};
 use facts::app::{App, HttpProbe, Program};
-use model::tasks::task_slots::listed;
+use model::phrase::join_names;
 
 impl Asking<'_, '_> {
     /// The hops of the first task of the service that was asked.
@@ -23,7 +23,7 @@ impl Asking<'_, '_> {
                 format!("{}: HTTP {status}", probe.target),
             );
         }
-        let places = listed(&failed.iter().map(|it| authority(it)).collect::<Vec<_>>());
+        let places = join_names(&failed.iter().map(|it| authority(it)).collect::<Vec<_>>());
         match (answered.is_empty(), failed.is_empty()) {
             // A busy server answers too late; its sockets and the findings say whether it is broken.
             (true, _) => {

@@ -6,7 +6,7 @@ use facts::link::Outcome;
 use facts::network::Network;
 use facts::{Host, NodeName};
 use model::networks::balancers::{at_rest, is_unused};
-use model::tasks::task_slots::listed;
+use model::phrase::join_names;
 use model::{Condition, Subject};
 
 impl<'a> Asking<'a, '_> {
@@ -42,7 +42,7 @@ impl<'a> Asking<'a, '_> {
             match broken {
                 Some((_, summary)) => self.hop(State::Broken, what, summary),
                 None if active.is_empty() => self.hop(State::Broken, what, format!("{entry} to no backend")),
-                None => self.hop(State::Holds, what, format!("{entry} to {}", listed(&active))),
+                None => self.hop(State::Holds, what, format!("{entry} to {}", join_names(&active))),
             }
         }
     }

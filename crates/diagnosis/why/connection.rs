@@ -5,7 +5,7 @@ use facts::connection::{Dependency, Origin};
 use model::networks::network_names::network_name;
 use model::paths::listening::deaf;
 use model::paths::{Caller, Fault, Server, Trace, report};
-use model::tasks::task_slots::listed;
+use model::phrase::join_names;
 use model::{Condition, Findings};
 use std::collections::BTreeSet;
 
@@ -105,7 +105,7 @@ impl<'a, 'v> Asking<'a, 'v> {
         let network = server
             .as_ref()
             .and_then(|it| Some(format!("to {} on {}", it.name, network_name(it.network?, self.view))));
-        let addrs = trace.resolved().map(|addrs| format!("to {}", listed(addrs)));
+        let addrs = trace.resolved().map(|addrs| format!("to {}", join_names(addrs)));
         match (fault, network.or(addrs)) {
             (Some(Fault::NoSharedNetwork), _) => {
                 return self.hop(State::Broken, resolves, "no shared network");
@@ -205,7 +205,7 @@ impl<'a, 'v> Asking<'a, 'v> {
                 None if trace.has_connected() => self.hop(State::Holds, what, "a probe connects"),
                 // Without a port there was nothing to connect to.
                 None if trace.dependency.port.is_none() && trace.resolved().is_some() => {
-                    let addrs = trace.resolved().map(listed).unwrap_or_default();
+                    let addrs = trace.resolved().map(join_names).unwrap_or_default();
                     self.hop(
                         State::Holds,
                         format!("{} resolves {}", caller.name, trace.dependency),

@@ -9,8 +9,8 @@ use crate::FixContext;
 use crate::error::Result;
 use crate::journal::{Record, StepState};
 use facts::NodeName;
+use model::phrase::join_names;
 use model::shell_quote;
-use model::tasks::task_slots::listed;
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -106,7 +106,7 @@ fn returning(managers: &[&Value], here: &NodeName) -> Vec<Advice> {
     }
     let mut names: Vec<&str> = managers.iter().map(|node| hostname(node)).collect();
     names.sort();
-    let names = listed(&names);
+    let names = join_names(&names);
     let mut all = vec![Advice::from(format!(
         "You can switch {names} on at any time while {here} is running. A former manager rejoins by itself within a few \
          minutes, with its role and its labels. Do not run `docker swarm leave` there: the swarm would lose its quorum again."

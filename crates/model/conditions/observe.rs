@@ -3,8 +3,8 @@
 use super::{Basis, Condition, Observation, State};
 use crate::links::tested::{self, Layer};
 use crate::paths::Server;
+use crate::phrase::join_names;
 use crate::placement::has_to_run;
-use crate::tasks::task_slots::listed;
 use crate::{Findings, Subject, View};
 use facts::swarm::{LocalState, NodeState};
 use facts::{Gap, Host, NodeName, Snapshot, Timestamp, Why};
@@ -145,7 +145,7 @@ fn count_tasks(server: &Server<'_>, snapshot: &Snapshot) -> Reading {
     let nodes: BTreeSet<_> = server.instances.iter().filter_map(|task| task.node.as_ref()).collect();
     let counted = match nodes.len() {
         0 => format!("{running} of {wanted} tasks"),
-        1..=3 => format!("{running} of {wanted} tasks, on {}", listed(&Vec::from_iter(nodes))),
+        1..=3 => format!("{running} of {wanted} tasks, on {}", join_names(&Vec::from_iter(nodes))),
         many => format!("{running} of {wanted} tasks, on {many} nodes"),
     };
     if running < wanted || (running == 0 && !is_job) {

@@ -3,9 +3,9 @@
 use super::Caller;
 use super::edit::edit;
 use crate::apps::loopback_servers::loopback_server;
+use crate::phrase::join_names;
 use crate::remedy::shell_line;
 use crate::service_value::ServiceValue;
-use crate::tasks::task_slots::listed;
 use crate::{Effect, Remedy, Step, Target, View};
 use catalogue::programs::PROGRAMS;
 pub use facts::connection::sockets;
@@ -51,8 +51,8 @@ pub fn deaf(listeners: &[Listener], addrs: &[IpAddr], port: u16) -> Option<Deaf>
 impl fmt::Display for Deaf {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Elsewhere(addrs) => write!(f, "only on {}", listed(addrs)),
-            Self::OtherPorts(ports) => write!(f, "on {}", listed(ports)),
+            Self::Elsewhere(addrs) => write!(f, "only on {}", join_names(addrs)),
+            Self::OtherPorts(ports) => write!(f, "on {}", join_names(ports)),
             Self::Silent => f.write_str("on no port that others reach"),
         }
     }

@@ -1,7 +1,8 @@
 //! The way back from an update whose tasks fail.
 
+use crate::phrase::join_names;
 use crate::tasks::last_update::{NEAR, SuspectUpdate};
-use crate::tasks::task_slots::{listed, seconds_since};
+use crate::tasks::task_slots::seconds_since;
 use crate::{Command, Instruction, Remedy, Step, Target, View, shell_quote};
 use facts::TaskState;
 use facts::service::{Changed, Service, SpecPart};
@@ -20,8 +21,8 @@ pub fn reverts(service: &Service) -> String {
     }
     settings.extend(service.changed_parts.iter().map(ToString::to_string));
     match service.job {
-        true => format!("The rollback reverts {}, and runs the job again", listed(&settings)),
-        false => format!("The rollback reverts {}", listed(&settings)),
+        true => format!("The rollback reverts {}, and runs the job again", join_names(&settings)),
+        false => format!("The rollback reverts {}", join_names(&settings)),
     }
 }
 

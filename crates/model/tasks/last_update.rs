@@ -1,7 +1,8 @@
 //! Whether the last update of a service is why its tasks fail.
 
-use super::task_slots::{listed, seconds_since};
+use super::task_slots::seconds_since;
 use crate::View;
+use crate::phrase::join_names;
 use facts::detail::File;
 use facts::service::{Changed, Edit, Service, SpecPart, Task};
 use facts::{TaskState, Timestamp};
@@ -37,7 +38,7 @@ impl SuspectUpdate {
 /// What the last update of a service changed, in words.
 pub fn changes(service: &Service) -> String {
     let more = (service.changed.len() > NAMED).then(|| "more".to_owned());
-    listed(&service.changed.iter().take(NAMED).map(ToString::to_string).chain(more).collect::<Vec<_>>())
+    join_names(&service.changed.iter().take(NAMED).map(ToString::to_string).chain(more).collect::<Vec<_>>())
 }
 
 /// The configs of a service whose lines its last update changed.

@@ -176,13 +176,3 @@ pub fn nodes_of<'a>(tasks: impl IntoIterator<Item = &'a Task>, view: &View<'_>) 
     let names: BTreeSet<NodeName> = ids.into_iter().map(name).collect();
     names.into_iter().collect()
 }
-
-/// `a, b and c`.
-pub fn listed<T: ToString>(names: &[T]) -> String {
-    let names: Vec<String> = names.iter().map(T::to_string).collect();
-    match names.split_last() {
-        Some((last, [])) => last.clone(),
-        Some((last, rest)) => format!("{} and {last}", rest.join(", ")),
-        None => String::new(),
-    }
-}

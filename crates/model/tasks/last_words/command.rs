@@ -7,9 +7,9 @@ use super::Explained;
 use crate::KnownRemedy as _;
 use crate::apps::traefik_provider::with_swarm_provider;
 use crate::data_root::root;
+use crate::phrase::join_names;
 use crate::service_edit::edit_config;
 use crate::tasks::mounted_files::{Extent, chown, is_own_data, make_private, neighbours};
-use crate::tasks::task_slots::listed;
 use crate::{Effect, Remedy, Step, Target, View, shell_quote};
 use catalogue::Kind;
 use catalogue::claim::{Claim, Writer};
@@ -199,7 +199,7 @@ impl Explained<'_> {
         let neighbours = neighbours(mount, service, all);
         let mut names: Vec<&str> = neighbours.iter().map(|(name, _)| *name).collect();
         names.dedup();
-        let others = listed(&names);
+        let others = join_names(&names);
         if neighbours.iter().any(|(_, source)| Path::new(changed).starts_with(source)) {
             return Some(remedy!(
                 "shared/share-folder",
