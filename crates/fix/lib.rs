@@ -15,11 +15,11 @@ mod plan;
 mod raft;
 mod run;
 mod script;
+pub mod sequence;
 mod session;
 pub mod show;
 mod signals;
 pub mod system;
-pub mod trial;
 mod undo;
 mod unsettled;
 mod workload;
@@ -60,8 +60,10 @@ pub struct FixContext<'a> {
     cluster: Option<String>,
     identity: Identity,
     interrupts: Interrupts,
-    key: Option<Secret>,
-    token: Option<Secret>,
+    /// The key that unlocks a manager.
+    pub key: Option<Secret>,
+    /// The token with which the node joins a swarm.
+    pub token: Option<Secret>,
     manager: Option<String>,
     lost: Vec<String>,
     compare: Vec<PathBuf>,
@@ -243,17 +245,19 @@ pub async fn undo(
         ensure_here(false, &system)?;
         let state = State::lock(&kept.state_dir)?;
         let context = FixContext::new(&system, system.hostname(), interrupts.clone()).await;
-        let permission =
-            Permission { yes: confirmation.yes, level: confirmation.level, confirm: &confirmation.confirm };
-        undo_with(id, &state.receipts, permission, &context, console).await
+        undo_receipt(id, &state.receipts, confirmation, &context, console).await
     };
     interrupts.during(work).await.map_err(|error| ExpectedError::usage(error.to_string()))?
 }
 
-async fn undo_with(
+/// Shows how a receipt would be undone, asks for consent, and undoes it. The caller holds the lock.
+///
+/// # Errors
+/// Where it is refused.
+pub async fn undo_receipt(
     id: &str,
     receipts: &std::path::Path,
-    permission: Permission<'_>,
+    confirmation: &options::Confirmation,
     context: &FixContext<'_>,
     console: &Console,
 ) -> std::result::Result<Ended, ExpectedError> {
@@ -267,6 +271,8 @@ async fn undo_with(
     console.say(MessageKind::Plain, &format!("Undoing it is {}:", level.as_str()));
     console.lines(&lines);
     notes.iter().for_each(|note| console.say(MessageKind::Plain, note));
+    let permission =
+        Permission { yes: confirmation.yes, level: confirmation.level, confirm: &confirmation.confirm };
     match undo::consent(&record, level, permission, context) {
         Consent::Given => {}
         Consent::Withheld(why) => return Err(ExpectedError::refused(format!("not undone: {why}"))),
@@ -281,7 +287,7 @@ async fn undo_with(
             }
         }
     }
-    let outcome = undo::apply(receipts, &record, context, &session::Reporter(console)).await?;
+    let outcome = undo::apply(receipts, &record, context, console).await?;
     if outcome != Outcome::RolledBack {
         return Ok(ended(format!("{id} is only partly undone."), ExitCode::Refused));
     }

@@ -22,7 +22,7 @@ pub struct Plan {
 
 /// What the check says afterwards.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Verification {
+pub enum Verification {
     /// It ran and no longer finds it.
     Fixed,
     /// It still finds it.

@@ -5,14 +5,7 @@ use super::journal::{Event, Outcome, Receipt, Record, RecordedStep, StepState};
 use super::ops::{Operation, Reversal, settle_new_cluster, start_engine};
 use super::{FixContext, Level, workload};
 use std::path::Path;
-
-/// Messages while a fix runs.
-pub(super) trait Progress {
-    /// An operation begins.
-    fn step(&self, text: &str);
-    /// Something failed.
-    fn problem(&self, text: &str);
-}
+use terminal::{Console, MessageKind};
 
 /// Applies all operations in order. Each is recorded before it begins, with the state that it replaces.
 ///
@@ -22,13 +15,13 @@ pub(super) async fn apply_all(
     operations: &mut [Operation],
     receipt: &mut Receipt<'_>,
     context: &FixContext<'_>,
-    progress: &dyn Progress,
+    console: &Console,
 ) -> Result<()> {
     for (index, operation) in operations.iter_mut().enumerate() {
         context.ensure_not_interrupted().await?;
         operation.save(receipt, context)?;
         receipt.note(&Event::Applying { operation: Box::new(operation.clone()) })?;
-        progress.step(&operation.describe());
+        console.say(MessageKind::Plain, &format!("... {}", operation.describe()));
         if let Err(error) = operation.apply(&receipt.directory, context).await {
             // The first error is the one that counts.
             drop(receipt.note(&Event::Failed { why: error.to_string() }));
@@ -48,7 +41,7 @@ pub(super) async fn apply_all(
 pub(super) async fn roll_back(
     receipt: &mut Receipt<'_>,
     context: &FixContext<'_>,
-    progress: &dyn Progress,
+    console: &Console,
 ) -> Result<Outcome> {
     let record = receipt.record()?;
     let mut outcome = Outcome::RolledBack;
@@ -72,24 +65,27 @@ pub(super) async fn roll_back(
         match result {
             Ok(()) => journal = journal.and(receipt.note(&Event::Reverted { index })),
             Err(error) => {
-                progress.problem(&format!("Not rolled back: {}: {error}", step.operation.describe()));
+                console.say(
+                    MessageKind::Bad,
+                    &format!("Not rolled back: {}: {error}", step.operation.describe()),
+                );
                 outcome = Outcome::PartlyRolledBack;
             }
         }
     }
     if let Err(error) = journal.and(receipt.close(outcome).await) {
-        progress.problem(&format!("The journal of {} is incomplete: {error}", receipt.id));
+        console.say(MessageKind::Bad, &format!("The journal of {} is incomplete: {error}", receipt.id));
     }
-    report_outage(&record, context, progress).await;
+    report_outage(&record, context, console).await;
     Ok(outcome)
 }
 
 /// Says what is still down: a rollback restores files and settings, and not the tasks that were stopped.
-async fn report_outage(record: &Record, context: &FixContext<'_>, progress: &dyn Progress) {
+async fn report_outage(record: &Record, context: &FixContext<'_>, console: &Console) {
     let begun =
         || record.steps.iter().filter(|step| step.state != StepState::Reverted).map(|step| &step.operation);
     let outage = if begun().any(Operation::cycles_engine) {
-        progress.step("wait for the tasks");
+        console.say(MessageKind::Plain, "... wait for the tasks");
         workload::wait(context).await
     } else if begun().any(|operation| operation.level() > Level::Safe) {
         workload::outage(context).await
@@ -97,7 +93,7 @@ async fn report_outage(record: &Record, context: &FixContext<'_>, progress: &dyn
         None
     };
     if let Some(outage) = outage {
-        progress.problem(&format!("After the rollback, {outage}."));
+        console.say(MessageKind::Bad, &format!("After the rollback, {outage}."));
     }
 }
 
@@ -132,7 +128,7 @@ impl Record {
     }
 
     /// Whether all planned operations took effect, although the fix was interrupted.
-    pub(super) async fn is_complete(&self, context: &FixContext<'_>) -> bool {
+    pub async fn is_complete(&self, context: &FixContext<'_>) -> bool {
         if self.is_undo || self.begun.operations.is_none_or(|planned| self.steps.len() < planned) {
             return false;
         }
@@ -164,7 +160,7 @@ pub(super) async fn recover(
     receipts: &Path,
     record: &Record,
     context: &FixContext<'_>,
-    progress: &dyn Progress,
+    console: &Console,
 ) -> Result<Interrupted> {
     let is_forcing = |step: &RecordedStep| {
         step.state == StepState::Begun && matches!(step.operation, Operation::NewCluster(_))
@@ -181,12 +177,12 @@ pub(super) async fn recover(
             start_engine(context).await?;
         }
         if was_forcing && let Err(error) = settle_new_cluster(context).await {
-            progress.problem(&error.to_string());
+            console.say(MessageKind::Bad, &error.to_string());
         }
         return Ok(Interrupted::ToVerify);
     }
     let mut receipt = Receipt::resume(receipts, &record.id, context.system)?;
-    Ok(Interrupted::RolledBack(roll_back(&mut receipt, context, progress).await?))
+    Ok(Interrupted::RolledBack(roll_back(&mut receipt, context, console).await?))
 }
 
 /// Closes a receipt.

@@ -2,7 +2,6 @@
 //! run on a fake host, where each durable act can fail or be the last.
 
 mod copy;
-pub mod fake;
 mod file;
 mod interfaces;
 mod program;

@@ -4,9 +4,10 @@ use super::consent::{Consent, Permission};
 use super::error::{FixError, Result};
 use super::journal::{self, Event, Outcome, Receipt, Record, StepState};
 use super::ops::{Reversal, check_undo, undo_notes};
-use super::run::{self, Progress};
+use super::run;
 use super::{FixContext, Level};
 use std::path::Path;
+use terminal::Console;
 
 /// What was decided about an undo.
 pub(super) enum Decision {
@@ -78,10 +79,10 @@ pub(super) async fn apply(
     receipts: &Path,
     record: &Record,
     context: &FixContext<'_>,
-    progress: &dyn Progress,
+    console: &Console,
 ) -> Result<Outcome> {
     let mut receipt = Receipt::resume(receipts, &record.id, context.system)?;
     // Neither a full disk nor an unversioned journal, which has no such record, prevents an undo.
     drop(receipt.note(&Event::Undoing));
-    run::roll_back(&mut receipt, context, progress).await
+    run::roll_back(&mut receipt, context, console).await
 }

@@ -18,6 +18,8 @@ pub enum Stream {
     Output,
     /// Standard error.
     Error,
+    /// Nowhere.
+    Discard,
 }
 
 /// The kind of a message, which gives its colour.
@@ -43,6 +45,7 @@ impl Console {
         // Writing into memory cannot fail, and an unread message must not stop the work.
         drop(write(&mut ReportWriter::new(&mut text, self.terminal)));
         drop(match self.stream {
+            Stream::Discard => Ok(()),
             Stream::Error => io::stderr().write_all(&text),
             Stream::Output => io::stdout().write_all(&text).and_then(|()| io::stdout().flush()),
         });

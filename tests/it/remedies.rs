@@ -7,12 +7,16 @@
     reason = "a broken fixture has to stop the test, which prints its counts"
 )]
 
+mod fake;
 mod meanwhile;
 mod recovery;
 mod senders;
+mod trial;
 mod unversioned;
 
 use crate::support::scenarios;
+use fake::{Failure, FakeSystem};
+use fix::sequence::{Outcome, Verification};
 use model::{FirewallChange, Step, Target};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -20,9 +24,8 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
-use swarm_doctor::fix::system::fake::{Failure, FakeSystem};
-use swarm_doctor::fix::trial::{Ending, Trial};
 use swarm_doctor::fix::{Interrupts, Level, Plan, Signal, script};
+use trial::trial;
 
 const RECEIPTS: &str = "/var/lib/swarm-doctor/receipts";
 
@@ -42,10 +45,6 @@ impl Case {
         let last = |step: &Step| matches!(step, Step::RemoveNode { .. } | Step::ForceNewCluster { .. });
         self.steps.iter().any(last)
     }
-}
-
-fn trial<'a>(system: &'a FakeSystem, interrupts: &Interrupts) -> Trial<'a> {
-    Trial::new(system, Path::new(RECEIPTS), FakeSystem::token(), interrupts.clone())
 }
 
 /// The remedies of all fixtures, each kind of steps on each kind of values once.
@@ -163,8 +162,8 @@ fn every_remedy_of_every_fixture_is_applied_and_undone_to_the_byte() {
                 continue;
             }
         };
-        assert!(matches!(ending, Ending::Applied | Ending::Nothing), "{name}: {ending:?}");
-        if ending == Ending::Nothing {
+        assert!(matches!(ending, Some(Outcome::Fixed) | None), "{name}: {ending:?}");
+        if ending.is_none() {
             continue;
         }
         applied += 1;
@@ -174,10 +173,10 @@ fn every_remedy_of_every_fixture_is_applied_and_undone_to_the_byte() {
             continue;
         }
         let undone = undone.unwrap_or_else(|error| panic!("{name}: {error}"));
-        if undone == Ending::Nothing {
+        if undone.is_none() {
             continue;
         }
-        assert_eq!(undone, Ending::RolledBack, "{name}");
+        assert_eq!(undone, Some(Outcome::RolledBack), "{name}");
         let mut after = system.state(Path::new(RECEIPTS));
         // An engine that was started stays started.
         after.keep_engine_of(&before);
@@ -207,7 +206,7 @@ fn whatever_fails_at_a_durable_act_the_host_is_in_the_old_or_the_new_state() {
         let old = clean.state(receipts);
         let none = Interrupts::default();
         match block_on(trial(&clean, &none).apply(&case.steps)) {
-            Ok(Ending::Applied) => {}
+            Ok(Some(Outcome::Fixed)) => {}
             _ => continue,
         }
         let (new, acts) = (clean.state(receipts), clean.acts());
@@ -252,12 +251,25 @@ fn whatever_fails_at_a_durable_act_the_host_is_in_the_old_or_the_new_state() {
 }
 
 #[test]
+fn a_fix_that_its_check_does_not_confirm_is_rolled_back() {
+    let case = extra().find(|case| case.name == "activate").unwrap();
+    for verdict in [Verification::StillFound(String::new()), Verification::Unknown(String::new())] {
+        let system = case.system();
+        let before = system.state(Path::new(RECEIPTS));
+        let trial = trial(&system, &Interrupts::default());
+        let outcome = block_on(trial.apply_and_verify(&case.steps, async |_, _| Ok(verdict)));
+        assert_eq!(outcome.unwrap(), Some(Outcome::RolledBack));
+        assert!(system.state(Path::new(RECEIPTS)) == before);
+    }
+}
+
+#[test]
 fn the_undo_of_an_old_leave_is_refused_once_another_swarm_was_joined() {
     let case = extra().next().unwrap();
     let system = case.system();
     let interrupts = Interrupts::default();
     let trial = trial(&system, &interrupts);
-    assert_eq!(block_on(trial.apply(&case.steps)).unwrap(), Ending::Applied);
+    assert_eq!(block_on(trial.apply(&case.steps)).unwrap(), Some(Outcome::Fixed));
     system.joins_another_swarm();
     let now = system.state(Path::new(RECEIPTS));
     let error = block_on(trial.undo()).unwrap_err().to_string();
@@ -271,10 +283,10 @@ fn a_damaged_receipt_is_an_error_and_never_nothing_to_undo() {
     let system = case.system();
     let interrupts = Interrupts::default();
     let trial = trial(&system, &interrupts);
-    assert_eq!(block_on(trial.apply(&case.steps)).unwrap(), Ending::Applied);
+    assert_eq!(block_on(trial.apply(&case.steps)).unwrap(), Some(Outcome::Fixed));
     let journal = Path::new(RECEIPTS).join("19700101T000000Z-b/journal");
     system.flip_a_bit_of(&journal);
-    for result in [block_on(trial.undo()).map(Some), block_on(trial.recover())] {
+    for result in [block_on(trial.undo()), block_on(trial.recover()).map_err(Into::into)] {
         let error = result.unwrap_err().to_string();
         assert!(error.contains("checksum"), "{error}");
     }

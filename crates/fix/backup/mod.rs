@@ -15,7 +15,7 @@ use super::error::Result;
 use super::journal::{self, Begun, Outcome, Receipt};
 use super::lock::State;
 use super::ops::{Operation, Planned, show_aftermath};
-use super::session::{Reporter, confirmed};
+use super::session::confirmed;
 use super::system::real::RealSystem;
 use super::{FixContext, Interrupts, ensure_answerable, run};
 use collect::{self, Session};
@@ -90,9 +90,7 @@ async fn recover(state: &State, context: &FixContext<'_>, console: &Console) -> 
         let Some(record) = Some(record?).filter(|record| record.outcome.is_none()) else { continue };
         console.say(MessageKind::Bad, &format!("An earlier change was interrupted: {id}"));
         run::ensure_same_host(&record, context).await?;
-        if run::recover(&state.receipts, &record, context, &Reporter(console)).await?
-            == run::Interrupted::ToVerify
-        {
+        if run::recover(&state.receipts, &record, context, console).await? == run::Interrupted::ToVerify {
             run::close(&state.receipts, &record, Outcome::Unverified, context).await?;
             show_aftermath(&record, &state.receipts, context, console).await;
         }
@@ -111,11 +109,10 @@ async fn apply<'a>(
     let (count, identity) = (planned.operations.len(), context.system.identity().await);
     let begun = Begun::new(command, context.here.as_str(), title, count, false, identity, context);
     let mut receipt = Receipt::begin(&state.receipts, begun, context.system)?;
-    let reporter = Reporter(console);
-    let applied = run::apply_all(&mut planned.operations, &mut receipt, context, &reporter).await;
+    let applied = run::apply_all(&mut planned.operations, &mut receipt, context, console).await;
     if let Err(error) = applied.and(context.ensure_not_interrupted().await) {
         console.say(MessageKind::Bad, &format!("Failed: {error}. Rolling back."));
-        let outcome = run::roll_back(&mut receipt, context, &reporter).await?;
+        let outcome = run::roll_back(&mut receipt, context, console).await?;
         let ending = format!("{} is {}", receipt.id, outcome.as_str());
         return Err(match context.interrupts.caught() {
             Some(signal) => {

@@ -77,7 +77,7 @@ pub(super) struct Begun {
 /// How a fix ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Outcome {
+pub enum Outcome {
     /// The check ran again and no longer finds it.
     Fixed,
     /// The part of this node is done; other nodes have theirs to do.
@@ -108,7 +108,7 @@ impl Outcome {
 
 /// What a journal records.
 #[derive(Clone, Debug)]
-pub(super) struct Record {
+pub struct Record {
     pub(super) id: String,
     pub(super) begun: Begun,
     /// What was applied or was about to be, in order.

@@ -183,7 +183,7 @@ impl Operation {
 
 /// The operations of a plan, in order.
 #[derive(Default)]
-pub(super) struct Planned {
+pub struct Planned {
     pub(super) operations: Vec<Operation>,
     /// What a person has to know before they are allowed.
     pub(super) notes: Vec<String>,
@@ -197,6 +197,22 @@ impl Planned {
             planned.step(step, context).await?;
         }
         Ok(planned)
+    }
+
+    /// Whether the host is already as the steps want it.
+    pub fn is_empty(&self) -> bool {
+        self.operations.is_empty()
+    }
+
+    /// Whether the last operation has taken effect. It may replace what an earlier one did, as a start replaces a stop.
+    ///
+    /// # Errors
+    /// Where the host cannot be read.
+    pub async fn has_taken_effect(&self, context: &FixContext<'_>) -> Result<bool> {
+        match self.operations.last() {
+            Some(last) => last.is_applied(context).await,
+            None => Ok(true),
+        }
     }
 
     /// Refuses if a copy of the swarm state would not fit among the receipts.

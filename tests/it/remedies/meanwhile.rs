@@ -1,13 +1,13 @@
 //! Fixes and undos while others change the swarm, or while the engine is slow.
 
+use super::fake::{Failure, FakeSystem};
 use super::{Case, RECEIPTS, block_on, extra, trial};
+use fix::sequence::Outcome;
 use model::{ServiceChange, Step, Target};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::time::Duration;
 use swarm_doctor::fix::Interrupts;
-use swarm_doctor::fix::system::fake::{Failure, FakeSystem};
-use swarm_doctor::fix::trial::Ending;
 
 fn case(name: &str) -> Case {
     extra().find(|case| case.name == name).unwrap()
@@ -15,7 +15,7 @@ fn case(name: &str) -> Case {
 
 fn applied(steps: &[Step]) -> FakeSystem {
     let system = FakeSystem::for_steps(steps, Vec::new());
-    assert_eq!(block_on(trial(&system, &Interrupts::default()).apply(steps)).unwrap(), Ending::Applied);
+    assert_eq!(block_on(trial(&system, &Interrupts::default()).apply(steps)).unwrap(), Some(Outcome::Fixed));
     system
 }
 
@@ -48,7 +48,7 @@ fn an_update_at_any_point_of_an_interrupted_ingress_fix_costs_no_port() {
         drop(block_on(trial.apply(&case.steps)));
         system.next_process();
         system.edit_service("web", add_label);
-        assert_ne!(block_on(trial.recover()).unwrap(), Some(Ending::PartlyRolledBack), "{at}");
+        assert_ne!(block_on(trial.recover()).unwrap(), Some(Outcome::PartlyRolledBack), "{at}");
         assert_port_and_label(&system);
     }
 }
@@ -57,7 +57,7 @@ fn an_update_at_any_point_of_an_interrupted_ingress_fix_costs_no_port() {
 fn the_undo_of_the_ingress_fix_keeps_a_later_update() {
     let system = applied(&case("recreate the ingress network").steps);
     system.edit_service("web", add_label);
-    assert_eq!(block_on(trial(&system, &Interrupts::default()).undo()).unwrap(), Ending::RolledBack);
+    assert_eq!(block_on(trial(&system, &Interrupts::default()).undo()).unwrap(), Some(Outcome::RolledBack));
     assert_port_and_label(&system);
 }
 
@@ -111,7 +111,7 @@ fn a_join_waits_for_the_gossip_port_and_restarts_an_engine_that_keeps_it() {
         system.hold_ports_after_leave(held);
         assert_eq!(
             block_on(trial(&system, &Interrupts::default()).apply(&case.steps)).unwrap(),
-            Ending::Applied
+            Some(Outcome::Fixed)
         );
         assert_eq!(system.acts(), usual + restarts);
     }

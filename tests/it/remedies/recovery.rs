@@ -1,13 +1,13 @@
 //! The fix for a lost quorum, and the role of a node that joins again.
 
+use super::fake::Failure;
 use super::{Case, block_on, extra, trial};
 use crate::support::{fixtures, scenario};
 use facts::{Fact, Snapshot};
+use fix::sequence::Outcome;
 use model::{Check as _, Confidence, Findings, Step, View};
 use std::time::Duration;
 use swarm_doctor::fix::system::NeighbourStatus;
-use swarm_doctor::fix::system::fake::Failure;
-use swarm_doctor::fix::trial::Ending;
 use swarm_doctor::fix::{Interrupts, Level, Plan, script};
 use swarm_doctor::judge::Diagnosis;
 
@@ -36,7 +36,10 @@ fn a_full_disk_is_found_before_anything_is_done() {
 #[test]
 fn a_quorum_fix_that_is_killed_never_leaves_dockerd_stopped() {
     let (case, whole) = (new_cluster(), new_cluster().system());
-    assert_eq!(block_on(trial(&whole, &Interrupts::default()).apply(&case.steps)).unwrap(), Ending::Applied);
+    assert_eq!(
+        block_on(trial(&whole, &Interrupts::default()).apply(&case.steps)).unwrap(),
+        Some(Outcome::Fixed)
+    );
     for at in 1..=whole.acts() {
         let system = case.system();
         system.fail_at(at, Failure::CrashAfter, Interrupts::default());

@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use swarm_doctor::fix::Interrupts;
 use swarm_doctor::fix::system::System;
-use swarm_doctor::fix::trial::Ending;
 
 /// How an unversioned journal says to revert an operation.
 fn undo_of(operation: &Value) -> Value {
@@ -83,7 +82,7 @@ fn a_closed_receipt_is_undone_and_an_open_one_is_rolled_back_to_the_byte() {
             let (name, system) = (&case.name, case.system());
             let trial = trial(&system, &Interrupts::default());
             let before = system.state(Path::new(RECEIPTS));
-            if block_on(trial.apply(&case.steps)).unwrap() == Ending::Nothing {
+            if block_on(trial.apply(&case.steps)).unwrap().is_none() {
                 continue;
             }
             let recorded = rewrite(&system, closed);

@@ -1,7 +1,7 @@
 //! The programs that fixes call.
 
 use super::{State, program_failed};
-use crate::error::{CommandFailure, FixError, Result};
+use fix::error::{CommandFailure, FixError, Result};
 use std::io::ErrorKind;
 use std::net::IpAddr;
 

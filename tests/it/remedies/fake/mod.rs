@@ -5,13 +5,13 @@ mod engine;
 mod prepare;
 mod programs;
 
-use super::{Answer, Identity, NeighbourStatus, ServiceManager, System};
-use crate::error::{CommandFailure, FixError, Result};
-use crate::signals::{Interrupts, Signal};
 use facts::join::{Greeting, RootCa, TlsAnswer};
 use facts::log::Log;
 use facts::swarm::RaftLog;
 use facts::{Timestamp, Why};
+use fix::error::{CommandFailure, FixError, Result};
+use fix::system::{Answer, Identity, NeighbourStatus, ServiceManager, System};
+use fix::{Interrupts, Signal};
 use hyper::Method;
 use model::Step;
 use serde_json::{Value, json};
@@ -46,7 +46,7 @@ const TOKEN: &str = "SWMTKN-1-3pu6hszjas19xyp7ghgosyx9k8atbfcr8p2is99znpy26u2lkl
 
 /// How a durable act goes wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Failure {
+pub(crate) enum Failure {
     /// The system refuses it.
     Error(ErrorKind),
     /// It takes effect, and an error is reported all the same.
@@ -61,7 +61,7 @@ pub enum Failure {
 
 /// What survives the end of a process.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct State {
+pub(crate) struct State {
     files: BTreeMap<PathBuf, Vec<u8>>,
     directories: BTreeSet<PathBuf>,
     sysctls: BTreeMap<String, String>,
@@ -81,7 +81,7 @@ pub struct State {
 }
 
 /// A host in memory.
-pub struct FakeSystem {
+pub(crate) struct FakeSystem {
     state: RefCell<State>,
     clock: Cell<Duration>,
     acts: Cell<usize>,
@@ -108,7 +108,7 @@ fn program_failed(argv: &[String], status: i32) -> FixError {
 
 impl FakeSystem {
     /// A host on which these steps have something to do. The configuration files are those that were examined.
-    pub fn for_steps(steps: &[Step], files: Vec<(PathBuf, Vec<u8>)>) -> Self {
+    pub(crate) fn for_steps(steps: &[Step], files: Vec<(PathBuf, Vec<u8>)>) -> Self {
         let mut state = State { engine_runs: true, ..State::default() };
         state.files.extend(files);
         state.files.insert("/proc/net/tcp".into(), b"0: 00000000:1F0A 00000000:0000 0A".to_vec());
@@ -141,12 +141,12 @@ impl FakeSystem {
     }
 
     /// A join token that the fake managers accept.
-    pub fn token() -> &'static str {
+    pub(crate) fn token() -> &'static str {
         TOKEN
     }
 
     /// What is there now, without the receipts below a directory.
-    pub fn state(&self, receipts: &Path) -> State {
+    pub(crate) fn state(&self, receipts: &Path) -> State {
         let mut state = self.state.borrow().clone();
         state.files.retain(|path, _| !path.starts_with(receipts));
         state.directories.retain(|path| !path.starts_with(receipts));
@@ -172,57 +172,57 @@ impl FakeSystem {
     }
 
     /// Whether dockerd runs.
-    pub fn engine_runs(&self) -> bool {
+    pub(crate) fn engine_runs(&self) -> bool {
         self.state.borrow().engine_runs
     }
 
     /// How many durable acts there were.
-    pub fn acts(&self) -> usize {
+    pub(crate) fn acts(&self) -> usize {
         self.acts.get()
     }
 
     /// Lets the durable act with this number, from 1, go wrong.
-    pub fn fail_at(&self, number: usize, failure: Failure, interrupts: Interrupts) {
+    pub(crate) fn fail_at(&self, number: usize, failure: Failure, interrupts: Interrupts) {
         self.failure.set(Some((number, failure)));
         self.interrupts.replace(interrupts);
     }
 
     /// The next process on the same host.
-    pub fn next_process(&self) {
+    pub(crate) fn next_process(&self) {
         self.crashed.set(false);
         self.failure.set(None);
     }
 
     /// Another swarm is joined, outside of swarm-doctor.
-    pub fn joins_another_swarm(&self) {
+    pub(crate) fn joins_another_swarm(&self) {
         let mut state = self.state.borrow_mut();
         state.files.insert(DOCKER_STATE.into(), br#"{"ListenAddr":"other"}"#.to_vec());
         state.files.insert(CERTIFICATE.into(), b"another certificate".to_vec());
     }
 
     /// The specification of a service is changed or created, outside of swarm-doctor.
-    pub fn edit_service(&self, name: &str, edit: impl FnOnce(&mut Value)) {
+    pub(crate) fn edit_service(&self, name: &str, edit: impl FnOnce(&mut Value)) {
         let new = json!({"ID": name, "Version": {"Index": 1}, "Spec": {"Name": name}});
         edit(&mut self.state.borrow_mut().services.entry(name.into()).or_insert(new)["Spec"]);
     }
 
     /// The engine keeps its ports for so long, or until it is restarted.
-    pub fn hold_ports_after_leave(&self, time: Duration) {
+    pub(crate) fn hold_ports_after_leave(&self, time: Duration) {
         self.ports_held.set(time);
     }
 
     /// Leaves no room for a copy of the swarm state.
-    pub fn fill_disk(&self) {
+    pub(crate) fn fill_disk(&self) {
         self.disk_full.set(true);
     }
 
     /// The next connections fail as unreachable, and the neighbour table then has these entries.
-    pub fn answer_with_neighbours(&self, entries: &[Option<NeighbourStatus>]) {
+    pub(crate) fn answer_with_neighbours(&self, entries: &[Option<NeighbourStatus>]) {
         self.neighbours.replace(entries.iter().rev().copied().collect());
     }
 
     /// Damages a file.
-    pub fn flip_a_bit_of(&self, path: &Path) {
+    pub(crate) fn flip_a_bit_of(&self, path: &Path) {
         if let Some(byte) =
             self.state.borrow_mut().files.get_mut(path).and_then(|content| content.get_mut(30))
         {
@@ -269,12 +269,12 @@ impl FakeSystem {
 
 impl State {
     /// Whether dockerd runs.
-    pub fn engine_runs(&self) -> bool {
+    pub(crate) fn engine_runs(&self) -> bool {
         self.engine_runs
     }
 
     /// Takes over whether dockerd runs.
-    pub fn keep_engine_of(&mut self, other: &Self) {
+    pub(crate) fn keep_engine_of(&mut self, other: &Self) {
         self.engine_runs = other.engine_runs;
     }
 

@@ -1,0 +1,138 @@
+//! Examines the node before and after a fix, and waits until its effects show.
+
+use super::{Expected, SETTLES, Session, Tally};
+use crate::error::{FixError, Result};
+use crate::plan::{Verification, returned, verification};
+use crate::unsettled::vanished;
+use crate::{FixContext, Plan};
+use diagnosis::judge::Diagnosis;
+use diagnosis::policy::{Policy, Selection};
+use examine::examine;
+use examine::request::Asked;
+use facts::NodeName;
+use model::{Finding, Severity, Subject};
+use options::Run;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use terminal::MessageKind;
+
+/// How long new tasks are watched for a problem that the old ones had. Checks give a young task some time.
+const WARMS_UP: Duration = Duration::from_secs(30);
+
+/// How much longer a fix waits for a swarm that is still starting.
+const STARTING_GRACE: Duration = Duration::from_secs(100);
+
+/// The pause between two examinations.
+const PAUSE: Duration = Duration::from_millis(700);
+
+/// The checks that find a running dockerd unable to start again.
+const NEXT_START: [&str; 5] = [
+    "engine/unit-refused",
+    "engine/daemon-json-malformed",
+    "engine/daemon-json-refused",
+    "engine/live-restore",
+    "engine/nftables-backend",
+];
+
+impl Session<'_> {
+    pub(super) async fn examine_all(&self) -> Expected<(Diagnosis, NodeName)> {
+        let work = examine(self.run, self.policy, Asked::default());
+        let (snapshot, diagnosis) = self.interrupts.unless_caught(work).await??;
+        Ok((diagnosis, snapshot.hosts.first().map(|host| host.name.clone()).unwrap_or_default()))
+    }
+
+    pub(super) async fn examine(&self) -> Expected<Diagnosis> {
+        Ok(self.examine_all().await?.0)
+    }
+
+    /// The diagnosis once the swarm has started, or at the time limit.
+    pub(super) async fn after_start(&self, context: &FixContext<'_>) -> Expected<Diagnosis> {
+        let deadline = context.system.uptime() + STARTING_GRACE;
+        loop {
+            let diagnosis = self.examine().await?;
+            if !diagnosis.is_starting() || context.system.uptime() >= deadline {
+                return Ok(diagnosis);
+            }
+            self.interrupts.unless_caught(context.system.sleep(PAUSE)).await?;
+        }
+    }
+
+    /// Refuses to stop a dockerd that would stay down, whichever checks the user has selected or ignored.
+    pub(super) async fn ensure_engine_would_start(
+        &self,
+        plan: &Plan,
+        context: &FixContext<'_>,
+    ) -> Result<()> {
+        if context.system.engine_pid().is_none() || NEXT_START.contains(&&*plan.finding.check) {
+            return Ok(());
+        }
+        let catalogue = self.policy.catalogue.clone();
+        let selection =
+            Selection::of(&NEXT_START.map(str::to_owned), "the fix", &catalogue).map_err(FixError::Failed)?;
+        let (run, policy) = (Run { save: None, ..self.run.clone() }, Policy::of_checks(catalogue, selection));
+        let examined = self.interrupts.unless_caught(examine(&run, &policy, Asked::default())).await?;
+        let (_, diagnosis) = examined.map_err(|error| FixError::Failed(error.to_string()))?;
+        let is_obstacle =
+            |finding: &&Finding| finding.severity == Severity::Error && NEXT_START.contains(&&*finding.check);
+        let Some(obstacle) = diagnosis.all_findings().find(is_obstacle) else { return Ok(()) };
+        Err(FixError::Refused(format!(
+            "dockerd would not start again; first run `swarm-doctor fix {}`",
+            obstacle.check
+        )))
+    }
+
+    /// What the check says by the end of the limit, or once it no longer finds it.
+    pub(super) async fn verify(
+        &self,
+        (check, subject): &(String, String),
+        resolved: &BTreeSet<(String, String)>,
+        policy: &Policy,
+        limit: Duration,
+        context: &FixContext<'_>,
+    ) -> Result<Verification> {
+        self.console.say(MessageKind::Plain, "Checking again...");
+        let deadline = context.system.uptime() + limit;
+        loop {
+            let work = examine(self.run, policy, Asked::default());
+            let (_, diagnosis) = self
+                .interrupts
+                .unless_caught(work)
+                .await?
+                .map_err(|error| FixError::Failed(error.to_string()))?;
+            let verification = match verification(check, subject, &diagnosis) {
+                Verification::Fixed => returned(resolved, &diagnosis).unwrap_or(Verification::Fixed),
+                other => other,
+            };
+            let is_too_early = matches!(verification, Verification::Unknown(_)) && diagnosis.is_starting();
+            let deadline = if is_too_early { deadline + STARTING_GRACE } else { deadline };
+            if verification == Verification::Fixed || context.system.uptime() >= deadline {
+                return Ok(verification);
+            }
+            self.interrupts.unless_caught(context.system.sleep(PAUSE)).await?;
+        }
+    }
+
+    /// The diagnosis once it finds nothing new and new tasks had the time to fail like the old ones, or after some time.
+    pub(super) async fn settled(
+        &self,
+        familiar: &BTreeSet<(String, String)>,
+        tally: &Tally,
+        context: &FixContext<'_>,
+    ) -> Expected<Diagnosis> {
+        let deadline = context.system.uptime() + SETTLES;
+        loop {
+            let diagnosis = self.after_start(context).await?;
+            let plans = Plan::all(&diagnosis, &context.here);
+            let known = plans.iter().all(|plan| familiar.contains(&plan.key()));
+            let now = context.system.uptime();
+            let may_return = tally.engine_cycled.is_some_and(|since| now < since + WARMS_UP)
+                && vanished(&tally.earlier, &diagnosis)
+                    .iter()
+                    .any(|old| matches!(old.subject, Subject::Service(_)));
+            if !may_return && (known || now >= deadline) {
+                return Ok(diagnosis);
+            }
+            self.interrupts.unless_caught(context.system.sleep(PAUSE)).await?;
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! Calls the fixer on a fake host, with all consent given. No check can run there, so the operations verify themselves.
+
+use super::RECEIPTS;
+use super::fake::FakeSystem;
+use collect::Secret;
+use fix::error::Result;
+use fix::sequence::{Outcome, Planned, Purpose, Record, Sequence, Verification, prepare};
+use fix::system::System as _;
+use fix::{FixContext, Interrupts, Level};
+use model::Step;
+use options::Confirmation;
+use std::path::Path;
+use terminal::error::ExpectedError;
+use terminal::exit::ExitCode;
+use terminal::{Console, Stream, Terminal};
+
+const PURPOSE: Purpose<'_> = Purpose { check: "a/b", subject: "node1", title: "title", is_shared: false };
+
+pub(super) struct Trial<'a> {
+    system: &'a FakeSystem,
+    interrupts: Interrupts,
+    console: Console,
+}
+
+pub(super) fn trial<'a>(system: &'a FakeSystem, interrupts: &Interrupts) -> Trial<'a> {
+    Trial { system, interrupts: interrupts.clone(), console: Console::new(Terminal::PLAIN, Stream::Discard) }
+}
+
+/// Each method that changes the host returns `None` if it closed no receipt.
+impl<'a> Trial<'a> {
+    async fn context(&self) -> FixContext<'a> {
+        let mut context = FixContext::new(self.system, "node1".into(), self.interrupts.clone()).await;
+        context.token = Some(Secret(FakeSystem::token().into()));
+        context.key = Some(Secret("key".into()));
+        context
+    }
+
+    pub(super) async fn plan(&self, steps: &[Step]) -> Result<Planned> {
+        prepare(steps, Path::new(RECEIPTS), &self.context().await).await
+    }
+
+    pub(super) async fn apply(&self, steps: &[Step]) -> Result<Option<Outcome>> {
+        self.apply_and_verify(steps, async |planned, context| {
+            Ok(verdict(planned.has_taken_effect(context).await?))
+        })
+        .await
+    }
+
+    pub(super) async fn apply_and_verify(
+        &self,
+        steps: &[Step],
+        verify: impl AsyncFnOnce(&Planned, &FixContext<'_>) -> Result<Verification>,
+    ) -> Result<Option<Outcome>> {
+        let context = self.context().await;
+        let planned = prepare(steps, Path::new(RECEIPTS), &context).await?;
+        if planned.is_empty() {
+            return Ok(None);
+        }
+        let mut sequence = Sequence::new(&context, Path::new(RECEIPTS), &self.console);
+        Ok(sequence.apply(&PURPOSE, planned, async |planned| verify(planned, &context).await).await?.outcome)
+    }
+
+    pub(super) async fn recover(&self) -> Result<Option<Outcome>> {
+        let context = self.context().await;
+        let verify = async |record: &Record| Ok(verdict(record.is_complete(&context).await));
+        Ok(Sequence::new(&context, Path::new(RECEIPTS), &self.console).resume(verify).await?.pop())
+    }
+
+    /// Undoes the last receipt.
+    pub(super) async fn undo(&self) -> std::result::Result<Option<Outcome>, ExpectedError> {
+        let receipts = Path::new(RECEIPTS);
+        let id = self.system.list(receipts)?.into_iter().max().unwrap();
+        let consent =
+            Confirmation { yes: true, level: Some(Level::Destructive), confirm: vec![format!("{id}=node1")] };
+        let acts_before = self.system.acts();
+        let ended = fix::undo_receipt(&id, receipts, &consent, &self.context().await, &self.console).await?;
+        Ok(match ended.exit {
+            Some(ExitCode::Healthy) if self.system.acts() == acts_before => None,
+            Some(ExitCode::Healthy) => Some(Outcome::RolledBack),
+            _ => Some(Outcome::PartlyRolledBack),
+        })
+    }
+}
+
+fn verdict(is_in_effect: bool) -> Verification {
+    if is_in_effect { Verification::Fixed } else { Verification::StillFound("it had no effect".into()) }
+}
