@@ -5,6 +5,7 @@
 
 pub mod cli;
 pub mod commands;
+pub mod debug_log;
 pub mod pager;
 pub mod preflight;
 pub mod report;

@@ -27,8 +27,8 @@ fn main() -> process::ExitCode {
         drop(write!(std::io::stdout(), "{OVERVIEW}"));
         return process::ExitCode::SUCCESS;
     }
-    let command = match Cli::try_parse_from(words) {
-        Ok(cli) => cli.command,
+    let Cli { command, debug } = match Cli::try_parse_from(words) {
+        Ok(cli) => cli,
         Err(error) if !error.use_stderr() => {
             // Help that cannot be written, such as to a closed pipe, is not an error.
             drop(error.print());
@@ -43,6 +43,9 @@ fn main() -> process::ExitCode {
             return process::ExitCode::from(2);
         }
     };
+    if debug {
+        swarm_doctor::debug_log::start();
+    }
     let plugin = command.output().is_some_and(|output| output.format == Format::Nagios);
     if plugin {
         swarm_doctor::watchdog::exit_as_plugin();

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddrV4, UdpSocket};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use tracing::debug;
 
 const QUESTION: u8 = 13;
 const ANSWER: u8 = 14;
@@ -52,6 +53,7 @@ fn ask(peers: &[IpAddr], patience: Duration) -> io::Result<Vec<PeerClock>> {
         if let Some((addr, ahead)) = answer
             && let Some(clock @ None) = open.get_mut(&addr)
         {
+            debug!("probe clock {addr}: {ahead} ms ahead");
             *clock = Some(ahead);
             waiting -= 1;
         }

@@ -65,6 +65,7 @@ use std::pin::pin;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 use tokio::sync::OnceCell;
+use tracing::debug;
 
 pub use connections::request::entrance;
 pub use endpoint::{Endpoint, EndpointError};
@@ -276,10 +277,12 @@ impl Session {
                 };
                 let ids = Id::ALL.iter().filter(|id| id.need() == need);
                 let collected = join_all(ids.map(|id| collect(*id, self)));
-                match tokio::time::timeout(deadline, collected).await {
+                let artifacts = match tokio::time::timeout(deadline, collected).await {
                     Ok(artifacts) => artifacts.into_iter().flatten().collect(),
                     Err(_) => vec![place.missed(Why::TimedOut { after_ms: millis(deadline) })],
-                }
+                };
+                artifacts.iter().for_each(log_outcome);
+                artifacts
             })
             .await
         })
@@ -483,6 +486,15 @@ impl Session {
             entries: Vec::new(),
         };
         Bundle { manifest, artifacts: Default::default() }
+    }
+}
+
+fn log_outcome(Artifact { entry, content }: &Artifact) {
+    let (name, took) = (&entry.artifact, Duration::from_micros(entry.took_us));
+    match (&entry.status, content) {
+        (ArtifactStatus::Failed { why }, _) => debug!(?took, "collect {name}: {why}"),
+        (_, Some(content)) => debug!(?took, "collect {name}: {} bytes", content.len()),
+        (_, None) => debug!(?took, "collect {name}: absent"),
     }
 }
 

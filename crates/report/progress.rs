@@ -28,7 +28,8 @@ struct Line {
 impl Progress {
     /// Starts, if standard error is a terminal and `wanted`: the formats for programs want none.
     pub fn start(wanted: bool, stage: &str) -> Self {
-        if wanted && io::stderr().is_terminal() {
+        // The line would overwrite the debug log.
+        if wanted && io::stderr().is_terminal() && !tracing::enabled!(tracing::Level::DEBUG) {
             Self::on(io::stderr(), PATIENCE, stage)
         } else {
             Self { line: None }

@@ -29,6 +29,9 @@ pub struct Cli {
     /// The command.
     #[command(subcommand)]
     pub command: Command,
+    /// Log collectors, probes and ranking to standard error
+    #[arg(long, global = true, hide_short_help = true, display_order = 900)]
+    pub debug: bool,
 }
 
 macro_rules! exit_codes {

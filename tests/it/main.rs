@@ -8,6 +8,7 @@ mod catalogue;
 mod conditions;
 mod contract;
 mod damaged;
+mod debug_log;
 mod explain;
 mod field;
 mod formats;

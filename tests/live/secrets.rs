@@ -75,11 +75,11 @@ const STACK: &str = r#"services:
 networks: {none: {external: true}}
 "#;
 
-/// All output, by command.
+/// All output with the debug log, by command.
 fn written(node: &Node) -> BTreeMap<String, Vec<u8>> {
     let mut written = BTreeMap::new();
     let mut say = |words: &[&str]| {
-        let command = node.command(&[&["swarm-doctor"], words].concat()).unwrap();
+        let command = node.command(&[&["swarm-doctor", "--debug"], words].concat()).unwrap();
         let output = command.env("DB_SECRET", "planted-shell").run().unwrap();
         written.insert(words.join(" "), [output.stdout, output.stderr].concat().into_bytes());
     };
@@ -145,6 +145,7 @@ fn no_secret_is_written_anywhere() {
     {
         assert!(all(name), "nothing tells of {name}");
     }
+    assert!(all("collect engine/services.json: ") && all("cause 1 is "), "the debug log is missing");
     assert!(all("AUTH_URL=http://web:8080"));
     for (name, text) in written.iter().filter(|(name, _)| name.contains(".tar.zst: ")) {
         assert!(

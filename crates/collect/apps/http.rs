@@ -11,6 +11,7 @@ use std::error::Error;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
+use tracing::debug;
 
 /// The timeout of one request.
 const TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -168,6 +169,7 @@ async fn one(client: &Client, url: String, target: &Target, host: Option<String>
         None => Err("the name is not resolved".to_owned()),
         Some(_) => reply(client, &url, host.as_deref()).await,
     };
+    debug!(addr = ?target.addr, "probe http {}: {:?}", target.what, result.as_ref().map(|reply| reply.status));
     HttpProbe { url, host, target: target.what.clone(), addr: target.addr, result }
 }
 

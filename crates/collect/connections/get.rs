@@ -9,6 +9,7 @@ use std::error::Error;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
+use tracing::debug;
 
 /// The most bytes of a body that are read. That many have shown that full-size packets pass.
 const MAX_BODY_BYTES: usize = 1 << 20;
@@ -46,6 +47,7 @@ pub(super) async fn get(url: &Url, addr: SocketAddr, tls: bool, limit: Duration)
         Ok(response) => read_to_end(response).await,
         Err(error) => failure(&error, tls),
     };
+    debug!(took = ?began.elapsed(), "probe http {addr}: {reply:?}");
     let took_ms = millis(began.elapsed());
     Ok(Answered { exchange: Exchange { addr, certificate: chain.judged(&url.host), reply, took_ms }, length })
 }

@@ -20,6 +20,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::pki_types::ServerName;
+use tracing::debug;
 
 /// The gRPC method; it needs neither token nor client certificate.
 const CALL: &str = "docker.swarmkit.v1.CA/GetRootCACertificate";
@@ -52,6 +53,7 @@ pub async fn greet(addr: SocketAddr, deadline: Duration) -> Greeting {
 async fn handshake(addr: SocketAddr) -> Result<TlsStream<TcpStream>, String> {
     let mut config = accepting().map_err(|error| error.to_string())?;
     config.alpn_protocols = vec![b"h2".to_vec()];
+    debug!("probe tls {addr}");
     let stream = TcpStream::connect(addr).await.map_err(|error| error.to_string())?;
     let connector = TlsConnector::from(Arc::new(config));
     connector
@@ -71,7 +73,10 @@ async fn root_ca(stream: TlsStream<TcpStream>, addr: SocketAddr) -> Result<RootC
     let exchange = async move {
         let answer = sender.send_request(request).await.map_err(|error| innermost(&error).to_string())?;
         let (head, body) = answer.into_parts();
-        let body = Limited::new(body, MAX_SIZE).collect().await.map_err(|error| innermost(error.as_ref()).to_string())?;
+        let body = Limited::new(body, MAX_SIZE)
+            .collect()
+            .await
+            .map_err(|error| innermost(error.as_ref()).to_string())?;
         // A gRPC answer without a message (trailers-only) has its trailers in the headers.
         let trailers = body.trailers().cloned().unwrap_or_default();
         let trailer = |name| trailers.get(name).or_else(|| head.headers.get(name))?.to_str().ok();

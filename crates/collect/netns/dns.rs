@@ -15,6 +15,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
+use tracing::debug;
 
 /// The address of the embedded DNS server in each network namespace.
 pub(super) const EMBEDDED: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);
@@ -105,6 +106,7 @@ async fn answer(resolver: &TokioResolver, name: &str) -> Answer {
         Ok(Err(error)) => Err(error_text(&error)),
         Err(_) => Err(error_text(&NetError::Timeout)),
     };
+    debug!(took = ?began.elapsed(), "probe dns {name}: {result:?}");
     Answer {
         name: name.to_owned(),
         result,

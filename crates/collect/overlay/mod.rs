@@ -26,6 +26,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use tables::{Endpoint, Tables};
+use tracing::debug;
 
 /// The maximum number of probed overlays. All take the same path between the nodes.
 const MAX_OVERLAYS: usize = 8;
@@ -73,6 +74,9 @@ pub(super) async fn overlays(session: &Session) -> Vec<Artifact> {
                 Err(why) => Err(why),
             };
             let Network { id, name, ingress, encrypted, .. } = network;
+            for peer in data_plane.iter().flat_map(|plane| &plane.peers) {
+                debug!(small = ?peer.small, full = ?peer.full, "probe overlay {name} to {}:", peer.node);
+            }
             Overlay { id, name, ingress, encrypted, data_plane }
         }
     });

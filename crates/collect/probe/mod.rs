@@ -15,6 +15,7 @@ use futures_util::stream::{self, StreamExt};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
+use tracing::debug;
 
 /// A burst: the number of echoes to each node, on the underlay and over an overlay.
 pub(super) const BURST_ECHOES: u32 = 10;
@@ -105,6 +106,7 @@ async fn probe(
             }
             _ => None,
         };
+        debug!(took = ?Duration::from_micros(took_us), "probe node {}, {attempt}: {outcome}", peer.addr);
         Probe { peer, attempt, outcome, took_us, burst, answered_by: None }
     });
     let mut probes: Vec<_> = stream::iter(probes).buffer_unordered(AT_ONCE).collect().await;

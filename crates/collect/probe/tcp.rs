@@ -5,9 +5,10 @@ use facts::link::Outcome;
 use socket2::SockRef;
 use std::io;
 use std::net::SocketAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
+use tracing::debug;
 
 /// Probes whether a port accepts connections, without a connection to the program behind it.
 ///
@@ -24,11 +25,14 @@ pub(crate) async fn connect_with(
     addr: SocketAddr,
     deadline: Duration,
 ) -> Outcome {
-    match timeout(deadline, async { half_open(socket?, addr).await }).await {
+    let began = Instant::now();
+    let result = match timeout(deadline, async { half_open(socket?, addr).await }).await {
         Ok(Ok(_)) => Outcome::Open,
         Ok(Err(error)) => outcome(error.raw_os_error().unwrap_or(libc::EIO)),
         Err(_) => Outcome::Filtered,
-    }
+    };
+    debug!(took = ?began.elapsed(), "probe tcp {addr}: {result}");
+    result
 }
 
 /// The same for a port of another node. The kernel repeats a SYN only after a second, and one lost packet is no blocked port.

@@ -62,8 +62,10 @@ pub(super) fn conclude(
     }
 
     let checks: Vec<_> = results.iter().map(|(out, _)| out.meta).collect();
-    let mut causes = Model { view, observed: &observed, found: &found }.root_causes(&counts, &checks);
+    let model = Model { view, observed: &observed, found: &found };
+    let mut causes = model.root_causes(&counts, &checks);
     keep_selected(&mut causes, &verdicts);
+    model.log_ranking(&causes);
 
     let reported: Vec<&Finding> = causes.iter().flat_map(Cause::findings).collect();
     let secrets = MountedSecrets::of(view, !manifest.unprivileged);

@@ -5,6 +5,7 @@ use model::conditions::{Model, Observation};
 use model::settling::Settling;
 use model::{Finding, Findings, Severity, Subject, View};
 use std::collections::BTreeSet;
+use tracing::debug;
 
 /// Makes unknown what a recent restart explains, and removes "starting" from each service that is seen to be broken.
 pub(super) fn sort_out(mut results: Vec<&mut Findings<'_>>, observed: &[Observation], view: &View<'_>) {
@@ -30,6 +31,7 @@ fn postpone_symptoms(results: &mut [&mut Findings<'_>], observed: &[Observation]
     let checks: Vec<_> = results.iter().map(|out| out.meta).collect();
     for cause in (Model { view, observed, found: &found }).root_causes(&vec![true; found.len()], &checks) {
         let Some(gap) = settling.postpones(&cause.finding, view) else { continue };
+        debug!("cause {} on {} is postponed: {}", cause.finding.check, cause.finding.subject, gap.why);
         for postponed in cause.findings() {
             for out in results.iter_mut().filter(|out| out.meta.id == postponed.check) {
                 out.found.retain(|finding| !finding.is_same_problem(postponed));

@@ -6,10 +6,11 @@ use facts::Why;
 use os::process_group::ProcessGroup;
 use std::hash::{BuildHasher as _, RandomState};
 use std::io::{self, Read as _};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{ChildStderr, ChildStdin, ChildStdout, Command};
 use tokio::sync::OnceCell;
+use tracing::{Instrument as _, Span, debug, debug_span};
 
 /// What runs on the other side for the whole connection, and for each command.
 const SESSION: &str = include_str!("session.sh");
@@ -37,6 +38,8 @@ pub(super) struct Connection {
     pub(super) account: Account,
     session: Session,
     stderr: ChildStderr,
+    /// Names the destination in the debug log.
+    span: Span,
 }
 
 struct Session {
@@ -62,6 +65,8 @@ pub(super) struct Ended {
 impl Connection {
     /// Starts ssh with these arguments, of which the last is the destination.
     pub(super) fn open(arguments: &[String], account: Account) -> Result<Self, Why> {
+        let span = debug_span!("ssh", to = arguments.last());
+        debug!(parent: &span, "start ssh {}", arguments.join(" "));
         let mark = format!("end-{:016x}", RandomState::new().hash_one(arguments));
         #[expect(clippy::disallowed_methods, reason = "--all-nodes names ssh as the way to the other nodes")]
         let mut command = Command::new("ssh");
@@ -72,7 +77,12 @@ impl Connection {
         let Some((stdin, stdout, stderr)) = ssh.pipes() else {
             return Err(Why::Undecidable { what: "ssh was started without pipes".into() });
         };
-        Ok(Self { account, session: Session { ssh, stdin, stdout: BufReader::new(stdout), mark }, stderr })
+        Ok(Self {
+            account,
+            session: Session { ssh, stdin, stdout: BufReader::new(stdout), mark },
+            stderr,
+            span,
+        })
     }
 
     /// Runs the script with these arguments.
@@ -81,14 +91,18 @@ impl Connection {
         if line.contains('\n') {
             return Err(Why::Undecidable { what: "an argument has a line break".into() });
         }
+        let span = &self.span;
+        debug!(parent: span, "run {}", without_urls(arguments));
+        let began = Instant::now();
         let mut errors = Vec::new();
-        let mut exchange = std::pin::pin!(self.session.exchange(&line, stage));
+        let mut exchange = std::pin::pin!(self.session.exchange(&line, stage).instrument(span.clone()));
         let ended = tokio::select! {
             ended = &mut exchange => ended,
             () = read_errors(&mut self.stderr, &mut errors) => exchange.await,
         };
         let ended = ended
             .map_err(|error| Why::Undecidable { what: format!("the exchange with ssh failed: {error}") })?;
+        debug!(parent: span, took = ?began.elapsed(), code = ended.code, "received {} bytes", ended.bytes.len());
         if ended.code != Some(0) {
             let _ = tokio::time::timeout(DRAIN, read_errors(&mut self.stderr, &mut errors)).await;
         }
@@ -114,12 +128,14 @@ impl Session {
             answer = greeting(&mut self.stdout).await;
         }
         if answer == Some(Answer::Send) {
+            debug!("copying the program");
             stage.set("copying swarm-doctor");
             let mut program = BufReader::with_capacity(1 << 20, tokio::fs::File::open(PROGRAM).await?);
             let _ = tokio::io::copy_buf(&mut program, &mut self.stdin).await;
         }
         let answered = answer.is_some();
         if answered {
+            debug!("waiting for the result");
             stage.set("collecting");
         }
         let mut bytes = Vec::new();
@@ -141,6 +157,12 @@ impl Session {
         let code = self.ssh.wait().await?.code();
         Ok(Ended { answered, bytes, code, is_open: false, errors: String::new() })
     }
+}
+
+/// Joins arguments for the debug log. Any part of a URL may be a secret.
+fn without_urls(arguments: &[String]) -> String {
+    let words = arguments.iter().map(|word| if word.contains("://") { "URL" } else { word });
+    words.collect::<Vec<_>>().join(" ")
 }
 
 fn quoted<'a>(words: impl IntoIterator<Item = &'a str>) -> Result<String, Why> {

@@ -68,7 +68,7 @@ pub async fn gather(
     let first = First::of(source, asked, &arguments, fleet.keep).await?;
     let template =
         fleet.ssh.as_ref().or(first.login().map(|login| &login.template)).cloned().unwrap_or_default();
-    let progress = Progress::start(wanted.progress);
+    let progress = Progress::start(wanted.progress && !tracing::enabled!(tracing::Level::DEBUG));
 
     let known = first.known().await;
     let mut plan = match &fleet.hosts {

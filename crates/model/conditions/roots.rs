@@ -6,6 +6,7 @@ use super::{Basis, Condition, Layer, Model};
 use crate::{Confidence, Finding, Meta, Severity, Subject};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use tracing::debug;
 
 /// A finding with what follows from it.
 #[derive(Clone, Debug)]
@@ -38,6 +39,25 @@ struct Priority {
     is_risk: bool,
     impact: Impact,
     has_no_consequence: bool,
+}
+
+impl Priority {
+    /// Names the field that puts this cause before the next one.
+    fn advantage_over(&self, next: &Self) -> &'static str {
+        if self.severity != next.severity {
+            "it is more severe"
+        } else if self.is_past != next.is_past {
+            "only old log lines show the next"
+        } else if self.is_risk != next.is_risk {
+            "the next has broken nothing yet"
+        } else if self.impact != next.impact {
+            "it breaks more for users"
+        } else if self.has_no_consequence != next.has_no_consequence {
+            "it explains other findings"
+        } else {
+            "both do the same damage, so their own severity, their confidence and the order of the checks decide"
+        }
+    }
 }
 
 impl Model<'_> {
@@ -92,6 +112,26 @@ impl Model<'_> {
             }
         }
         causes
+    }
+
+    /// Writes to the debug log why each of these root causes has its place.
+    pub fn log_ranking(self, causes: &[Cause]) {
+        if !tracing::enabled!(tracing::Level::DEBUG) {
+            return;
+        }
+        let impacts = Impacts::new(self.view);
+        for (rank, cause) in (1..).zip(causes) {
+            let priority = self.priority(cause, &impacts);
+            let Finding { check, subject, confidence, .. } = &cause.finding;
+            debug!(severity = ?cause.severity(), impact = ?priority.impact, ?confidence, "cause {rank} is {check} on {subject}");
+            for consequence in &cause.consequences {
+                debug!("cause {rank} explains {} on {}", consequence.check, consequence.subject);
+            }
+            if let Some(next) = causes.get(rank) {
+                let reason = priority.advantage_over(&self.priority(next, &impacts));
+                debug!("cause {rank} comes before cause {}: {reason}", rank + 1);
+            }
+        }
     }
 
     /// The causes that answer a question: those `roots` of the run that lead to a `related` finding or to one that the question

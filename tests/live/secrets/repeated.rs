@@ -47,10 +47,10 @@ const QUOTED: [&str; 9] = [
 /// Prints each kind of output.
 const EVERYTHING: &str = r#"
 set +e; mkdir /root/out; cd /root/out
-swarm-doctor run -v --save /root/saved.tar.zst $(for f in short json jsonl html markdown sarif junit github; do echo --report $f=$f; done)
+swarm-doctor run -v --debug --save /root/saved.tar.zst $(for f in short json jsonl html markdown sarif junit github; do echo --report $f=$f; done)
 cat short json jsonl html markdown sarif junit github || exit
 swarm-doctor run --dry-run
-swarm-doctor why byargument db:5433 -o json
+swarm-doctor why byargument db:5433 -o json --debug
 swarm-doctor why unsplit -o json
 swarm-doctor timeline -o json
 swarm-doctor collect --anonymize -f /root/anonymous.tar.zst
