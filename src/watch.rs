@@ -11,7 +11,7 @@ use terminal::{Console, MessageKind};
 use tokio::time::sleep;
 
 /// The pause between two runs of `--wait`.
-const PAUSE: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs until one passes or the time is over, and prints why it waits. The last run is returned.
 pub async fn wait(
@@ -33,7 +33,7 @@ pub async fn wait(
             console.say(MessageKind::Plain, &format!("Waiting, {} s left: {why}", left.as_secs()));
             printed = Some(why);
         }
-        sleep(PAUSE.min(left)).await;
+        sleep(POLL_INTERVAL.min(left)).await;
     }
 }
 

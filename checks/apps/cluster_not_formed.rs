@@ -1,4 +1,5 @@
 use catalogue::{Found, KnownErrors, Place, Row};
+use facts::SignedDuration;
 use facts::app::App;
 use model::apps::app_member::members;
 use model::remedies::app_address::configure;
@@ -30,13 +31,13 @@ check! {
 }
 
 /// Members that start together miss each other for a while.
-const SETTLING_SECONDS: i64 = 60;
+const FORMATION_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let mut reported = Vec::new();
     for member in &members(view, out) {
         let has_settled =
-            |app: &&App| app.running && app.running_seconds.is_none_or(|it| it >= SETTLING_SECONDS);
+            |app: &&App| app.running && app.running_seconds.is_none_or(|it| it >= FORMATION_GRACE.as_secs());
         let Some(app) = member.app.filter(has_settled) else { continue };
         let Some((sign, line)) = last_sign(member.program.name, &app.log) else { continue };
         if reported.contains(&member.service) {

@@ -1,4 +1,5 @@
 use catalogue::{Found, Kind, KnownErrors, Place};
+use facts::SignedDuration;
 use facts::app::App;
 use model::KnownRemedy as _;
 use model::apps::app_member::{Member, members};
@@ -31,7 +32,7 @@ check! {
 
 const LIST: &str = "/nifi-api/controller/cluster";
 /// The time for a start and for a vote on the flow, which takes five minutes by default.
-const JOINING_SECONDS: i64 = 600;
+const JOIN_GRACE: SignedDuration = SignedDuration::from_mins(10);
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let all = members(view, out);
@@ -69,7 +70,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 fn is_new(app: &App) -> bool {
-    app.running_seconds.is_some_and(|seconds| seconds < JOINING_SECONDS)
+    app.running_seconds.is_some_and(|seconds| seconds < JOIN_GRACE.as_secs())
 }
 
 /// The state in its log: of the lines from its last heartbeat on that no later line ended, the one whose row comes first.

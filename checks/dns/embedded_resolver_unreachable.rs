@@ -1,6 +1,6 @@
 use facts::container::{Answer, Container, Netns};
 use facts::link::Outcome;
-use facts::{Gap, Host, TaskState, Why};
+use facts::{Gap, Host, SignedDuration, TaskState, Why};
 use model::{Confidence, Evidence, Findings, Judged, View};
 use std::collections::BTreeSet;
 
@@ -30,8 +30,8 @@ check! {
     for each Host: run
 }
 
-/// For how many seconds a task must have been running until its names have to be known.
-const SETTLED_SECONDS: i64 = 30;
+/// How long a task must have been running until its names have to be known.
+const MIN_TASK_AGE: SignedDuration = SignedDuration::from_secs(30);
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let containers = host.containers.get()?;
@@ -97,7 +97,7 @@ fn cause(netns: &Netns, container: &Container, view: &View<'_>) -> Result<Silenc
         let since = task.since.map_or(now, |at| at.as_second());
         task.state == TaskState::Running
             && task.desired == TaskState::Running
-            && now - since >= SETTLED_SECONDS
+            && now - since >= MIN_TASK_AGE.as_secs()
     });
     Ok(if settled { Silence::KnownName } else { Silence::MaybeUpstream })
 }

@@ -1,7 +1,7 @@
 use facts::app::Apps;
 use facts::connection::Error;
 use facts::service::{Service, Task};
-use facts::{Seen, TaskState};
+use facts::{Seen, SignedDuration, TaskState};
 use model::apps::configured_hosts::{configured_hosts, contains_host, has_host_entry};
 use model::paths::Caller;
 use model::phrase::join_names;
@@ -37,8 +37,8 @@ check! {
     for each Cluster: run
 }
 
-/// After how many seconds in the state `starting` a health check counts as failing.
-const STARTING_SECONDS: i64 = 60;
+/// After this long in the state `starting`, a health check counts as failing.
+const START_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
@@ -107,7 +107,7 @@ impl<'a> Waiting<'a> {
             return None;
         }
         let now = view.snapshot.taken.as_second();
-        let long = |task: &&Task| task.since.is_some_and(|at| now - at.as_second() >= STARTING_SECONDS);
+        let long = |task: &&Task| task.since.is_some_and(|at| now - at.as_second() >= START_GRACE.as_secs());
         let checked = !service.health_test.is_empty() && service.health_test != ["NONE"];
         // A program that exits with 0 on SIGTERM leaves a task without an error.
         let killed = || own().filter(|task| unhealthy(task) || checked && task.state == TaskState::Complete);

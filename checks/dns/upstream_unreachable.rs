@@ -2,7 +2,7 @@ use catalogue::{Found, Kind, sign};
 use facts::container::{Container, NameServer, Netns};
 use facts::log::{Line, Log, Program};
 use facts::network::Network;
-use facts::{Host, Seen, Timestamp};
+use facts::{Host, Seen, SignedDuration, Timestamp};
 use model::freshness;
 use model::phrase::joined;
 use model::remedy::shell_quote;
@@ -38,8 +38,8 @@ check! {
     for each Host: run
 }
 
-/// The last failure must not be older than this, in seconds.
-const FRESH_SECONDS: i64 = 180;
+/// The last failure must not be older than this.
+const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_mins(3);
 /// How many failures count as a fault of the server.
 const FAILURES: u32 = 3;
 /// The servers that the engine asks where the node has none that containers can reach (`resolvconf`).
@@ -61,7 +61,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let resolv_conf = host.resolv_conf.get();
     let now = log.now(view.snapshot.taken);
-    let lasts = |it: &Failures<'_>| it.count >= FAILURES && it.last.age(now) <= FRESH_SECONDS;
+    let lasts = |it: &Failures<'_>| it.count >= FAILURES && it.last.age(now) <= MAX_FAILURE_AGE.as_secs();
     let silent: Vec<_> = failures(log, now).into_iter().filter(|(_, it)| lasts(it)).collect();
     let Some((_, example)) = silent.first() else {
         drops_questions(host, log, now, out)?;
@@ -136,7 +136,8 @@ fn drops_questions(host: &Host, log: &Seen<Log>, now: Timestamp, out: &mut Findi
     let engine = log.within(now, freshness::RECENT.as_secs()).filter(|line| line.program == Program::Engine);
     let dropped: Vec<(&Line, Found)> =
         engine.filter_map(|line| Some((line, sign(Kind::QueriesDropped, &line.message)?))).collect();
-    let Some((last, waiting)) = dropped.last().filter(|(last, _)| last.age(now) <= FRESH_SECONDS) else {
+    let Some((last, waiting)) = dropped.last().filter(|(last, _)| last.age(now) <= MAX_FAILURE_AGE.as_secs())
+    else {
         return Ok(());
     };
     if log.shows_less(dropped.iter().map(|(line, _)| line.repeated).sum(), FAILURES) {

@@ -2,13 +2,13 @@ use super::exit_cause::containerd_cause;
 use super::exit_reason::containerd_exit;
 use catalogue::{Kind, shows};
 use facts::log::{Line, Log, Program};
-use facts::{Host, Why};
+use facts::{Host, SignedDuration, Why};
 use model::KnownRemedy as _;
 use model::freshness;
 use model::{Confidence, Evidence, Findings, Judged, Step, Subject, View};
 
-/// The age in minutes up to which a log line counts: an engine that starts its containerd cannot reach it for a moment.
-const RECENT: i64 = freshness::PERIODIC.as_mins();
+/// The age up to which a log line counts: an engine that starts its containerd cannot reach it for a moment.
+const MAX_LINE_AGE: SignedDuration = freshness::PERIODIC;
 
 check! {
     /// The containerd of the engine is stopped or not running, while dockerd runs.
@@ -64,7 +64,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let unreachable = |message: &str| shows(Kind::ContainerdUnreached, message);
     let recent =
-        |line: &&Line| line.at.is_some_and(|at| view.snapshot.taken.duration_since(at).as_mins() < RECENT);
+        |line: &&Line| line.at.is_some_and(|at| view.snapshot.taken.duration_since(at) < MAX_LINE_AGE);
     let line = facts::join_progress::since_start(log)
         .iter()
         .rev()

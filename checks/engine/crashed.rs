@@ -38,7 +38,7 @@ check! {
 }
 
 /// The time within which systemd logs the end of a process that crashed.
-const BESIDE: SignedDuration = SignedDuration::from_secs(30);
+const MAX_EXIT_LINE_DELAY: SignedDuration = SignedDuration::from_secs(30);
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
@@ -57,7 +57,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let exits: Vec<&Line> = log.lines.iter().filter(recent).filter(is_unexpected).collect();
     let Some(last) = exits.last() else { return Ok(()) };
     let beside = |line: &&Line| {
-        line.at.zip(last.at).is_some_and(|(one, other)| one.duration_since(other).abs() <= BESIDE)
+        line.at
+            .zip(last.at)
+            .is_some_and(|(one, other)| one.duration_since(other).abs() <= MAX_EXIT_LINE_DELAY)
     };
     let is_reason = |line: &&Line| is_oom_kill(line) || is_panic(line) || is_exhaustion(line);
     let reason = log.lines.iter().rev().filter(beside).find(is_reason);

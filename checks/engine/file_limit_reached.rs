@@ -30,10 +30,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let engine = host.engine.get()?;
     let Some(process) = engine.running() else { return Ok(()) };
     let log = host.log.get()?;
-    let recent = |line: &&Line| {
-        line.at
-            .is_some_and(|at| view.snapshot.taken.duration_since(at).as_mins() < freshness::RECENT.as_mins())
-    };
+    let recent =
+        |line: &&Line| line.at.is_some_and(|at| view.snapshot.taken.duration_since(at) < freshness::RECENT);
     let contains = |line: &Line, words: &str| line.message.contains(words) || line.error().contains(words);
     let of_engine = |line: &&Line| line.program == Program::Engine;
     let lines = || since_start(log).iter().rev().filter(of_engine).filter(recent);

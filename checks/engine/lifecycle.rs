@@ -8,11 +8,11 @@ use model::engine_history::idle_since_boot;
 /// How long a start may take without a line in the log, before the engine counts as hung.
 const SILENT_START: SignedDuration = SignedDuration::from_secs(60);
 /// How long a start may take that the log shows: an engine restores all its containers before it answers.
-const START: SignedDuration = SignedDuration::from_mins(5);
+const START_GRACE: SignedDuration = SignedDuration::from_mins(5);
 /// How long a boot may take to reach the engine: systemd waits up to two minutes for the network.
-const BOOT: SignedDuration = SignedDuration::from_secs(150);
+const BOOT_GRACE: SignedDuration = SignedDuration::from_secs(150);
 /// How long a stop may take: systemd kills a unit after 90 s.
-const STOP: SignedDuration = SignedDuration::from_secs(100);
+const STOP_GRACE: SignedDuration = SignedDuration::from_secs(100);
 
 /// What a running dockerd is doing.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -46,7 +46,7 @@ pub(super) fn phase<'a>(process: &Process, log: Option<&'a Seen<Log>>, now: Time
         let since = line.at.map(|at| now.duration_since(at));
         if line.is_stop_signal() {
             return match since {
-                Some(since) if since < STOP => Phase::Stopping(since, line),
+                Some(since) if since < STOP_GRACE => Phase::Stopping(since, line),
                 _ => Phase::Running,
             };
         }
@@ -55,7 +55,7 @@ pub(super) fn phase<'a>(process: &Process, log: Option<&'a Seen<Log>>, now: Time
         }
         if line.is_engine_start() {
             return match age.or(since) {
-                Some(age) if age < START => Phase::Starting(age, Some(line)),
+                Some(age) if age < START_GRACE => Phase::Starting(age, Some(line)),
                 _ => Phase::Running,
             };
         }
@@ -73,7 +73,7 @@ pub(super) fn waits_for_boot(engine: &EngineProcess, log: &Log, now: Timestamp) 
         service.manager == ServiceManager::Systemd && !service.disabled && service.masked.is_empty();
     let can_start = engine.program.is_some() && engine.unit_mistake.is_none();
     let uptime = now.duration_since(idle_since_boot(engine, log)?);
-    (is_enabled && can_start && uptime < BOOT).then_some(uptime)
+    (is_enabled && can_start && uptime < BOOT_GRACE).then_some(uptime)
 }
 
 /// For how long a dockerd that should have started is starting, with its last message; `None` where it has finished.
@@ -92,7 +92,7 @@ pub(super) fn unfinished_start<'a>(
     let since = now.duration_since(start.first()?.at?);
     let finished =
         start.iter().filter(of_process).any(|line| line.is_engine_ready() || line.is_stop_signal());
-    (!finished && since >= START).then_some((since, start.iter().rfind(of_process)?))
+    (!finished && since >= START_GRACE).then_some((since, start.iter().rfind(of_process)?))
 }
 
 #[cfg(test)]

@@ -4,12 +4,12 @@ use catalogue::{Kind, shows};
 use facts::log::Line;
 
 /// The most lines after a panic in which its goroutine is looked for.
-const MOST: usize = 40;
+const MAX_TRACE_LINES: usize = 40;
 
 /// The lines of the goroutine that panicked, the innermost call first.
 pub(super) fn frames<'a>(lines: &'a [Line], panic: &Line) -> Vec<&'a str> {
     let from = lines.iter().skip_while(|line| line.number != panic.number || line.file != panic.file);
-    let after = from.skip(1).take(MOST).filter(|line| line.program == panic.program);
+    let after = from.skip(1).take(MAX_TRACE_LINES).filter(|line| line.program == panic.program);
     let is_frame = |line: &&str| !line.starts_with("goroutine ");
     after.map(|line| line.message.as_str()).skip_while(is_frame).skip(1).take_while(is_frame).collect()
 }

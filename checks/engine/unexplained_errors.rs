@@ -39,12 +39,12 @@ check! {
 const OFTEN: u32 = 3;
 const OFTEN_WITHIN: SignedDuration = SignedDuration::from_mins(30);
 /// How long a line has to be repeated: a race while services and networks change is over sooner.
-const LASTING: SignedDuration = SignedDuration::from_secs(60);
+const MIN_ERROR_SPAN: SignedDuration = SignedDuration::from_secs(60);
 /// How long after its last line an error is over that repeats while its cause lasts, as a connection is tried and a rejected
 /// task replaced every few seconds, or that was not repeated: engines log races while services and networks change.
-const OVER: SignedDuration = SignedDuration::from_secs(60);
+const MAX_TRANSIENT_AGE: SignedDuration = SignedDuration::from_secs(60);
 /// The longest pause within one failure of tasks or networks. Races that come back with each deployment are further apart.
-const PAUSE: SignedDuration = SignedDuration::from_secs(30);
+const MAX_GAP_WITHIN_FAILURE: SignedDuration = SignedDuration::from_secs(30);
 /// The most groups that are quoted.
 const QUOTED: usize = 8;
 
@@ -63,7 +63,8 @@ struct Group<'a> {
 impl Group<'_> {
     /// Whether the line was repeated over some time.
     fn lasts(&self) -> bool {
-        self.recent >= OFTEN && self.span.is_none_or(|(first, last)| last.duration_since(first) >= LASTING)
+        self.recent >= OFTEN
+            && self.span.is_none_or(|(first, last)| last.duration_since(first) >= MIN_ERROR_SPAN)
     }
 }
 
@@ -109,7 +110,10 @@ fn run(host: &Host, view: &View<'_>, found: &[Finding], out: &mut Findings<'_>) 
         let routine = known(group.last, view.errors) == Some(Known::RoutineUnlessRepeated);
         let passing =
             routine || is_of_connection(group.last) || is_of_task(group.last) || group.recent < OFTEN;
-        if passing && !group.fatal && group.last.at.is_some_and(|at| end.duration_since(at) > OVER) {
+        if passing
+            && !group.fatal
+            && group.last.at.is_some_and(|at| end.duration_since(at) > MAX_TRANSIENT_AGE)
+        {
             return false;
         }
         (!routine || group.lasts()) && !answers_again(group.last, host, end)
@@ -125,7 +129,7 @@ fn run(host: &Host, view: &View<'_>, found: &[Finding], out: &mut Findings<'_>) 
 
 /// Whether the line is about a port of another node that answers now, and the engine has stopped writing it.
 fn answers_again(line: &Line, host: &Host, now: Timestamp) -> bool {
-    const QUIET: SignedDuration = SignedDuration::from_secs(10);
+    const MIN_QUIET_TIME: SignedDuration = SignedDuration::from_secs(10);
     let is_named = |probe: &Probe| match probe.attempt {
         Attempt::Connect { port, .. } => {
             line.text().contains(&format!("dial tcp {}:", SocketAddr::new(probe.peer.addr, port)))
@@ -133,7 +137,7 @@ fn answers_again(line: &Line, host: &Host, now: Timestamp) -> bool {
         Attempt::Echo => false,
     };
     is_of_connection(line)
-        && line.at.is_some_and(|at| now.duration_since(at) > QUIET)
+        && line.at.is_some_and(|at| now.duration_since(at) > MIN_QUIET_TIME)
         && host
             .probes
             .get()
@@ -184,8 +188,10 @@ fn count_recent(log: &Log, view: &View<'_>, groups: &mut BTreeMap<String, Group<
         if let Some(group) = groups.get_mut(&shape_of(line)) {
             let since = group.last.at.zip(line.at).map(|(last, at)| last.duration_since(at));
             if since.is_none_or(|since| since <= OFTEN_WITHIN) {
-                let paused =
-                    line.at.zip(group.span).is_some_and(|(at, (_, last))| at.duration_since(last) > PAUSE);
+                let paused = line
+                    .at
+                    .zip(group.span)
+                    .is_some_and(|(at, (_, last))| at.duration_since(last) > MAX_GAP_WITHIN_FAILURE);
                 if paused
                     && (is_of_task(line) || known(line, view.errors) == Some(Known::RoutineUnlessRepeated))
                 {

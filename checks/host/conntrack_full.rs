@@ -87,7 +87,7 @@ fn full_table(host: &Host) -> Option<(String, Evidence)> {
 /// Describes a recent overflow that the kernel has logged.
 fn logged_drop(host: &Host, view: &View<'_>) -> Result<Option<(String, Evidence)>, Gap> {
     let log = host.log.get()?;
-    let mut lines = recent_kernel(log, view, freshness::RECENT.as_mins());
+    let mut lines = recent_kernel(log, view, freshness::RECENT);
     let Some(line) = lines.find(|line| line.message.contains("table full, dropping packet")) else {
         return Ok(None);
     };

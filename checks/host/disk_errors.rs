@@ -35,8 +35,8 @@ check! {
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let failed = |line: &&Line| shows(Kind::DiskError, &line.message);
-    let errors: Vec<_> = recent_kernel(log, view, freshness::DAMAGE.as_mins()).filter(failed).collect();
-    let hung: Vec<_> = recent_kernel(log, view, freshness::DAMAGE.as_mins())
+    let errors: Vec<_> = recent_kernel(log, view, freshness::DAMAGE).filter(failed).collect();
+    let hung: Vec<_> = recent_kernel(log, view, freshness::DAMAGE)
         .filter(|line| line.message.contains("blocked for more than"))
         .collect();
     let device = |line: &Line| -> Option<String> {

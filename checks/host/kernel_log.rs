@@ -1,6 +1,7 @@
 //! Recent lines of the kernel and the engine.
 
 use catalogue::{Kind, shows};
+use facts::SignedDuration;
 use facts::log::{Line, Log, Program, has_part};
 use model::View;
 
@@ -8,12 +9,11 @@ use model::View;
 pub(super) fn recent_kernel<'a>(
     log: &'a Log,
     view: &View<'_>,
-    minutes: i64,
+    max_age: SignedDuration,
 ) -> impl Iterator<Item = &'a Line> {
     let now = log.now(view.snapshot.taken);
     let is_recent = move |line: &&Line| {
-        line.program == Program::Kernel
-            && line.at.is_some_and(|at| now.duration_since(at).as_mins() < minutes)
+        line.program == Program::Kernel && line.at.is_some_and(|at| now.duration_since(at) < max_age)
     };
     log.lines.iter().rev().filter(is_recent)
 }

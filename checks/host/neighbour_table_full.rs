@@ -1,6 +1,6 @@
 use super::kernel_log::{contains, recent_kernel};
 use catalogue::{Kind, shows};
-use facts::Host;
+use facts::{Host, SignedDuration};
 use model::{Evidence, Findings, Judged, Severity, Step, View};
 
 check! {
@@ -26,8 +26,8 @@ check! {
     for each Host: run
 }
 
-/// How long a log line counts as current, in minutes.
-const RECENT_MINUTES: i64 = 30;
+/// How long a log line counts as current.
+const MAX_LINE_AGE: SignedDuration = SignedDuration::from_mins(30);
 /// The limits that the engine sets.
 const LIMITS: [(&str, u64); 3] = [("gc_thresh1", 8192), ("gc_thresh2", 49152), ("gc_thresh3", 65536)];
 
@@ -44,12 +44,12 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         table.zip(limit).filter(|(table, limit)| table.entries.saturating_mul(10) >= limit.saturating_mul(9));
     let log = host.log.get();
     let overflow = log.as_ref().ok().and_then(|log| {
-        recent_kernel(log, view, RECENT_MINUTES).find(|line| shows(Kind::NeighboursFull, &line.message))
+        recent_kernel(log, view, MAX_LINE_AGE).find(|line| shows(Kind::NeighboursFull, &line.message))
     });
     let refused = log.as_ref().ok().and_then(|log| {
         let now = log.now(view.snapshot.taken);
         log.lines.iter().rev().find(|line| {
-            line.at.is_some_and(|at| now.duration_since(at).as_mins() < RECENT_MINUTES)
+            line.at.is_some_and(|at| now.duration_since(at) < MAX_LINE_AGE)
                 && contains(line, "could not add neighbor entry")
                 && contains(line, "no buffer space available")
         })

@@ -1,6 +1,6 @@
 use super::kernel_log::recent_kernel;
-use facts::Host;
 use facts::log::Line;
+use facts::{Host, SignedDuration};
 use model::{Evidence, Findings, Judged, View};
 use std::collections::BTreeMap;
 
@@ -27,14 +27,14 @@ check! {
     for each Host: run
 }
 
-/// How long a kernel log line counts as current, in minutes.
-const RECENT_MINUTES: i64 = 120;
+/// How long a kernel log line counts as current.
+const MAX_LINE_AGE: SignedDuration = SignedDuration::from_hours(2);
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     // The newest line of a server decides.
     let mut last: BTreeMap<&str, (&Line, bool)> = BTreeMap::new();
-    for line in recent_kernel(log, view, RECENT_MINUTES) {
+    for line in recent_kernel(log, view, MAX_LINE_AGE) {
         if let Some((server, answers)) = state(&line.message) {
             last.entry(server).or_insert((line, answers));
         }

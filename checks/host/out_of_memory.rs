@@ -63,7 +63,7 @@ pub(crate) fn raise_unit_limit(line: &Line, host: &Host) -> Option<Remedy> {
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
-    let kills: Vec<(&Line, Killed<'_>)> = recent_kernel(log, view, freshness::EVENT.as_mins())
+    let kills: Vec<(&Line, Killed<'_>)> = recent_kernel(log, view, freshness::EVENT)
         .filter_map(|line| Some((line, Killed::of(line)?)))
         .collect();
     for (engine, by_limit) in [(true, false), (false, false), (false, true)] {
@@ -94,7 +94,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let finding = out.report(host, summary, Evidence::log(log, first));
         finding.with_all(lines.iter().skip(1).take(3).map(|(line, _)| Evidence::log(log, line)));
         // If the engine stays down, `engine/unreachable` is the error.
-        let mut of_this_boot = recent_kernel(log, view, freshness::RECENT.as_mins())
+        let mut of_this_boot = recent_kernel(log, view, freshness::RECENT)
             .take_while(|line| !line.message.contains("Linux version "));
         if engine && of_this_boot.any(|line| line == **first) {
             finding.severity(Severity::Error);

@@ -1,9 +1,9 @@
 use super::kernel_log::contains;
 use super::packages::missing_module_steps;
 use catalogue::{Kind, first_sign, shows};
-use facts::Host;
 use facts::join_progress::since_start;
 use facts::log::{Line, Program};
+use facts::{Host, SignedDuration};
 use model::freshness;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Step, View};
 use std::collections::BTreeMap;
@@ -31,8 +31,8 @@ check! {
     for each Host: run
 }
 
-/// How long a line counts, in seconds. dockerd does not try again until the service changes.
-const WINDOW_SECONDS: i64 = freshness::EVENT.as_secs();
+/// How long a line counts. dockerd does not try again until the service changes.
+const MAX_LINE_AGE: SignedDuration = freshness::EVENT;
 
 /// What does not work without the rule.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -94,7 +94,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     // The rules on the host show which of them exist now: `host/ingress-rules-missing` reads them.
     let host_rules_known = host.firewall.get().is_ok();
     let mut found: BTreeMap<Effect, (Refused, &Line)> = BTreeMap::new();
-    for line in since_start(log).iter().filter(|line| line.age(now) <= WINDOW_SECONDS) {
+    for line in since_start(log).iter().filter(|line| line.age(now) <= MAX_LINE_AGE.as_secs()) {
         let Some(refused) = Refused::of(line) else { continue };
         if !(host_rules_known && matches!(refused.effect, Effect::Port(_))) {
             found.insert(refused.effect.clone(), (refused, line));

@@ -30,7 +30,7 @@ check! {
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let stuck = |line: &&Line| shows(Kind::CpuStuck, &line.message);
-    let lines: Vec<&Line> = recent_kernel(log, view, freshness::EVENT.as_mins()).filter(stuck).collect();
+    let lines: Vec<&Line> = recent_kernel(log, view, freshness::EVENT).filter(stuck).collect();
     let [last, others @ ..] = lines.as_slice() else { return Ok(()) };
     if log.shows_less(lines.len(), 2) {
         return Ok(());

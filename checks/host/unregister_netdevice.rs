@@ -25,17 +25,17 @@ check! {
     for each Host: run
 }
 
-const LASTING: SignedDuration = SignedDuration::from_secs(60);
+const MIN_WAIT: SignedDuration = SignedDuration::from_secs(60);
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let waits = |line: &&Line| line.message.contains("unregister_netdevice: waiting for ");
-    let lines: Vec<&Line> = recent_kernel(log, view, freshness::EVENT.as_mins()).filter(waits).collect();
+    let lines: Vec<&Line> = recent_kernel(log, view, freshness::EVENT).filter(waits).collect();
     let (Some(last), Some(first)) = (lines.first(), lines.last()) else { return Ok(()) };
     let Some((until, since)) = last.at.zip(first.at) else { return Ok(()) };
     let lasts = until.duration_since(since);
     if log.now(view.snapshot.taken).duration_since(until) > freshness::CONTINUOUS
-        || log.shows_less(lasts, LASTING)
+        || log.shows_less(lasts, MIN_WAIT)
     {
         return Ok(());
     }

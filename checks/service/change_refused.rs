@@ -3,7 +3,7 @@ use facts::Host;
 use facts::log::{Program, split_at_part};
 use model::KnownRemedy as _;
 use model::freshness;
-use model::members::refused_requests::{refused_requests, within_minutes};
+use model::members::refused_requests::{is_no_older, refused_requests};
 use model::{Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeSet;
 
@@ -41,7 +41,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let mut seen = BTreeSet::new();
     for (line, at, reason) in refused.chain(answers) {
         let Some(error) = view.errors.find(Place::Deployment, reason) else { continue };
-        if !within_minutes(at, now, freshness::EVENT.as_mins()) || !seen.insert(&error.row.id) {
+        if !is_no_older(at, now, freshness::EVENT) || !seen.insert(&error.row.id) {
             continue;
         }
         let summary = format!("the managers refuse a deployment: {}", error.cause());

@@ -1,8 +1,8 @@
 use super::start_error::start_step;
 use catalogue::{Found, Kind, Place, first_sign};
-use facts::Host;
 use facts::log::Line;
 use facts::service::Service;
+use facts::{Host, SignedDuration};
 use model::freshness;
 use model::phrase::because;
 use model::tasks::missing_image::is_missing_image;
@@ -35,10 +35,10 @@ check! {
     for each Host: run
 }
 
-/// How many failures for one reason within [`MINUTES`] count, if the last is not older than [`PRESENT_SECONDS`].
-const OFTEN: u32 = 3;
-const MINUTES: i64 = freshness::RECENT.as_mins();
-const PRESENT_SECONDS: i64 = freshness::RETRIED.as_secs();
+/// How many failures for one reason within [`COUNTING_WINDOW`] count, if the last is not older than [`MAX_LAST_FAILURE_AGE`].
+const MIN_FAILURES: u32 = 3;
+const COUNTING_WINDOW: SignedDuration = freshness::RECENT;
+const MAX_LAST_FAILURE_AGE: SignedDuration = freshness::RETRIED;
 
 /// Why a container did not start.
 struct Failure {
@@ -56,7 +56,11 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let now = log.now(view.snapshot.taken);
     let age = |line: &Line| line.at.map(|at| now.duration_since(at));
     // An image that cannot be pulled and is on the node is used as it is.
-    let recent = || log.lines.iter().filter(|line| age(line).is_some_and(|age| age.as_mins() <= MINUTES));
+    let recent = || {
+        log.lines
+            .iter()
+            .filter(|line| age(line).is_some_and(|age| age.as_mins() <= COUNTING_WINDOW.as_mins()))
+    };
     let without_image = tasks_without_image(recent());
     let starts = |line: &Line| {
         line.message == "pulling image failed" && !without_image.contains(&line.fields.get("task.id"))
@@ -70,8 +74,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let lasting = by_state.into_iter().map(|(_, group)| group).filter(|(_, count, last)| {
         let is_over = last.is_task_failure() && got_to_its_image(log, last);
-        !log.shows_less(*count, OFTEN)
-            && age(last).is_some_and(|age| age.as_secs() <= PRESENT_SECONDS)
+        !log.shows_less(*count, MIN_FAILURES)
+            && age(last).is_some_and(|age| age.as_secs() <= MAX_LAST_FAILURE_AGE.as_secs())
             && !is_over
     });
     for (Failure { state, step, known }, _, last) in lasting {
@@ -102,7 +106,7 @@ fn tasks_without_image<'a>(lines: impl Iterator<Item = &'a Line>) -> BTreeSet<Op
             ("pulling image failed", Some(task)) => {
                 let count = pulls.entry(task).or_default();
                 *count += line.repeated;
-                *count >= OFTEN
+                *count >= MIN_FAILURES
             }
             _ => false,
         };

@@ -1,7 +1,7 @@
 use super::exit::{Exit, container};
 use catalogue::{Kind, shows};
-use facts::TaskState;
 use facts::service::{Changed, RestartCondition, Service, Task};
+use facts::{SignedDuration, TaskState};
 use model::phrase::{because, join_names};
 use model::remedies::restart_policy::without_limit;
 use model::remedies::roll_back::or_roll_back;
@@ -38,11 +38,11 @@ check! {
     for each Cluster: run
 }
 
-/// The longest time from creation to exit, in seconds, of a task that counts as crashed.
-const YOUNG: i64 = 90;
+/// The longest time from creation to exit of a task that counts as crashed.
+const MAX_CRASH_LIFETIME: SignedDuration = SignedDuration::from_secs(90);
 /// The same where the task itself names the cause, a failed health check or the memory limit, and where the program
 /// exits with an error.
-const YOUNG_AND_EXPLAINED: i64 = 600;
+const MAX_EXPLAINED_CRASH_LIFETIME: SignedDuration = SignedDuration::from_mins(10);
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
@@ -57,7 +57,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let (Some(last), Some(first)) = (worst.first(), worst.last()) else { continue };
         let is_given_up = service.has_restart_limit() && slots.iter().all(|slot| slot.current().is_none());
         let is_steady =
-            |slot: &Slot<'_>| slot.running().is_some_and(|it| seconds_since(it.since, view) > YOUNG);
+            |slot: &Slot<'_>| slot.running().is_some_and(|it| view.age_of(it.since) > MAX_CRASH_LIFETIME);
         let is_from_outside = |task: &Task| is_killed(task) && !is_explained(service, task, view);
         let outlasts_kills = worst.iter().all(|task| is_from_outside(task)) && slots.iter().all(is_steady);
         let span = seconds_since(first.created, view) - seconds_since(last.since, view);
@@ -162,7 +162,11 @@ fn deaths<'a>(service: &Service, slot: &Slot<'a>, is_down: bool, view: &View<'_>
     let life = |task: &Task| seconds_since(task.created, view) - seconds_since(task.since, view);
     let young = |task: &&Task| {
         let failed = task.exit_code.is_some_and(|code| code != 0);
-        let most = if failed || is_explained(service, task, view) { YOUNG_AND_EXPLAINED } else { YOUNG };
+        let most = if failed || is_explained(service, task, view) {
+            MAX_EXPLAINED_CRASH_LIFETIME.as_secs()
+        } else {
+            MAX_CRASH_LIFETIME.as_secs()
+        };
         exited(service, task) && life(task) <= most && ended_by(task, service, view) != EndedBy::Shutdown
     };
     // Between two exits a container may fail to start at all, for example when memory is short.

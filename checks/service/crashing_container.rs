@@ -32,10 +32,10 @@ check! {
     for each Host: run
 }
 
-/// How many exits within [`MINUTES`] count, if the last is not older than [`PRESENT_SECONDS`].
-const OFTEN: u32 = 3;
-const MINUTES: i64 = freshness::RECENT.as_mins();
-const PRESENT_SECONDS: i64 = freshness::RETRIED.as_secs();
+/// How many exits within [`COUNTING_WINDOW`] count, if the last is not older than [`MAX_LAST_EXIT_AGE`].
+const MIN_EXITS: u32 = 3;
+const COUNTING_WINDOW: SignedDuration = freshness::RECENT;
+const MAX_LAST_EXIT_AGE: SignedDuration = freshness::RETRIED;
 /// An engine logs the tasks that ended with it as failures, within this time after its next start.
 const LOST_TASKS_REPORTED: SignedDuration = SignedDuration::from_secs(15);
 
@@ -47,7 +47,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let now = log.now(view.snapshot.taken);
     let age = |line: &Line| line.at.map(|at| now.duration_since(at));
     let mut by_service: BTreeMap<&str, (u32, &Line)> = BTreeMap::new();
-    let recent = |line: &&Line| is_exit(line) && age(line).is_some_and(|age| age.as_mins() <= MINUTES);
+    let recent = |line: &&Line| {
+        is_exit(line) && age(line).is_some_and(|age| age.as_mins() <= COUNTING_WINDOW.as_mins())
+    };
     let since_start = engine_starts(log)
         .pop()
         .filter(|start| start.as_member)
@@ -59,7 +61,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         *last = line;
     }
     for (id, (count, last)) in by_service {
-        if count < OFTEN || age(last).is_none_or(|age| age.as_secs() > PRESENT_SECONDS) {
+        if count < MIN_EXITS || age(last).is_none_or(|age| age.as_secs() > MAX_LAST_EXIT_AGE.as_secs()) {
             continue;
         }
         let container = exited(view, |exited| exited.service.as_str() == id);

@@ -1,3 +1,4 @@
+use facts::SignedDuration;
 use facts::app::Program;
 use facts::connection::{Origin, Proxy, sockets};
 use facts::service::Service;
@@ -35,8 +36,10 @@ check! {
     for each Cluster: run
 }
 
-/// For how many seconds a server has to run before its closed port counts: with a failure of the client, and without.
-const STARTED: (i64, i64) = (8, 30);
+/// How long a server has to run before its closed port counts.
+const START_GRACE: SignedDuration = SignedDuration::from_secs(30);
+/// The same if the client has logged a failure.
+const START_GRACE_AFTER_FAILURE: SignedDuration = SignedDuration::from_secs(8);
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let callers = callers(view, |subject, gap| out.inconclusive(subject, gap));
@@ -106,7 +109,7 @@ fn severity(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Option
     if is_peer && matches!(fault, Fault::Refused(_, Some(Deaf::OtherPorts(_) | Deaf::Silent) | None)) {
         return None;
     }
-    let started = if tried { STARTED.0 } else { STARTED.1 };
+    let started = if tried { START_GRACE_AFTER_FAILURE.as_secs() } else { START_GRACE.as_secs() };
     let counts = match fault {
         Fault::Refused(_, Some(Deaf::Elsewhere(_))) => {
             !is_route || tried || trace.connects().next().is_some()

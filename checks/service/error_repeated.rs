@@ -121,7 +121,7 @@ fn unknown_error<'a>(caller: &Caller<'a>, client: &Client, view: &View<'a>, out:
 
 /// A database that the task did not reach when it started. A program that tried again has written more failures.
 fn missed_at_start<'a, 'c>(caller: &'c Caller<'a>, view: &View<'a>) -> Option<(&'a str, &'c Failure)> {
-    const START: SignedDuration = SignedDuration::from_secs(20);
+    const START_WINDOW: SignedDuration = SignedDuration::from_secs(20);
     let (client, _) = caller.read?;
     let tasks = view.snapshot.tasks.get().ok()?;
     let task = tasks.iter().find(|task| task.container.as_ref() == Some(&client.container))?;
@@ -131,7 +131,7 @@ fn missed_at_start<'a, 'c>(caller: &'c Caller<'a>, view: &View<'a>) -> Option<(&
         let server = trace
             .server
             .filter(|it| trace.fault.is_none() && it.service.is_some_and(|it| is_stateful(&it.image)))?;
-        (failure.at?.duration_since(task.since?) <= START).then_some((server.name, failure))
+        (failure.at?.duration_since(task.since?) <= START_WINDOW).then_some((server.name, failure))
     })
 }
 

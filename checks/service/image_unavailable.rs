@@ -6,7 +6,7 @@ use model::freshness;
 use model::phrase::{because, join_names};
 use model::remedies::roll_back::reverts;
 use model::remedy::shell_quote;
-use model::tasks::task_slots::{lacks_image, nodes_of, seconds_since, slots};
+use model::tasks::task_slots::{lacks_image, nodes_of, slots};
 use model::{Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
 
 check! {
@@ -141,7 +141,7 @@ fn passed_over<'a>(service: &Service, view: &View<'a>) -> Vec<&'a Task> {
     let rejected = || view.tasks_of(service).filter(|it| it.template == service.template && lacks_image(it));
     let is_last = |task: &&Task| {
         let mut there = view.tasks_of(service).filter(|it| it.node == task.node && !lacks_image(it));
-        seconds_since(task.since, view) <= freshness::EVENT.as_secs()
+        view.age_of(task.since) <= freshness::EVENT
             && there.all(|it| it.created < task.created && it.state != TaskState::Running)
     };
     let is_running =

@@ -1,5 +1,5 @@
-use facts::Host;
 use facts::log::Line;
+use facts::{Host, SignedDuration};
 use model::freshness;
 use model::{Evidence, Findings, Judged, Subject, View};
 use std::collections::BTreeMap;
@@ -25,17 +25,17 @@ check! {
     for each Host: run
 }
 
-/// How many failures within [`MINUTES`] count, if the last is not older than [`PRESENT_SECONDS`].
-const OFTEN: u32 = 3;
-const MINUTES: i64 = freshness::RECENT.as_mins();
-const PRESENT_SECONDS: i64 = freshness::CONTINUOUS.as_secs();
+/// How many failures within [`COUNTING_WINDOW`] count, if the last is not older than [`MAX_LAST_FAILURE_AGE`].
+const MIN_FAILURES: u32 = 3;
+const COUNTING_WINDOW: SignedDuration = freshness::RECENT;
+const MAX_LAST_FAILURE_AGE: SignedDuration = freshness::CONTINUOUS;
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
     let mut failures: BTreeMap<String, (u32, &Line, String)> = BTreeMap::new();
     for line in &log.lines {
-        let recent = line.at.is_some_and(|at| now.duration_since(at).as_mins() <= MINUTES);
+        let recent = line.at.is_some_and(|at| now.duration_since(at).as_mins() <= COUNTING_WINDOW.as_mins());
         if let Some((driver, error)) = failure(line).filter(|_| recent) {
             let (count, last, text) = failures.entry(driver).or_insert((0, line, String::new()));
             *count += line.repeated;
@@ -43,8 +43,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
     }
     for (driver, (count, line, error)) in failures {
-        let present = line.at.is_some_and(|at| now.duration_since(at).as_secs() <= PRESENT_SECONDS);
-        if log.shows_less(count, OFTEN) || !present {
+        let present =
+            line.at.is_some_and(|at| now.duration_since(at).as_secs() <= MAX_LAST_FAILURE_AGE.as_secs());
+        if log.shows_less(count, MIN_FAILURES) || !present {
             continue;
         }
         let summary =

@@ -1,5 +1,5 @@
-use facts::TaskState;
 use facts::service::{RestartCondition, Service, Task};
+use facts::{SignedDuration, TaskState};
 use model::placement::has_to_run;
 use model::remedies::restart_policy::without_limit;
 use model::tasks::ending::{EndedBy, ended_by};
@@ -30,10 +30,10 @@ check! {
     for each Cluster: run
 }
 
-/// From how many seconds of work on a program is probably not meant to exit.
-const LONG_SECONDS: i64 = 300;
-/// Within how many seconds after a change of a service its tasks are created.
-const SETTLE_SECONDS: i64 = 5;
+/// After this much work a program is probably not meant to exit.
+const MIN_SERVER_LIFETIME: SignedDuration = SignedDuration::from_mins(5);
+/// How soon after a change of a service its tasks are created.
+const UPDATE_GRACE: SignedDuration = SignedDuration::from_secs(5);
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
@@ -45,7 +45,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             let needs_it = |node| has_to_run(service, node) && task.node.as_ref() == Some(&node.id);
             service.replicas.is_some() || nodes.iter().any(needs_it)
         };
-        if !is_short || seconds_since(service.updated, view) <= SETTLE_SECONDS {
+        if !is_short || view.age_of(service.updated) <= UPDATE_GRACE {
             continue;
         }
         let found = not_replaced(service, view)
@@ -82,7 +82,7 @@ fn serves(service: &Service, task: &Task, view: &View<'_>) -> bool {
         RestartCondition::None => false,
         RestartCondition::OnFailure => {
             task.state != TaskState::Complete
-                || life >= LONG_SECONDS
+                || life >= MIN_SERVER_LIFETIME.as_secs()
                 || is_checked
                 || ended_by(task, service, view) == EndedBy::Shutdown
         }

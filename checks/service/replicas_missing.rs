@@ -8,6 +8,7 @@ use model::remedies::restart_policy::without_limit;
 use model::settling::Settling;
 use model::tasks::task_slots::{Slot, is_on_down_node, nodes_of, seconds_since, slots};
 use model::{Condition, Evidence, Findings, Judged, Remedy, ServiceChange, Step, Subject, Target, View};
+use std::time::Duration;
 
 check! {
     /// Fewer tasks of a service run than it wants.
@@ -34,7 +35,7 @@ check! {
 }
 
 /// A longer restart delay after a clean exit is taken for a schedule.
-const MAX_RESTART_PAUSE_SECONDS: u64 = 30;
+const MAX_RESTART_PAUSE: Duration = Duration::from_secs(30);
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let settling = Settling::new(view);
@@ -138,7 +139,7 @@ fn is_coming_up(
     }
     // A service that does its work, exits and waits for a long restart delay is meant to pause.
     let has_finished = slot.ended().next().is_some_and(|last| last.state == TaskState::Complete);
-    if has_finished && service.restart_delay > Some(MAX_RESTART_PAUSE_SECONDS) {
+    if has_finished && service.restart_delay > Some(MAX_RESTART_PAUSE.as_secs()) {
         return false;
     }
     let nodes = nodes_of(slot.current(), view);

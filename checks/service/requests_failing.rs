@@ -1,4 +1,5 @@
 use super::serving::{Symptom, chain, lead, servers};
+use facts::SignedDuration;
 use facts::connection::access::Requests;
 use model::paths::{Caller, Server, callers};
 use model::tasks::task_slots::seconds_since;
@@ -30,9 +31,9 @@ check! {
 
 const MIN_BAD_REQUESTS: u32 = 5;
 /// A route whose last request is older than this says nothing about the present.
-const RECENT: i64 = 30;
+const MAX_REQUEST_AGE: SignedDuration = SignedDuration::from_secs(30);
 /// How long after the start of a task its requests may still fail.
-const STARTING: i64 = 10;
+const START_GRACE: SignedDuration = SignedDuration::from_secs(10);
 const INTERNAL_SERVER_ERROR: u16 = 500;
 const GATEWAY_TIMEOUT: u16 = 504;
 
@@ -80,7 +81,7 @@ fn symptom(requests: &Requests) -> Symptom {
 
 fn are_mostly_bad(requests: &Requests, view: &View<'_>) -> bool {
     let bad = if have_failed(requests) { requests.failed } else { requests.slow };
-    if bad < MIN_BAD_REQUESTS || seconds_since(requests.at, view) > RECENT {
+    if bad < MIN_BAD_REQUESTS || view.age_of(requests.at) > MAX_REQUEST_AGE {
         return false;
     }
     let is_ongoing_majority = requests.streak >= 2 && bad * 2 > requests.total;
@@ -149,7 +150,11 @@ fn is_being_deployed(server: &Server<'_>, requests: &Requests, view: &View<'_>) 
         return true;
     }
     let request_age = seconds_since(requests.at, view);
-    server.instances.iter().filter_map(|task| task.age).any(|task_age| task_age - request_age < STARTING)
+    server
+        .instances
+        .iter()
+        .filter_map(|task| task.age)
+        .any(|task_age| task_age - request_age < START_GRACE.as_secs())
 }
 
 fn report<'a>(bad: &BadRoute<'a, '_>, view: &View<'a>, out: &mut Findings<'_>) {

@@ -2,10 +2,9 @@ use facts::connection::Client;
 use facts::container::{Attachment, Container, Netns};
 use facts::host::Protocol;
 use facts::service::PublishedPort;
-use facts::{Host, Seen};
+use facts::{Host, Seen, SignedDuration};
 use model::paths::listening::{Deaf, deaf, listen_everywhere, owner, shown, sockets};
 use model::port_option::{in_mesh, ports_of};
-use model::tasks::task_slots::seconds_since;
 use model::{Confidence, Evidence, Findings, Judged, ServiceChange, Severity, Step, Subject, Target, View};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -36,8 +35,8 @@ check! {
     for each Host: run
 }
 
-/// For how many seconds a task without any socket is taken to be starting.
-const STARTING: i64 = 300;
+/// How long a task without any socket is taken to be starting.
+const START_GRACE: SignedDuration = SignedDuration::from_mins(5);
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let containers = host.containers.get()?;
@@ -121,7 +120,7 @@ fn judge(
     let severity = if why == Some(Deaf::Silent) { Severity::Warning } else { Severity::Error };
     let (instead, confidence, remedy) = match why {
         None => return false,
-        Some(Deaf::Silent) if seconds_since(container.created, view) < STARTING => return false,
+        Some(Deaf::Silent) if view.age_of(container.created) < START_GRACE => return false,
         Some(Deaf::Silent) => {
             let remedy = remedy!("paths/read-server-output", Target::AnyManager, server = service);
             ("listens on no port that others can reach".to_owned(), Confidence::Medium, remedy)

@@ -1,6 +1,6 @@
 use facts::container::Container;
 use facts::service::{Service, Task};
-use facts::{Host, Seen, TaskState};
+use facts::{Host, Seen, SignedDuration, TaskState};
 use model::links::gossip::service_discovery::taken_at_once;
 use model::placement::is_open;
 use model::tasks::last_words::unhealthy;
@@ -29,12 +29,12 @@ check! {
     for each Cluster: run
 }
 
-/// How old a container is before a missing task counts: the managers list a new task before its node starts it, in seconds.
-const SETTLED: i64 = 120;
-/// For how many seconds a task has to be over before its container counts; both are not read at the same moment.
-const ENDED: i64 = 20;
-/// How long a task may run beside its replacement, besides its grace period, in seconds.
-const REPLACED: i64 = 600;
+/// How old a container is before a missing task counts: the managers list a new task before its node starts it.
+const MIN_CONTAINER_AGE: SignedDuration = SignedDuration::from_mins(2);
+/// How long a task has to be over before its container counts; both are not read at the same moment.
+const SHUTDOWN_GRACE: SignedDuration = SignedDuration::from_secs(20);
+/// How long a task may run beside its replacement, besides its grace period.
+const MAX_OVERLAP: SignedDuration = SignedDuration::from_mins(10);
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let tasks = view.snapshot.tasks.get()?;
@@ -64,8 +64,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             container.pid != 0
                 && !container.task.as_str().is_empty()
                 && match view.task(&container.task) {
-                    Some(task) => has_ended(task) && seconds_since(task.since, view) > ENDED,
-                    None => seconds_since(container.created, view) > SETTLED,
+                    Some(task) => has_ended(task) && view.age_of(task.since) > SHUTDOWN_GRACE,
+                    None => view.age_of(container.created) > MIN_CONTAINER_AGE,
                 }
         };
         for container in containers.iter().filter(unknown) {
@@ -89,12 +89,12 @@ fn is_unwanted(task: &Task) -> bool {
 
 /// Whether `new` has replaced `old` for so long that `old` must have stopped.
 fn replaces(new: &Task, old: &Task, service: &Service, view: &View<'_>) -> bool {
-    let grace = i64::try_from(service.stop_seconds()).unwrap_or(REPLACED);
+    let grace = i64::try_from(service.stop_seconds()).unwrap_or(MAX_OVERLAP.as_secs());
     (&new.service, new.slot) == (&old.service, old.slot)
         && new.id != old.id
         && new.state == TaskState::Running
         && new.desired == TaskState::Running
-        && seconds_since(new.since, view) > REPLACED.saturating_add(grace)
+        && seconds_since(new.since, view) > MAX_OVERLAP.as_secs().saturating_add(grace)
 }
 
 fn report_replaced(

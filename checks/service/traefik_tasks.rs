@@ -1,17 +1,16 @@
 //! Problems of Traefik's routes that only running tasks show.
 
 use super::traefik_remedy::set_labels;
-use facts::TaskState;
 use facts::host::Protocol;
 use facts::service::Service;
+use facts::{SignedDuration, TaskState};
 use model::phrase::join_names;
 use model::placement::constrain;
-use model::tasks::task_slots::seconds_since;
 use model::{Confidence, Evidence, Findings, Judged, ServiceChange, Step, Subject, Target, View};
 use std::collections::BTreeSet;
 
-/// How long a program may take to open all its ports, in seconds.
-const START_SECONDS: i64 = 30;
+/// How long a program may take to open all its ports.
+const START_GRACE: SignedDuration = SignedDuration::from_secs(30);
 
 /// Reports a Traefik that reads services from the socket of a worker.
 pub(super) fn on_worker(proxy: &Service, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
@@ -65,9 +64,7 @@ pub(super) fn closed_port(service: &Service, view: &View<'_>, out: &mut Findings
     }
     let Some((container, netns, open)) = found else { return Ok(()) };
     let task = view.snapshot.tasks.get()?.iter().find(|task| task.id == container.task);
-    if task.is_none_or(|task| {
-        task.state != TaskState::Running || seconds_since(task.since, view) < START_SECONDS
-    }) {
+    if task.is_none_or(|task| task.state != TaskState::Running || view.age_of(task.since) < START_GRACE) {
         return Ok(());
     }
     let (name, list) = (&service.name, join_names(&open));

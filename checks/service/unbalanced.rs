@@ -1,8 +1,7 @@
-use facts::TaskState;
 use facts::service::{Service, Task};
 use facts::swarm::Node;
+use facts::{SignedDuration, TaskState};
 use model::placement::{is_open, satisfies};
-use model::tasks::task_slots::seconds_since;
 use model::{Evidence, Findings, Judged, Subject, Target, View};
 
 check! {
@@ -26,8 +25,8 @@ check! {
     for each Cluster: run
 }
 
-/// How long the tasks run where they are before it counts, in seconds.
-const SETTLED: i64 = 900;
+/// How long the tasks run where they are before it counts.
+const MIN_TASK_AGE: SignedDuration = SignedDuration::from_mins(15);
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
@@ -40,8 +39,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .collect();
         let Some(first) = running.first().filter(|_| running.len() > 1) else { continue };
         let together = running.iter().all(|task| task.node == first.node);
-        let settled = running.iter().all(|task| seconds_since(task.since, view) > SETTLED)
-            && seconds_since(service.updated, view) > SETTLED;
+        let settled = running.iter().all(|task| view.age_of(task.since) > MIN_TASK_AGE)
+            && view.age_of(service.updated) > MIN_TASK_AGE;
         if !together || !settled {
             continue;
         }

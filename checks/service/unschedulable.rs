@@ -3,7 +3,7 @@ mod diagnosis;
 use diagnosis::Scheduling;
 use facts::service::{Service, Task};
 use facts::swarm::Node;
-use facts::{Seen, TaskState};
+use facts::{Seen, SignedDuration, TaskState};
 use model::placement::{is_open, satisfies};
 use model::tasks::task_slots::{seconds_since, slots};
 use model::{Evidence, Findings, Judged, Severity, Subject, Target, View};
@@ -30,8 +30,8 @@ check! {
     for each Cluster: run
 }
 
-/// How long the scheduler may take to find a node, in seconds.
-const SCHEDULING_SECONDS: i64 = 10;
+/// How long the scheduler may take to find a node.
+const SCHEDULING_GRACE: SignedDuration = SignedDuration::from_secs(10);
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
@@ -110,5 +110,5 @@ fn report_global(
 fn waits(task: &Task, view: &View<'_>) -> bool {
     task.state == TaskState::Pending
         && !task.error.is_empty()
-        && seconds_since(task.created, view) >= SCHEDULING_SECONDS
+        && view.age_of(task.created) >= SCHEDULING_GRACE
 }

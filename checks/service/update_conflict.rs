@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::log::Line;
 use model::freshness;
-use model::members::refused_requests::{refused_requests, within_minutes};
+use model::members::refused_requests::{is_no_older, refused_requests};
 use model::{Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeMap;
 
@@ -29,9 +29,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
     let mut refusals = BTreeMap::new();
-    for refused in
-        refused_requests(log).filter(|refused| within_minutes(refused.at, now, freshness::RECENT.as_mins()))
-    {
+    for refused in refused_requests(log).filter(|refused| is_no_older(refused.at, now, freshness::RECENT)) {
         if refused.reason.contains("update out of sequence") {
             let (count, last) = refusals.entry(refused.request).or_insert((0_u32, refused.line));
             *count += refused.line.repeated;

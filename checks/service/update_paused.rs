@@ -6,7 +6,7 @@ use facts::service::{Service, Task};
 use model::freshness;
 use model::remedies::roll_back::{has_way_back, reverts};
 use model::tasks::last_words::{exited, explained, is_killed, last_lines};
-use model::tasks::task_slots::{lacks_image, never_started, nodes_of, seconds_since, slots};
+use model::tasks::task_slots::{lacks_image, never_started, nodes_of, slots};
 use model::{Evidence, Findings, Judged, ServiceChange, Severity, Step, Subject, Target, View};
 
 check! {
@@ -42,7 +42,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let paused = matches!(update.state.as_str(), "paused" | "rollback_paused");
         let rolled_back = matches!(update.state.as_str(), "rollback_started" | "rollback_completed");
         let failed = failed_since(service, tasks, update.started);
-        let lately = failed.is_some() && seconds_since(update.started, view) < freshness::DAMAGE.as_secs();
+        let lately = failed.is_some() && view.age_of(update.started) < freshness::DAMAGE;
         if !(paused && !is_complete(service, view) || rolled_back && lately) {
             continue;
         }

@@ -1,5 +1,5 @@
-use facts::TaskState;
 use facts::service::{Service, Task};
+use facts::{SignedDuration, TaskState};
 use model::phrase::join_names;
 use model::tasks::task_slots::{is_on_down_node, nodes_of, seconds_since, slots};
 use model::{Evidence, Findings, Judged, Severity, Subject, Target, View};
@@ -25,8 +25,8 @@ check! {
     for each Cluster: run
 }
 
-/// From this time without a change of any task an update counts as stalled, in seconds.
-const STALLED: i64 = 600;
+/// From this time without a change of any task an update counts as stalled.
+const MAX_STANDSTILL: SignedDuration = SignedDuration::from_mins(10);
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
@@ -37,7 +37,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if !matches!(update.state.as_str(), "updating" | "rollback_started") {
             continue;
         }
-        let limit = STALLED + i64::try_from(service.update_config.delay).unwrap_or(STALLED);
+        let limit = MAX_STANDSTILL.as_secs()
+            + i64::try_from(service.update_config.delay).unwrap_or(MAX_STANDSTILL.as_secs());
         let own: Vec<&Task> = view.tasks_of(service).collect();
         let quiet = own.iter().map(|task| seconds_since(task.since, view)).min().unwrap_or(0);
         let old: Vec<&Task> = slots(service, view)

@@ -36,12 +36,12 @@ check! {
 const NEWEST: [(u32, u32); 2] = [(23, 13), (0, 9)];
 /// Secrets and configs of this size and above are refused, in bytes (swarmkit `api/validation/secrets.go`,
 /// `manager/controlapi/config.go`).
-const MOST_OF_SECRET: u64 = 500 * 1024;
-const MOST_OF_CONFIG: u64 = 1000 * 1024;
+const MAX_SECRET_BYTES: u64 = 500 * 1024;
+const MAX_CONFIG_BYTES: u64 = 1000 * 1024;
 /// The longest name of a service or network (swarmkit `manager/controlapi/common.go`).
-const MOST_OF_NAME: usize = 63;
+const MAX_NAME_BYTES: usize = 63;
 /// The longest name of a secret or config (swarmkit `api/validation/secrets.go`, `manager/controlapi/common.go`).
-const MOST_OF_FILE: usize = 64;
+const MAX_FILE_BYTES: usize = 64;
 /// The oldest major version that is judged where the version is not known.
 const OLDEST: u32 = 20;
 /// From this major version on docker refuses a key that stands twice in one mapping.
@@ -204,11 +204,11 @@ fn long_names(stack: &Stack, compose: &Compose) -> Vec<Problem> {
     let networks = compose.resources.iter().filter(|it| it.kind == Kind::Network && !it.external);
     let networks = networks
         .map(|it| ("network", it.key.clone(), it.name.clone().unwrap_or_else(|| full(&it.key.value))));
-    let names = services.chain(networks).map(|it| (MOST_OF_NAME, it));
+    let names = services.chain(networks).map(|it| (MAX_NAME_BYTES, it));
     let files = compose.resources.iter().filter(|it| matches!(it.kind, Kind::Secret | Kind::Config));
     // A name of its own is judged without that of the stack.
     let files = files.filter(|it| !it.external && it.name.is_none());
-    let files = files.map(|it| (MOST_OF_FILE, (it.kind.as_str(), it.key.clone(), full(&it.key.value))));
+    let files = files.map(|it| (MAX_FILE_BYTES, (it.kind.as_str(), it.key.clone(), full(&it.key.value))));
     let long = names.chain(files).filter(|(most, (.., name))| name.len() > *most);
     let problem = |(most, (kind, key, name)): (usize, (&str, At<String>, String))| Problem {
         line: key.line,
@@ -229,7 +229,7 @@ fn refused_sizes(stack: &Stack, compose: &Compose) -> Vec<Problem> {
     let refused = created.filter_map(|it| {
         let file = it.file.as_ref()?;
         let size = *known.sizes.get(&stack.path(&file.value))?;
-        let most = if it.kind == Kind::Secret { MOST_OF_SECRET } else { MOST_OF_CONFIG };
+        let most = if it.kind == Kind::Secret { MAX_SECRET_BYTES } else { MAX_CONFIG_BYTES };
         let why = match size {
             0 => "is empty".to_owned(),
             _ if size >= most => format!("has {size} bytes; the limit is below {most}"),

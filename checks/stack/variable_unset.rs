@@ -33,7 +33,7 @@ check! {
 /// Words in the names of settings that programs take for "turned off" when they are empty.
 const OPTIONAL: [&str; 3] = ["MAIL", "PROXY", "SMTP"];
 /// How many variables a summary names.
-const NAMED: usize = 4;
+const MAX_LISTED: usize = 4;
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let stack = view.snapshot.stack.get()?;
@@ -97,7 +97,7 @@ fn report(
     let mut lines = lines.into_iter().map(|number| line(stack, number));
     let Some(first) = lines.next() else { return Ok(()) };
     let names: Vec<&str> = firsts.iter().map(|it| it.name.as_str()).collect();
-    let listed = match names.split_at_checked(NAMED) {
+    let listed = match names.split_at_checked(MAX_LISTED) {
         Some((named, more @ [_, ..])) => format!("{} and {} more", named.join(", "), more.len()),
         _ => names.join(", "),
     };

@@ -1,13 +1,13 @@
-use facts::Host;
 use facts::swarm::LocalState;
-use model::members::refused_requests::{refused_requests, within_minutes};
+use facts::{Host, SignedDuration};
+use model::members::refused_requests::{is_no_older, refused_requests};
 use model::remedies::leave_swarm::leave_first;
 use model::{Evidence, Findings, Judged, Severity, View};
 
-/// The age in minutes up to which a refused command is reported.
-const RECENT: i64 = 30;
-/// By how many seconds a certificate is valid before it was issued: an hour, rounded to minutes.
-const BACKDATED: i64 = 59 * 60;
+/// The age up to which a refused command is reported.
+const MAX_REFUSAL_AGE: SignedDuration = SignedDuration::from_mins(30);
+/// How long a certificate is valid before it was issued: an hour, rounded to minutes.
+const CERTIFICATE_BACKDATING: SignedDuration = SignedDuration::from_mins(59);
 
 check! {
     /// A `docker swarm join` or `init` was refused because this node is already in a swarm.
@@ -43,13 +43,13 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         matches!(refused.request.as_str(), "POST /swarm/join" | "POST /swarm/init")
             && refused.reason.contains("already part of a swarm")
     });
-    let Some(refused) = refused.filter(|refused| within_minutes(refused.at, now, RECENT)) else {
+    let Some(refused) = refused.filter(|refused| is_no_older(refused.at, now, MAX_REFUSAL_AGE)) else {
         return Ok(());
     };
     // A certificate issued since then means that the node left and joined again.
     let certificate = host.certificate.get().ok();
     let issued = certificate.and_then(|seen| seen.value.as_ref()).map(|certificate| certificate.not_before);
-    if issued.is_some_and(|issued| refused.at.duration_since(issued).as_secs() < BACKDATED) {
+    if issued.is_some_and(|issued| refused.at.duration_since(issued) < CERTIFICATE_BACKDATING) {
         return Ok(());
     }
     let cluster = swarm.cluster_id.clone().filter(|id| !id.is_empty()).or_else(|| {

@@ -1,7 +1,7 @@
 use catalogue::engine_version::EngineVersion;
-use facts::Host;
 use facts::log::{Line, split_at_part};
 use facts::swarm::NodeState;
+use facts::{Host, SignedDuration};
 use model::engine::copied_log::is_copy;
 use model::members::moved_manager::addresses;
 use model::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
@@ -31,11 +31,11 @@ check! {
     for each Host: run
 }
 
-/// How far back in seconds lines are counted.
-const RECENT_SECONDS: f64 = 300.0;
-/// After how many seconds without a rejection a node that is ready accepts the certificate: it pauses at most 8 s between two
+/// How far back lines are counted.
+const COUNTING_WINDOW: SignedDuration = SignedDuration::from_mins(5);
+/// After this long without a rejection, a node that is ready accepts the certificate: it pauses at most 8 s between two
 /// attempts.
-const ACCEPTED_SECONDS: f64 = 20.0;
+const MAX_RETRY_INTERVAL: SignedDuration = SignedDuration::from_secs(20);
 /// The number of rejections that a renewed certificate does not explain.
 const ENOUGH: u32 = 3;
 
@@ -49,7 +49,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
     let ago = |line: &Line| line.at.map(|at| now.duration_since(at).as_secs_f64());
-    let recent = |line: &&Line| ago(line).is_some_and(|seconds| seconds <= RECENT_SECONDS);
+    let recent = |line: &&Line| ago(line).is_some_and(|seconds| seconds <= COUNTING_WINDOW.as_secs_f64());
     let mut by_peer: BTreeMap<IpAddr, (u32, &Line)> = BTreeMap::new();
     for line in log.lines.iter().filter(recent) {
         let Some(peer) = peer(&line.message) else { continue };
@@ -61,7 +61,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     for (addr, (times, line)) in by_peer.into_iter().filter(|(_, (times, _))| *times >= ENOUGH) {
         let node = nodes.into_iter().flatten().find(|node| addresses(node).any(|own| own == addr));
-        let accepts = ago(line).is_some_and(|seconds| seconds > ACCEPTED_SECONDS);
+        let accepts = ago(line).is_some_and(|seconds| seconds > MAX_RETRY_INTERVAL.as_secs_f64());
         // A node that had a session since then is down for another reason.
         let had_session = |id: &str| {
             let registered = format!("worker {id} was successfully registered");

@@ -1,6 +1,6 @@
 use facts::Host;
 use model::freshness;
-use model::members::refused_requests::{refused_requests, within_minutes};
+use model::members::refused_requests::{is_no_older, refused_requests};
 use model::{Evidence, Findings, Judged, Subject, Target, View};
 
 check! {
@@ -27,7 +27,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let refused = refused_requests(log)
         .rfind(|request| request.reason.contains("raft message is too large"))
-        .filter(|request| within_minutes(request.at, view.snapshot.taken, freshness::EVENT.as_mins()));
+        .filter(|request| is_no_older(request.at, view.snapshot.taken, freshness::EVENT));
     let Some(refused) = refused else { return Ok(()) };
     let summary =
         format!("the managers refuse {}: the change is too large for one raft message", refused.request);

@@ -1,13 +1,13 @@
 use catalogue::{Kind, shows};
 use facts::log::{Line, Log, Program};
-use facts::{Host, Seen, Timestamp};
+use facts::{Host, Seen, SignedDuration, Timestamp};
 use model::engine::copied_log::{agent_id, is_copy};
 use model::freshness;
 use model::{Confidence, Evidence, Findings, Judged, Target, View};
 use std::cell::LazyCell;
 
-/// How far back in seconds lost sessions are counted; one is lost every few seconds.
-const SECONDS: i64 = freshness::RETRIED.as_secs();
+/// How far back lost sessions are counted; one is lost every few seconds.
+const COUNTING_WINDOW: SignedDuration = freshness::RETRIED;
 /// The number of lost sessions that a restarted manager does not explain.
 const ENOUGH: u32 = 3;
 
@@ -52,7 +52,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let recent: Vec<(&Line, &str)> = log
         .lines
         .iter()
-        .filter(|line| line.at.is_some_and(|at| now.duration_since(at).as_secs() <= SECONDS))
+        .filter(|line| {
+            line.at.is_some_and(|at| now.duration_since(at).as_secs() <= COUNTING_WINDOW.as_secs())
+        })
         .filter_map(|line| Some((line, lost_session(line, id)?)))
         .filter(|(line, error)| invalid(error) || !follows_restarts(line, &starts))
         .collect();
@@ -91,8 +93,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     finding.with(Evidence::value(
         log,
         match times {
-            0 => format!("{} registrations rejected within {SECONDS} s", count(false)),
-            _ => format!("{times} sessions lost within {SECONDS} s"),
+            0 => format!("{} registrations rejected within {} s", count(false), COUNTING_WINDOW.as_secs()),
+            _ => format!("{times} sessions lost within {} s", COUNTING_WINDOW.as_secs()),
         },
     ));
     if let Some((line, error)) = throttled {
@@ -119,12 +121,12 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 /// the one before (swarmkit `manager/dispatcher/nodes.go`, `CheckRateLimit`).
 fn follows_restarts(line: &Line, starts: &[Timestamp]) -> bool {
     const STARTS: usize = 3;
-    const WITHIN_SECONDS: i64 = 45;
+    const MAX_TIME_AFTER_START: SignedDuration = SignedDuration::from_secs(45);
     let Some(at) = line.at else { return false };
     let first = starts.partition_point(|start| *start <= at).checked_sub(STARTS);
     first
         .and_then(|first| starts.get(first))
-        .is_some_and(|start| at.duration_since(*start).as_secs() <= WITHIN_SECONDS)
+        .is_some_and(|start| at.duration_since(*start).as_secs() <= MAX_TIME_AFTER_START.as_secs())
 }
 
 /// The error with which this node lost its session.

@@ -1,5 +1,5 @@
-use facts::Host;
 use facts::log::Line;
+use facts::{Host, SignedDuration};
 use model::links::gossip::gossip_keys::undecrypted;
 use model::members::moved_manager::addresses;
 use model::phrase::joined;
@@ -30,8 +30,8 @@ check! {
     for each Host: run
 }
 
-/// How far back in seconds lines are counted.
-const RECENT_SECONDS: f64 = 60.0;
+/// How far back lines are counted.
+const COUNTING_WINDOW: SignedDuration = SignedDuration::from_mins(1);
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let nodes = view.snapshot.nodes.get()?;
@@ -39,7 +39,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let known: BTreeSet<IpAddr> = nodes.iter().flat_map(addresses).collect();
     let recent = |line: &&Line| {
         let ago = line.at.map(|at| view.snapshot.taken.duration_since(at).as_secs_f64());
-        ago.is_some_and(|seconds| seconds <= RECENT_SECONDS)
+        ago.is_some_and(|seconds| seconds <= COUNTING_WINDOW.as_secs_f64())
     };
     let foreign: Vec<(IpAddr, &Line)> = log
         .lines

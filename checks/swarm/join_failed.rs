@@ -4,21 +4,21 @@ use facts::host::{Address, NeighbourState};
 use facts::link::Outcome;
 use facts::log::{Line, Log, Program};
 use facts::swarm::LocalState;
-use facts::{Host, Seen};
+use facts::{Host, Seen, SignedDuration};
 use model::KnownRemedy as _;
 use model::links::reachability::{Reach, by_peer};
 use model::members::join_failure::{JoinFailure, is_about_raft, join_failure, unknown_failure};
-use model::members::refused_requests::{request_and_reason, within_minutes};
+use model::members::refused_requests::{is_no_older, request_and_reason};
 use model::phrase::because;
 use model::remedies::rejoin::join_target;
 use model::remedies::retry_join::{join_again, retry_join};
 use model::{Confidence, Evidence, Findings, Judged, Remedy, View};
 use std::net::SocketAddr;
 
-/// The age in minutes up to which a failed join is reported.
-const RECENT: i64 = 6 * 60;
-/// The age in minutes up to which the last try of a join in progress is reported.
-const IN_PROGRESS: i64 = 2;
+/// The age up to which a failed join is reported.
+const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_hours(6);
+/// The age up to which the last try of a join in progress is reported.
+const MAX_RETRY_AGE: SignedDuration = SignedDuration::from_mins(2);
 
 check! {
     /// This host tried to join a swarm, and the join failed.
@@ -69,8 +69,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             let shown = format!("Swarm.Error: {}", info.swarm.error);
             Some(Attempt { reason: &info.swarm.error, evidence: Evidence::value(info, shown) })
         }
-        LocalState::Pending => last_attempt(host.log.get()?, now, IN_PROGRESS, true),
-        _ => last_attempt(host.log.get()?, now, RECENT, false),
+        LocalState::Pending => last_attempt(host.log.get()?, now, MAX_RETRY_AGE, true),
+        _ => last_attempt(host.log.get()?, now, MAX_FAILURE_AGE, false),
     };
     let Some(Attempt { reason, evidence }) = attempt else { return Ok(()) };
     let manager = begun.map(|state| state.remote_addr.clone()).filter(|addr| !addr.is_empty());
@@ -166,7 +166,7 @@ fn uses_proxy(info: &Info, manager: Option<&str>) -> bool {
 fn last_attempt<'a>(
     log: &'a Seen<Log>,
     now: facts::Timestamp,
-    minutes: i64,
+    max_age: SignedDuration,
     in_progress: bool,
 ) -> Option<Attempt<'a>> {
     for line in log.lines.iter().rev().filter(|line| line.program == Program::Engine) {
@@ -174,7 +174,7 @@ fn last_attempt<'a>(
             return None;
         }
         let Some(reason) = error_of_join(line, in_progress) else { continue };
-        if !within_minutes(line.at?, now, minutes) {
+        if !is_no_older(line.at?, now, max_age) {
             return None;
         }
         return Some(Attempt { reason, evidence: Evidence::log(log, line) });

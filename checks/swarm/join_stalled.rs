@@ -1,6 +1,6 @@
 use facts::join_progress::{JoinProgress, Step as JoinStep};
 use facts::swarm::LocalState;
-use facts::{Gap, Host, Why};
+use facts::{Gap, Host, SignedDuration, Why};
 use model::engine::copied_log::component_error;
 use model::members::join_evidence::{add_evidence, message, progress};
 use model::members::join_failure::{is_about_raft, join_failure};
@@ -34,8 +34,8 @@ check! {
     for each Host: run
 }
 
-/// The time in seconds after which a step counts as stalled.
-const STEP_SECONDS: i64 = 60;
+/// The time after which a step counts as stalled.
+const MAX_STEP_DURATION: SignedDuration = SignedDuration::from_mins(1);
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let info = host.info.get();
@@ -93,7 +93,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let last = join.error.or(join.reached.map(|(_, line)| line)).or(join.response);
     let Some(last) = last else { return Ok(()) };
     let age = |at: facts::Timestamp| view.snapshot.taken.as_second() - at.as_second();
-    if join.error.is_none() && last.at.is_some_and(|at| age(at) < STEP_SECONDS) {
+    if join.error.is_none() && last.at.is_some_and(|at| age(at) < MAX_STEP_DURATION.as_secs()) {
         return Ok(());
     }
     // A step that is absent from the log proves nothing where lines are missing.

@@ -1,7 +1,7 @@
 use facts::host::Interface;
 use facts::log::Line;
 use facts::swarm::LocalState;
-use facts::{Gap, Host, NodeName};
+use facts::{Gap, Host, NodeName, SignedDuration};
 use model::links::gossip::gossip_datagrams::member_without_udp;
 use model::links::local_addresses::{
     is_beside_own, is_docker_bridge, is_hidden_by_bridge, is_routable, local_holder, routable_address,
@@ -14,8 +14,8 @@ use model::remedies::rejoin::{rejoin_manager, rejoin_worker};
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
 use std::net::IpAddr;
 
-/// The age in seconds up to which a gossip warning counts; memberlist repeats it every 1 to 5 s.
-const FRESH_SECONDS: i64 = 20;
+/// The age up to which a gossip warning counts; memberlist repeats it every 1 to 5 s.
+const MAX_WARNING_AGE: SignedDuration = SignedDuration::from_secs(20);
 
 check! {
     /// A node advertises an address that other nodes cannot reach, because every host has it for itself.
@@ -112,7 +112,7 @@ fn separate_network(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Jud
     let now = view.snapshot.taken;
     let unanswered = |line: &&Line| {
         member_without_udp(&line.message).is_some()
-            && line.at.is_some_and(|at| now.duration_since(at).as_secs() <= FRESH_SECONDS)
+            && line.at.is_some_and(|at| now.duration_since(at).as_secs() <= MAX_WARNING_AGE.as_secs())
     };
     let Some(line) = log.lines.iter().rev().find(unanswered) else { return Ok(()) };
     let summary = format!(

@@ -3,7 +3,7 @@ use facts::artifact::{Artifact as _, Info};
 use facts::join_progress::since_start;
 use facts::log::{Line, Log};
 use facts::swarm::MANAGER_PORT;
-use facts::{Gap, Host, Need, Source, Timestamp, Why};
+use facts::{Gap, Host, Need, SignedDuration, Source, Timestamp, Why};
 use model::engine::copied_log::is_copy;
 use model::freshness;
 use model::members::managers::{Managers, Standing};
@@ -107,19 +107,19 @@ fn find_leaderless(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judg
     Ok(())
 }
 
-/// How long in seconds before the end of a log it is searched for a leader. Managers without one begin an election every 10 to
+/// How long before the end of a log it is searched for a leader. Managers without one begin an election every 10 to
 /// 20 s.
-const SEARCHED_SECONDS: i64 = freshness::RETRIED.as_secs();
+const SEARCH_WINDOW: SignedDuration = freshness::RETRIED;
 /// How many elections without a result, or answers that there is no leader, a restart of managers does not explain.
 const FAILED: usize = 3;
-/// How old in seconds the last sign of a missing leader may be on a running node.
-const FRESH_SECONDS: i64 = 30;
+/// How old the last sign of a missing leader may be on a running node.
+const MAX_LINE_AGE: SignedDuration = SignedDuration::from_secs(30);
 
 /// Whether the log ends without a leader. Little else is known of a copy, which has no `now`, or to a user who is not root.
 fn from_log(host: &Host, gap: Gap, now: Option<Timestamp>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let lines = last_without_leader(log, now);
-    let is_fresh = |line: &&&Line| now.is_none_or(|now| line.age(now) <= FRESH_SECONDS);
+    let is_fresh = |line: &&&Line| now.is_none_or(|now| line.age(now) <= MAX_LINE_AGE.as_secs());
     let Some(last) = lines.first().filter(is_fresh) else { return Err(gap) };
     let mut refused: Vec<String> = lines.iter().filter_map(|line| unreached(line)).collect();
     refused.sort();
@@ -141,7 +141,8 @@ fn from_log(host: &Host, gap: Gap, now: Option<Timestamp>, out: &mut Findings<'_
 /// managers that fail. None where a leader was elected since.
 fn last_without_leader(log: &Log, now: Option<Timestamp>) -> Vec<&Line> {
     let Some(end) = now.or(log.ends) else { return Vec::new() };
-    let recent = |line: &&Line| line.at.is_none_or(|at| end.duration_since(at).as_secs() <= SEARCHED_SECONDS);
+    let recent =
+        |line: &&Line| line.at.is_none_or(|at| end.duration_since(at).as_secs() <= SEARCH_WINDOW.as_secs());
 
     let lines = since_start(log).iter().rev().take_while(recent);
     let lines: Vec<&Line> = lines.take_while(|line| !shows(Kind::Elected, &line.message)).collect();

@@ -1,6 +1,6 @@
 use facts::log::{Line, Log, Program};
 use facts::swarm::LocalState;
-use facts::{Host, Timestamp};
+use facts::{Host, SignedDuration, Timestamp};
 use model::{Confidence, Evidence, Findings, Judged, Step, Target, View};
 
 check! {
@@ -100,8 +100,8 @@ struct EarlierMembership<'a> {
 
 /// The line that the agent logs when it ends, both on leave and on engine stop.
 const AGENT_ENDS: &str = "shutting down certificate renewal routine";
-/// For how many seconds a leaving node may still log lines.
-const LEAVING_SECONDS: i64 = 15;
+/// How long a leaving node may still log lines.
+const LEAVE_GRACE: SignedDuration = SignedDuration::from_secs(15);
 
 /// The membership with which the engine stopped, where nothing is logged about a swarm since.
 fn earlier_membership(log: &Log) -> Option<EarlierMembership<'_>> {
@@ -124,7 +124,7 @@ fn earlier_membership(log: &Log) -> Option<EarlierMembership<'_>> {
     let line = life.get(last)?;
     if let Some(left) = left.and_then(|left| life.get(left)) {
         let after = line.at.zip(left.at).map(|(line, left)| line.duration_since(left).as_secs());
-        if after.is_none_or(|seconds| seconds <= LEAVING_SECONDS) {
+        if after.is_none_or(|seconds| seconds <= LEAVE_GRACE.as_secs()) {
             return None;
         }
     }

@@ -2,7 +2,7 @@ use catalogue::{Kind, shows};
 use facts::Host;
 use facts::swarm::LocalState;
 use model::freshness;
-use model::members::refused_requests::{refused_requests, within_minutes};
+use model::members::refused_requests::{is_no_older, refused_requests};
 use model::{Evidence, Findings, Judged, Target, View};
 
 check! {
@@ -40,7 +40,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = view.snapshot.taken;
     let refused: Vec<_> = refused_requests(log)
-        .filter(|refused| within_minutes(refused.at, now, freshness::RECENT.as_mins()))
+        .filter(|refused| is_no_older(refused.at, now, freshness::RECENT))
         .filter(|refused| shows(Kind::NotManager, refused.reason) && shows(kind, refused.reason))
         .collect();
     let Some(last) = refused.last() else { return Ok(()) };

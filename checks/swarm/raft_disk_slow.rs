@@ -1,6 +1,6 @@
 use catalogue::engine_version::EngineVersion;
-use facts::Host;
 use facts::log::{Line, Program, split_at_part};
+use facts::{Host, SignedDuration};
 use model::engine::copied_log::may_be_manager;
 use model::freshness;
 use model::phrase::counted;
@@ -30,8 +30,8 @@ check! {
 }
 
 /// How many stalls are reported, however short; and how long one is that is reported alone, in seconds.
-const OFTEN: u64 = 3;
-const LONG_SECONDS: f64 = 5.0;
+const MIN_SLOW_WRITES: u64 = 3;
+const MIN_LONG_STALL: SignedDuration = SignedDuration::from_secs(5);
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     // Only managers write the lines of etcd, so the log of a copy is enough for them.
@@ -55,7 +55,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let longest = slow.iter().map(|(_, seconds)| *seconds).fold(0.0, f64::max);
     // One short stall is a busy moment, not a slow disk.
     let writes = slow.iter().map(|(line, _)| u64::from(line.repeated.max(1))).sum::<u64>();
-    if writes < OFTEN && longest < LONG_SECONDS {
+    if writes < MIN_SLOW_WRITES && longest < MIN_LONG_STALL.as_secs_f64() {
         return Ok(());
     }
     let times = counted(writes, "write stall");

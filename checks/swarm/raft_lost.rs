@@ -1,13 +1,13 @@
-use facts::{Host, Timestamp};
+use facts::{Host, SignedDuration, Timestamp};
 use model::phrase::second;
 use model::{Evidence, Findings, Judged, View};
 
-/// By how many seconds a certificate is valid before it was issued.
-const BACKDATED: i64 = 60 * 60;
-/// How many seconds after the certificate a new swarm may be created: certificate dates are rounded to minutes.
-const ROUNDED: i64 = 60;
+/// How long a certificate is valid before it was issued.
+const CERTIFICATE_BACKDATING: SignedDuration = SignedDuration::from_hours(1);
+/// How long after the certificate a new swarm may be created: certificate dates are rounded to minutes.
+const ISSUE_TIME_TOLERANCE: SignedDuration = SignedDuration::from_mins(1);
 /// The same for the modification time of the certificate file.
-const SLOW: i64 = 10;
+const FILE_TIME_TOLERANCE: SignedDuration = SignedDuration::from_secs(10);
 
 check! {
     /// The only manager lost its raft log and created an empty swarm without an error.
@@ -42,11 +42,12 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let certificate = host.certificate.get()?;
     let (Some(created), Some(own)) = (cluster.created, &certificate.value) else { return Ok(()) };
     let later = |than: Timestamp| created.duration_since(than).as_secs();
-    let issued = Timestamp::from_second(own.not_before.as_second().saturating_add(BACKDATED))
-        .unwrap_or(Timestamp::MAX);
-    let earlier = match own.written.filter(|written| later(*written) > SLOW) {
+    let issued =
+        Timestamp::from_second(own.not_before.as_second().saturating_add(CERTIFICATE_BACKDATING.as_secs()))
+            .unwrap_or(Timestamp::MAX);
+    let earlier = match own.written.filter(|written| later(*written) > FILE_TIME_TOLERANCE.as_secs()) {
         Some(written) => written,
-        None if later(issued) > ROUNDED => issued,
+        None if later(issued) > ISSUE_TIME_TOLERANCE.as_secs() => issued,
         None => return Ok(()),
     };
 

@@ -6,7 +6,7 @@ use facts::swarm::LocalState;
 use facts::{Host, Seen};
 use model::KnownRemedy as _;
 use model::freshness;
-use model::members::refused_requests::{request_and_reason, within_minutes};
+use model::members::refused_requests::{is_no_older, request_and_reason};
 use model::{Evidence, Findings, Judged, Severity, View};
 
 check! {
@@ -48,7 +48,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     };
     let is_member = matches!(state, Some(LocalState::Active | LocalState::Locked));
-    let is_old = line.at.is_none_or(|at| !within_minutes(at, now, freshness::EVENT.as_mins()));
+    let is_old = line.at.is_none_or(|at| !is_no_older(at, now, freshness::EVENT));
     // The last three protect a swarm that works.
     let (failed, over, severity) = match error.row.kind {
         Some(Kind::Enter) => ("this host could not create or join a swarm", is_member, Severity::Error),
@@ -72,9 +72,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// A `docker swarm init` whose error has no row, in the words of the engine.
 fn failed_init(host: &Host, log: &Seen<Log>, view: &View<'_>, out: &mut Findings<'_>) {
-    let is_recent = |line: &&Line| {
-        line.at.is_some_and(|at| within_minutes(at, view.snapshot.taken, freshness::EVENT.as_mins()))
-    };
+    let is_recent =
+        |line: &&Line| line.at.is_some_and(|at| is_no_older(at, view.snapshot.taken, freshness::EVENT));
     // A later session shows that the command was repeated successfully, and a later start may have ended the cause.
     let since_last_session = since_start(log)
         .iter()

@@ -1,3 +1,4 @@
+use facts::SignedDuration;
 use facts::swarm::{Node, NodeState};
 use model::{Evidence, Findings, Judged, Target, View};
 
@@ -23,15 +24,15 @@ check! {
     for each Node: run
 }
 
-/// The time in seconds that a reachable node has for a new certificate.
-const PATIENCE: i64 = 120;
+/// The time that a reachable node has for a new certificate.
+const RENEWAL_GRACE: SignedDuration = SignedDuration::from_mins(2);
 
 fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let cluster = view.snapshot.cluster.get()?;
     let behind = cluster.rotating && !node.issuer.is_empty() && node.issuer != cluster.issuer;
     let begun = cluster.updated.map(|at| view.snapshot.taken.duration_since(at).as_secs());
     let gone = node.state != NodeState::Ready;
-    if !behind || !gone && begun.is_some_and(|seconds| seconds < PATIENCE) {
+    if !behind || !gone && begun.is_some_and(|seconds| seconds < RENEWAL_GRACE.as_secs()) {
         return Ok(());
     }
     let nodes = view.snapshot.nodes.get()?;

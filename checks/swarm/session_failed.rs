@@ -1,7 +1,7 @@
 use catalogue::{Kind, first_sign};
-use facts::Host;
 use facts::join_progress::since_start;
 use facts::log::Line;
+use facts::{Host, SignedDuration};
 use model::phrase::innermost;
 use model::remedies::rejoin::{join_target, role_name, was_manager};
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Step, Target, View};
@@ -33,16 +33,16 @@ check! {
 
 /// The message that the agent logs for every failed session.
 const FAILED: &str = "agent: session failed";
-/// The longest time in seconds from one failure to the next: a pause of at most 8 s and the attempt itself.
-const LATEST_SECONDS: f64 = 25.0;
-/// How far back in seconds failures are counted.
-const COUNTED_SECONDS: f64 = 60.0;
+/// The longest time from one failure to the next: a pause of at most 8 s and the attempt itself.
+const MAX_RETRY_INTERVAL: SignedDuration = SignedDuration::from_secs(25);
+/// How far back failures are counted.
+const COUNTING_WINDOW: SignedDuration = SignedDuration::from_mins(1);
 /// The number of failures that a restarted manager does not explain.
 const ENOUGH: u32 = 3;
 /// The headers of an echo over IPv4 in bytes.
 const IP_AND_ICMP: u32 = 28;
-/// The time in seconds that an attempt may take beyond the slowest one before.
-const SLACK_SECONDS: f64 = 3.0;
+/// The time that an attempt may take beyond the slowest one before.
+const ATTEMPT_TOLERANCE: SignedDuration = SignedDuration::from_secs(3);
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     // An engine that does not run has no session, and its log is old.
@@ -52,12 +52,13 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
     let ago = |line: &Line| line.at.map(|at| now.duration_since(at).as_secs_f64());
-    let recent = |line: &&Line| ago(line).is_some_and(|seconds| seconds <= COUNTED_SECONDS);
+    let recent = |line: &&Line| ago(line).is_some_and(|seconds| seconds <= COUNTING_WINDOW.as_secs_f64());
     let failures: Vec<&Line> =
         since_start(log).iter().filter(|line| line.message == FAILED).filter(recent).collect();
     let Some(last) = failures.last() else { return Ok(()) };
     let times: u32 = failures.iter().map(|line| line.repeated.max(1)).sum();
-    let overdue = |seconds: f64| seconds > next_failure_within(&failures).min(LATEST_SECONDS);
+    let overdue =
+        |seconds: f64| seconds > next_failure_within(&failures).min(MAX_RETRY_INTERVAL.as_secs_f64());
     // The agent logs no success. A failure that is due and did not happen means that the last attempt succeeded.
     if log.shows_less(times, ENOUGH) || ago(last).is_none_or(overdue) {
         return Ok(());
@@ -168,12 +169,14 @@ fn full_packets(host: &Host, view: &View<'_>) -> Option<Step> {
 /// and the duration of the slowest attempt so far.
 fn next_failure_within(failures: &[&Line]) -> f64 {
     let pause = |line: &Line| line.fields.get("backoff").and_then(|text| seconds(text));
-    let Some(next) = failures.last().and_then(|line| pause(line)) else { return LATEST_SECONDS };
+    let Some(next) = failures.last().and_then(|line| pause(line)) else {
+        return MAX_RETRY_INTERVAL.as_secs_f64();
+    };
     let attempts = failures.windows(2).filter_map(|pair| {
         let [before, after] = pair else { return None };
         Some(after.at?.duration_since(before.at?).as_secs_f64() - pause(before)?)
     });
-    next + attempts.fold(0.0, f64::max) + SLACK_SECONDS
+    next + attempts.fold(0.0, f64::max) + ATTEMPT_TOLERANCE.as_secs_f64()
 }
 
 /// The seconds of a Go duration such as `100ms`, `7.9s` or `1m2s`; `log-format: json` writes nanoseconds.
@@ -262,6 +265,6 @@ mod tests {
     fn the_next_failure_is_due_after_the_pause_and_the_slowest_attempt() {
         let failures = [failure("2026-11-22T19:00:00Z", "2s"), failure("2026-11-22T19:00:07Z", "4s")];
         let failures: Vec<&Line> = failures.iter().collect();
-        assert_eq!(next_failure_within(&failures), 4.0 + 5.0 + super::SLACK_SECONDS);
+        assert_eq!(next_failure_within(&failures), 4.0 + 5.0 + super::ATTEMPT_TOLERANCE.as_secs_f64());
     }
 }

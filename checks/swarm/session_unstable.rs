@@ -1,7 +1,7 @@
 use catalogue::{Kind, shows};
 use facts::log::{Line, Log, Program};
 use facts::swarm::Node;
-use facts::{Host, NodeName, Seen, Timestamp};
+use facts::{Host, NodeName, Seen, SignedDuration, Timestamp};
 use model::freshness;
 use model::phrase::joined;
 use model::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Subject, View};
@@ -29,11 +29,11 @@ check! {
     for each Host: run
 }
 
-/// The time in seconds within which lines are about one loss: the agent tries again after at most 8 s.
-const ONE_LOSS: i64 = 60;
+/// The time within which lines are about one loss: the agent tries again after at most 8 s.
+const MAX_GAP_WITHIN_LOSS: SignedDuration = SignedDuration::from_mins(1);
 /// The number of losses that a maintenance does not explain, and the time in seconds over which they are spread at least.
 const ENOUGH: usize = 4;
-const SPREAD: i64 = 2 * 60 * 60;
+const MIN_SPAN_OF_LOSSES: SignedDuration = SignedDuration::from_hours(2);
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
@@ -63,7 +63,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let elected: Vec<Timestamp> =
         lines().filter(|line| line.message == "dispatcher starting").filter_map(|line| line.at).collect();
     let by_itself = |line: &&Line| {
-        line.at.is_some_and(|at| !elected.iter().any(|start| (0..=ONE_LOSS).contains(&seconds(*start, at))))
+        line.at.is_some_and(|at| {
+            !elected.iter().any(|start| (0..=MAX_GAP_WITHIN_LOSS.as_secs()).contains(&seconds(*start, at)))
+        })
     };
     for node in nodes.iter() {
         let registered = Losses::of(lines().filter(|line| registers(line, node)).filter(by_itself));
@@ -91,7 +93,7 @@ impl<'a> Losses<'a> {
         for line in lines {
             let Some(at) = line.at else { continue };
             match losses.last_mut() {
-                Some(last) if seconds(last.0, at) <= ONE_LOSS => *last = (at, line),
+                Some(last) if seconds(last.0, at) <= MAX_GAP_WITHIN_LOSS.as_secs() => *last = (at, line),
                 _ => losses.push((at, line)),
             }
         }
@@ -100,7 +102,8 @@ impl<'a> Losses<'a> {
 
     fn are_many(&self) -> bool {
         let ends = self.0.first().zip(self.0.last());
-        self.0.len() >= ENOUGH && ends.is_some_and(|(first, last)| seconds(first.0, last.0) >= SPREAD)
+        self.0.len() >= ENOUGH
+            && ends.is_some_and(|(first, last)| seconds(first.0, last.0) >= MIN_SPAN_OF_LOSSES.as_secs())
     }
 
     /// `14 times in the last 4 h`.

@@ -23,18 +23,19 @@ check! {
 }
 
 /// The most managers that Docker recommends.
-const MOST: usize = 7;
+const MAX_MANAGERS: usize = 7;
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let nodes = view.snapshot.nodes.get()?;
     let managers: Vec<_> =
         nodes.iter().filter(|node| node.manager.is_some() && replacement(node, nodes).is_none()).collect();
-    if managers.len() <= MOST {
+    if managers.len() <= MAX_MANAGERS {
         return Ok(());
     }
     let names = joined(managers.iter().map(|node| &node.name));
-    let summary = format!("the swarm has {} managers; Docker recommends at most {MOST}", managers.len());
+    let summary =
+        format!("the swarm has {} managers; Docker recommends at most {MAX_MANAGERS}", managers.len());
     out.report(Subject::Cluster, summary, Evidence::value(nodes, format!("managers: {names}")))
-        .remedy(remedy!("swarm/demote-managers", Target::AnyManager, count = managers.len() - MOST));
+        .remedy(remedy!("swarm/demote-managers", Target::AnyManager, count = managers.len() - MAX_MANAGERS));
     Ok(())
 }

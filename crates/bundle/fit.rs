@@ -1,13 +1,13 @@
 //! Keeping a bundle within what a reader takes.
 
-use super::{MOST_OF_ARTIFACT, MOST_OF_MACHINE};
+use super::{MAX_ARTIFACT_BYTES, MAX_MACHINE_BYTES};
 use facts::bundle::{ArtifactStatus, Bundle};
 use facts::{Need, Why};
 
 /// Drops artifacts over the size limits and records it in the manifest: first each artifact over its own limit, then, if the
 /// total is too large, the largest ones, logs first.
 pub fn fit(bundle: &mut Bundle) {
-    fit_into(bundle, MOST_OF_ARTIFACT, MOST_OF_MACHINE);
+    fit_into(bundle, MAX_ARTIFACT_BYTES, MAX_MACHINE_BYTES);
 }
 
 /// Keeps only the last `lines` lines of each log.

@@ -1,6 +1,6 @@
 //! A bundle that was unpacked into a folder. It is packed again in memory, and read as any other.
 
-use super::{FOLDER, MANIFEST, MOST_OF_ARTIFACT};
+use super::{FOLDER, MANIFEST, MAX_ARTIFACT_BYTES};
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
@@ -28,7 +28,7 @@ fn add(archive: &mut tar::Builder<impl Write>, folder: &Path, name: &str) -> io:
             add(archive, &path, &name)?;
         } else if kind.is_file() {
             let size = entry.metadata()?.len();
-            if size > MOST_OF_ARTIFACT {
+            if size > MAX_ARTIFACT_BYTES {
                 return Err(io::Error::new(io::ErrorKind::InvalidData, format!("{name} is too large")));
             }
             let mut header = tar::Header::new_ustar();

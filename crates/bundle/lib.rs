@@ -43,11 +43,11 @@ const FORMAT_1: &str = "swarm-doctor.bundle/v1";
 const MERGED_1: &str = "swarm-doctor.merged/v1";
 
 /// Maximum size of an artifact in bytes. A larger one is left out when writing.
-const MOST_OF_ARTIFACT: u64 = 128 << 20;
+const MAX_ARTIFACT_BYTES: u64 = 128 << 20;
 /// Maximum total size of the artifacts of one host in bytes.
-const MOST_OF_MACHINE: u64 = 256 << 20;
+const MAX_MACHINE_BYTES: u64 = 256 << 20;
 /// Maximum number of artifacts of one host.
-const MOST_ARTIFACTS: usize = 20_000;
+const MAX_ARTIFACTS: usize = 20_000;
 
 /// The manifest of a bundle of several hosts, each of which has a separate manifest.
 #[derive(Debug, Serialize, Deserialize)]

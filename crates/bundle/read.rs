@@ -2,8 +2,8 @@
 //! the artifacts of one host are in memory at a time.
 
 use super::{
-    FOLDER, MANIFEST, MERGED, MOST_ARTIFACTS, MOST_OF_ARTIFACT, MOST_OF_MACHINE, Merged, NODES, SUMS, folder,
-    sums, upgrade,
+    FOLDER, MANIFEST, MAX_ARTIFACT_BYTES, MAX_ARTIFACTS, MAX_MACHINE_BYTES, MERGED, Merged, NODES, SUMS,
+    folder, sums, upgrade,
 };
 use facts::bundle::{Bundle, Manifest, SCHEMA};
 use std::cell::Cell;
@@ -14,13 +14,13 @@ use std::path::{Component, Path};
 use terminal::error::ExpectedError;
 
 /// The most a bundle may unpack to, machines and all.
-const MOST_BYTES: u64 = 8 << 30;
+const MAX_BYTES: u64 = 8 << 30;
 /// The most machines in a bundle.
-const MOST_MACHINES: usize = 10_000;
+const MAX_MACHINES: usize = 10_000;
 /// The most a manifest may have.
-const MOST_OF_MANIFEST: u64 = 4 << 20;
+const MAX_MANIFEST_BYTES: u64 = 4 << 20;
 /// How many times its size a file may unpack to. What is collected is at best a fiftieth when packed.
-const MOST_RATIO: u64 = 1_000;
+const MAX_RATIO: u64 = 1_000;
 /// From how many unpacked bytes on the ratio counts: a small bundle may well be all alike.
 const RATIO_COUNTS: u64 = 64 << 20;
 
@@ -109,7 +109,7 @@ fn of_bytes(bytes: impl Read, mut reading: Reading, each: &mut dyn FnMut(Bundle)
         }
         let (machine, name) = place(&entry.path().map_err(words)?)?;
         reading.turn_to(machine, each)?;
-        let most = if name == MANIFEST { MOST_OF_MANIFEST } else { MOST_OF_ARTIFACT };
+        let most = if name == MANIFEST { MAX_MANIFEST_BYTES } else { MAX_ARTIFACT_BYTES };
         let size = entry.header().entry_size().map_err(words)?;
         if size > most {
             return Err(format!("{name} has {size} bytes, and {} MiB are the most", most >> 20));
@@ -159,11 +159,11 @@ impl<R: Read> Read for Unpacked<'_, R> {
         let read = self.bytes.read(into)?;
         self.read += read as u64;
         let too_large = |what: String| Err(io::Error::new(io::ErrorKind::FileTooLarge, what));
-        if self.read > MOST_BYTES {
-            return too_large(format!("it unpacks to more than {} GiB", MOST_BYTES >> 30));
+        if self.read > MAX_BYTES {
+            return too_large(format!("it unpacks to more than {} GiB", MAX_BYTES >> 30));
         }
-        if self.read > RATIO_COUNTS && self.read / MOST_RATIO > self.packed.get() {
-            return too_large(format!("it unpacks to more than {MOST_RATIO} times its size: it is a bomb"));
+        if self.read > RATIO_COUNTS && self.read / MAX_RATIO > self.packed.get() {
+            return too_large(format!("it unpacks to more than {MAX_RATIO} times its size: it is a bomb"));
         }
         Ok(read)
     }
@@ -197,19 +197,19 @@ impl Reading {
         if self.over.contains(&self.machine) {
             return Err(format!("it holds {} in two places", self.machine));
         }
-        if self.over.len() > MOST_MACHINES {
-            return Err(format!("it holds more than {MOST_MACHINES} machines"));
+        if self.over.len() > MAX_MACHINES {
+            return Err(format!("it holds more than {MAX_MACHINES} machines"));
         }
         Ok(())
     }
 
     fn take(&mut self, name: String, content: Vec<u8>) -> Result<(), String> {
         self.bytes += content.len() as u64;
-        if self.bytes > MOST_OF_MACHINE {
-            return Err(format!("a machine's artifacts have more than {} MiB", MOST_OF_MACHINE >> 20));
+        if self.bytes > MAX_MACHINE_BYTES {
+            return Err(format!("a machine's artifacts have more than {} MiB", MAX_MACHINE_BYTES >> 20));
         }
-        if self.files.len() >= MOST_ARTIFACTS {
-            return Err(format!("it holds more than {MOST_ARTIFACTS} artifacts"));
+        if self.files.len() >= MAX_ARTIFACTS {
+            return Err(format!("it holds more than {MAX_ARTIFACTS} artifacts"));
         }
         if self.files.contains_key(&name) {
             return Err(format!("it holds {name} twice"));

@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 /// others is heard within 2N seconds, and the last question needs time for its answer.
 const PER_PEER: Duration = Duration::from_secs(2);
 /// Added to that.
-const SPARE: Duration = Duration::from_secs(1);
+const CAPTURE_MARGIN: Duration = Duration::from_secs(1);
 
 pub(super) async fn gossip_capture(session: &Session) -> Vec<Artifact> {
     let peers = session.peer_addresses().await;
@@ -33,7 +33,7 @@ pub(super) async fn gossip_capture(session: &Session) -> Vec<Artifact> {
 
 /// Listens until a ping and an ack of each peer was captured, or long enough that silence is conclusive, at most `most`.
 fn listen(peers: &[IpAddr], most: Duration) -> Result<GossipCapture, Why> {
-    let telling = PER_PEER * u32::try_from(peers.len()).unwrap_or(u32::MAX) + SPARE;
+    let telling = PER_PEER * u32::try_from(peers.len()).unwrap_or(u32::MAX) + CAPTURE_MARGIN;
     let heard = hear(peers, telling.min(most)).map_err(|error| why(&error, "open a packet socket"))?;
     let all = heard.peers.iter().all(|peer| peer.refused || peer.answers > 0 && peer.answered > 0);
     Ok(GossipCapture { conclusive: all || telling <= most, ..heard })

@@ -268,7 +268,7 @@ impl Session {
                 let deadline = match need {
                     Need::GossipCapture => self.options.deadline.saturating_add(self.options.listen),
                     Need::Connections if self.options.request.is_some() => {
-                        self.options.deadline.saturating_add(connections::request::LIMIT)
+                        self.options.deadline.saturating_add(connections::request::MAX_EXTRA_TIME)
                     }
                     Need::Programs => {
                         self.options.deadline.saturating_add(programs::limit(&self.options.programs))

@@ -13,7 +13,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 /// An entry confirmed within this time was confirmed by the probes.
-const LATELY: Duration = Duration::from_secs(3);
+const MAX_CONFIRMATION_AGE: Duration = Duration::from_secs(3);
 
 /// The other nodes and the routers in the neighbour table.
 pub(super) async fn neighbours(session: &Session) -> Vec<Artifact> {
@@ -39,7 +39,9 @@ pub(crate) fn table(wanted: &[IpAddr]) -> io::Result<Vec<Neighbour>> {
         let state = match entry.state {
             NeighbourState::Permanent => State::Permanent,
             NeighbourState::Failed | NeighbourState::Incomplete => State::Failed,
-            NeighbourState::Reachable if entry.confirmed.is_some_and(|ago| ago < LATELY) => State::Reachable,
+            NeighbourState::Reachable if entry.confirmed.is_some_and(|ago| ago < MAX_CONFIRMATION_AGE) => {
+                State::Reachable
+            }
             _ => State::Stale,
         };
         Some(Neighbour { addr: entry.addr, interface, mac: entry.mac, state })

@@ -26,13 +26,13 @@ const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 /// How many run at the same time.
 const AT_ONCE: usize = 4;
 /// The most bytes that are read of the output of one program.
-const MOST_OUTPUT: usize = 64 << 10;
+const MAX_OUTPUT: usize = 64 << 10;
 /// How long the output is read after the end of a program; what it started may hold it open.
-const DRAIN: Duration = Duration::from_millis(200);
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// How long all programs may take together.
 pub(super) fn limit(programs: &[Program]) -> Duration {
-    programs.iter().map(|program| program.timeout + DRAIN).sum()
+    programs.iter().map(|program| program.timeout + DRAIN_TIMEOUT).sum()
 }
 
 pub(super) async fn programs(session: &Session) -> Vec<Artifact> {
@@ -129,14 +129,14 @@ async fn answer(running: &mut ProcessGroup, input: Vec<u8>) -> Result<ProgramEnd
         let mut read = pin!(async { tokio::join!(read(stdout, &mut output), read(stderr, &mut errors)) });
         tokio::select! {
             status = running.wait() => {
-                let _ = tokio::time::timeout(DRAIN, &mut read).await;
+                let _ = tokio::time::timeout(DRAIN_TIMEOUT, &mut read).await;
                 Some(status)
             }
             _ = &mut read => None,
         }
     };
-    if output.len() > MOST_OUTPUT {
-        let what = format!("it wrote more than {} KiB to standard output", MOST_OUTPUT >> 10);
+    if output.len() > MAX_OUTPUT {
+        let what = format!("it wrote more than {} KiB to standard output", MAX_OUTPUT >> 10);
         return Err(Why::Malformed { line: 0, what });
     }
     let status = match status {
@@ -153,7 +153,7 @@ async fn answer(running: &mut ProcessGroup, input: Vec<u8>) -> Result<ProgramEnd
 
 /// Reads until the end, or a little more than is accepted.
 async fn read(mut pipe: impl AsyncRead + Unpin, into: &mut Vec<u8>) {
-    while into.len() <= MOST_OUTPUT && matches!(pipe.read_buf(into).await, Ok(1..)) {}
+    while into.len() <= MAX_OUTPUT && matches!(pipe.read_buf(into).await, Ok(1..)) {}
 }
 
 /// The command of a program, if only root and the current user can change what it runs.

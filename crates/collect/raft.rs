@@ -12,7 +12,7 @@ use std::time::Duration;
 /// Where the log is, below the swarm's state.
 const PLACE: &str = "raft/wal-v3-encrypted";
 /// The most that the log may take to read: what else is kept beside it does not wait.
-const DEADLINE: Duration = Duration::from_secs(1);
+const READ_TIMEOUT: Duration = Duration::from_secs(1);
 /// Where the length of a record ends, and that of what fills it up begins.
 const LENGTH: u64 = (1 << 56) - 1;
 /// What is read of a record: the numbers stand in front.
@@ -30,11 +30,11 @@ pub(super) async fn log_end(session: &Session) -> Vec<Artifact> {
     }
     let (path, doing) = (session.path(&swarm), format!("read {}", place.origin));
     let read = apart(move || raft_log(&path).map_err(|error| why(&error, &doing)));
-    vec![match tokio::time::timeout(DEADLINE, read).await {
+    vec![match tokio::time::timeout(READ_TIMEOUT, read).await {
         Ok(Ok(Some(log))) => place.kept_as_json(&log),
         Ok(Ok(None)) => place.absent(),
         Ok(Err(why)) => place.missed(why),
-        Err(_) => place.missed(Why::TimedOut { after_ms: millis(DEADLINE) }),
+        Err(_) => place.missed(Why::TimedOut { after_ms: millis(READ_TIMEOUT) }),
     }]
 }
 

@@ -16,7 +16,7 @@ use std::thread;
 use std::time::Duration;
 
 /// The maximum number of namespaces that are entered.
-const LIMIT: usize = 64;
+const MAX_NAMESPACES: usize = 64;
 /// The column of the netmask in `/proc/net/route`.
 const MASK: usize = 7;
 /// The time that the engine gets to write a change to an IPVS table.
@@ -61,7 +61,7 @@ fn names(directory: &Path) -> Result<Vec<(String, PathBuf)>, Why> {
     let mut names: Vec<_> =
         named.filter(|(name, _)| name == "ingress_sbox" || name.starts_with("lb_")).collect();
     names.sort();
-    names.truncate(LIMIT);
+    names.truncate(MAX_NAMESPACES);
     Ok(names)
 }
 

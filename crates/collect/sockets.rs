@@ -16,7 +16,7 @@ use std::{fs, io};
 /// that are open to other hosts: a service may publish one of them.
 const PORTS_THAT_MATTER: [u16; 6] = [22, 2375, 2376, 2377, 4789, 7946];
 /// The maximum number of open files that the search for owners examines: about 20 ms of work.
-const MOST_FILES: usize = 10_000;
+const MAX_FILES: usize = 10_000;
 /// The states in `/proc/net/{tcp,udp}` of a listening TCP socket and of an unconnected UDP socket.
 const LISTENS: u8 = 0x0a;
 const NO_PEER: u8 = 0x07;
@@ -126,7 +126,7 @@ impl Search {
         let pids = entries.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok());
         let mut all_seen = true;
         for pid in pids.filter(|pid| Some(*pid) != seen) {
-            if self.sought.is_disjoint(sought) || self.files > MOST_FILES {
+            if self.sought.is_disjoint(sought) || self.files > MAX_FILES {
                 return false;
             }
             all_seen &= match fs::read_link(format!("/proc/{pid}/ns/net")) {

@@ -15,16 +15,16 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 /// The most mounted files that are read.
-const MOST_FILES: usize = 32;
+const MAX_FILES: usize = 32;
 /// The most servers of volumes that are resolved.
-const MOST_SERVERS: usize = 8;
+const MAX_SERVERS: usize = 8;
 /// The timeout of one name.
 const LOOKUP: std::time::Duration = std::time::Duration::from_secs(2);
 /// How such files end.
 const SETTINGS: [&str; 9] =
     [".properties", ".conf", ".cfg", ".cnf", ".ini", ".yml", ".yaml", ".json", ".xml"];
 /// The most bytes that are read of one.
-const MOST: u64 = 256 << 10;
+const MAX_FILE_BYTES: u64 = 256 << 10;
 
 /// The files of a stack.
 #[derive(Clone, Debug)]
@@ -169,8 +169,7 @@ fn changed(
 /// Whether this host resolves the names of servers; a name without an answer in time is left out.
 async fn resolved_servers(names: BTreeSet<String>) -> BTreeMap<String, bool> {
     let mut servers = BTreeMap::new();
-    for name in names.into_iter().take(MOST_SERVERS).filter(|name| name.parse::<std::net::IpAddr>().is_err())
-    {
+    for name in names.into_iter().take(MAX_SERVERS).filter(|name| name.parse::<std::net::IpAddr>().is_err()) {
         let lookup = tokio::time::timeout(LOOKUP, tokio::net::lookup_host((name.clone(), 0))).await;
         if let Ok(found) = lookup {
             servers.insert(name, found.is_ok_and(|mut addrs| addrs.next().is_some()));
@@ -214,15 +213,15 @@ fn look(
         mounted.there.insert(path.clone(), exists(&std::fs::metadata(path)));
         mounted.files.extend(content(path).map(|content| (path.clone(), content)));
     }
-    let configs = configs.difference(&paths).filter(|path| settings(path)).take(MOST_FILES);
+    let configs = configs.difference(&paths).filter(|path| settings(path)).take(MAX_FILES);
     mounted.files.extend(configs.filter_map(|path| Some((path.clone(), content(path)?))));
     for path in paths.into_iter().filter(|path| !path.starts_with('~')) {
         let found = std::fs::metadata(&path);
         let is_file = found.as_ref().is_ok_and(std::fs::Metadata::is_file);
-        if is_file && settings(&path) && mounted.files.len() < MOST_FILES {
+        if is_file && settings(&path) && mounted.files.len() < MAX_FILES {
             mounted.files.extend(content(&path).map(|content| (path.clone(), content)));
         }
-        if found.as_ref().is_ok_and(std::fs::Metadata::is_dir) && mounted.files.len() < MOST_FILES {
+        if found.as_ref().is_ok_and(std::fs::Metadata::is_dir) && mounted.files.len() < MAX_FILES {
             let inside = IN_FOLDERS
                 .iter()
                 .map(|name| format!("{path}/{name}"))
@@ -238,8 +237,8 @@ fn content(path: &str) -> Option<Vec<u8>> {
     // A pipe or a device would never end.
     std::fs::metadata(path).ok().filter(std::fs::Metadata::is_file)?;
     let mut content = Vec::new();
-    std::fs::File::open(path).ok()?.take(MOST + 1).read_to_end(&mut content).ok()?;
-    (content.len() as u64 <= MOST).then_some(content)
+    std::fs::File::open(path).ok()?.take(MAX_FILE_BYTES + 1).read_to_end(&mut content).ok()?;
+    (content.len() as u64 <= MAX_FILE_BYTES).then_some(content)
 }
 
 #[cfg(test)]

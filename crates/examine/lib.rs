@@ -27,7 +27,7 @@ pub use urls::{masking_listed, request_listed};
 /// How long the matrix captures packets, unless --listen is given.
 const MATRIX_LISTENS: Duration = Duration::from_secs(30);
 /// How many reasons are named where no node was examined.
-const NAMED: usize = 5;
+const MAX_LISTED: usize = 5;
 
 /// Examines the bundles or the host that the options name.
 pub async fn examine(
@@ -98,7 +98,7 @@ pub fn all_nodes(gathered: fleet::Gathered, policy: &Policy) -> Result<(Snapshot
 }
 
 fn none_examined(missing: &[fleet::Missing]) -> ExpectedError {
-    let reasons: Vec<String> = missing.iter().take(NAMED).map(ToString::to_string).collect();
+    let reasons: Vec<String> = missing.iter().take(MAX_LISTED).map(ToString::to_string).collect();
     ExpectedError::usage(format!("no node could be examined: {}", reasons.join("; ")))
 }
 

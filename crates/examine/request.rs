@@ -12,7 +12,7 @@ use terminal::error::ExpectedError;
 /// Timeout of one probe of another node.
 const PROBE_DEADLINE: Duration = Duration::from_secs(1);
 /// How much longer than its requests one kind of artifact may take.
-const SPARE: Duration = Duration::from_secs(4);
+const COLLECTOR_MARGIN: Duration = Duration::from_secs(4);
 
 /// What is examined beyond what every run examines.
 #[derive(Clone, Debug, Default)]
@@ -88,7 +88,7 @@ pub fn options(source: &Source, asked: Asked) -> Result<Options, ExpectedError> 
         request_deadline: source.timeout,
         probe_deadline: PROBE_DEADLINE,
         listen: source.listen.unwrap_or_default(),
-        deadline: source.check_timeout.unwrap_or(source.timeout.saturating_add(SPARE)),
+        deadline: source.check_timeout.unwrap_or(source.timeout.saturating_add(COLLECTOR_MARGIN)),
         needs: Need::ALL
             .into_iter()
             .filter(|need| asked.wants(*need) && (*need != Need::GossipCapture || source.listen.is_some()))

@@ -4,7 +4,7 @@ use serde_json::Value;
 use std::fmt;
 
 /// The most repairs in one text; a text with more faults was not meant to be JSON.
-const MOST: usize = 4;
+const MAX_REPAIRS: usize = 4;
 
 /// One repair of a text that is nearly JSON.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ impl fmt::Display for JsonRepair {
 pub fn repair_json(text: &str) -> Option<(String, Vec<JsonRepair>)> {
     let mut repaired = text.to_owned();
     let mut repairs = Vec::new();
-    for _ in 0..MOST {
+    for _ in 0..MAX_REPAIRS {
         let (at, kind) = first_fault(repaired.strip_prefix('\u{feff}').unwrap_or(&repaired))?;
         let at = at + repaired.len() - repaired.strip_prefix('\u{feff}').unwrap_or(&repaired).len();
         let line = repaired.get(..at)?.matches('\n').count() + 1;

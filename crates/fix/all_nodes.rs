@@ -18,11 +18,11 @@ use terminal::exit::ExitCode;
 use terminal::{Console, MessageKind};
 
 /// Timeout of a fix on another node. The node finishes or rolls back without the connection, too.
-const TIMEOUT: Duration = Duration::from_secs(600);
+const REMOTE_FIX_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long the swarm may take to recover from a fix.
-const SETTLES: Duration = Duration::from_secs(60);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The pause between two examinations.
-const PAUSE: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 type Expected<T> = Result<T, ExpectedError>;
 
@@ -85,7 +85,7 @@ impl Rollout<'_> {
                 None => break,
             }
             let applied = self.start(&next, Mode::Apply).await?;
-            let time = if applied { SETTLES } else { Duration::ZERO };
+            let time = if applied { SETTLE_TIMEOUT } else { Duration::ZERO };
             let (after, problem) = self.settled(&swarm, &next.plan, time).await?;
             out_of_sight = OutOfSight::between(&swarm.diagnosis, &after.diagnosis);
             swarm = after;
@@ -146,7 +146,7 @@ impl Rollout<'_> {
         let flag = if mode == Mode::Apply { "--yes" } else { "--dry-run" };
         let command = ["fix", check, flag, "--level", level.as_str(), "-o", "short"];
         // An undo needs the program on the node.
-        let output = login.run(&command, TIMEOUT, mode == Mode::Apply).await?;
+        let output = login.run(&command, REMOTE_FIX_TIMEOUT, mode == Mode::Apply).await?;
         let text = String::from_utf8_lossy(&output.bytes);
         self.console.lines(&text.lines().map(str::to_owned).collect::<Vec<_>>());
         output.failure.iter().for_each(|why| self.console.say(MessageKind::Bad, &why.to_string()));
@@ -176,7 +176,7 @@ impl Rollout<'_> {
             if is_settled || began.elapsed() >= time {
                 return Ok((after, problem.map(|(check, subject)| format!("{check} is found on {subject}"))));
             }
-            self.interrupts.unless_caught(tokio::time::sleep(PAUSE)).await?;
+            self.interrupts.unless_caught(tokio::time::sleep(POLL_INTERVAL)).await?;
         }
     }
 }

@@ -11,7 +11,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// A killed process holds the lock until the kernel has ended it.
-const PATIENCE: Duration = Duration::from_secs(2);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The state directory, locked by this process until it ends.
 #[derive(Debug)]
@@ -58,7 +58,7 @@ impl State {
         let mut lock = loop {
             match tried {
                 Ok(lock) => break lock,
-                Err((file, Errno::EWOULDBLOCK)) if since.elapsed() < PATIENCE => {
+                Err((file, Errno::EWOULDBLOCK)) if since.elapsed() < LOCK_TIMEOUT => {
                     thread::sleep(Duration::from_millis(50));
                     tried = Flock::lock(file, FlockArg::LockExclusiveNonblock);
                 }

@@ -32,7 +32,7 @@ use terminal::{Console, MessageKind};
 pub(super) use dialogue::confirmed;
 
 /// How long the effects of a fix on other checks may take to settle.
-const SETTLES: Duration = Duration::from_secs(15);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(15);
 
 const MOVED: &str =
     "The swarm has moved. Let each worker join again first, with the commands above this report.";
@@ -293,7 +293,7 @@ impl Session<'_> {
             // The check of that fix runs, whichever checks are selected now.
             let policy = self.policy.clone().for_one();
             let key = (record.begun.check.clone(), record.begun.subject.clone());
-            self.verify(&key, &BTreeSet::new(), &policy, SETTLES, context).await
+            self.verify(&key, &BTreeSet::new(), &policy, SETTLE_TIMEOUT, context).await
         };
         let mut sequence = Sequence::new(context, receipts, self.console);
         let outcomes = sequence.resume(verify).await?;

@@ -12,7 +12,7 @@ use std::time::Duration;
 /// The tasks whose desired state is `running` or `ready`.
 const CURRENT_TASKS: &str = "/tasks?filters=%7B%22desired-state%22%3A%5B%22running%22%2C%22ready%22%5D%7D";
 const RUNNING_CONTAINERS: &str = "/containers/json";
-const PAUSE: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What does not run.
 #[derive(Debug)]
@@ -77,7 +77,7 @@ pub(crate) async fn wait(context: &FixContext<'_>) -> Option<Outage> {
         if context.system.uptime() >= began + outage.patience() || context.interrupts.caught().is_some() {
             return Some(outage);
         }
-        context.system.sleep(PAUSE).await;
+        context.system.sleep(POLL_INTERVAL).await;
     }
 }
 

@@ -12,7 +12,7 @@ use std::io;
 use std::os::unix::fs::FileExt;
 
 /// The most one object may have; only the entry arrays of huge journals come near.
-const MOST: u64 = 32 << 20;
+const MAX_OBJECT_BYTES: u64 = 32 << 20;
 
 /// Most objects are smaller than this, and then one read is enough.
 const USUAL: usize = 512;
@@ -146,7 +146,8 @@ impl JournalFile {
         if !at.is_multiple_of(8) || object[0] != kind || read < 16 {
             return Err(flaw("there is no such object", at));
         }
-        if !(16..=MOST).contains(&size) || at.checked_add(size).is_none_or(|end| end > self.size) {
+        if !(16..=MAX_OBJECT_BYTES).contains(&size) || at.checked_add(size).is_none_or(|end| end > self.size)
+        {
             return Err(flaw("an object has an impossible size", at));
         }
         let size = size as usize;

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::io::{self, Read as _};
 
 /// The most that one value may unpack to. A line of an engine has 48 KiB at most.
-const MOST: usize = 1 << 20;
+const MAX_VALUE_BYTES: usize = 1 << 20;
 
 /// The flags of an object that is packed.
 const XZ: u8 = 1;
@@ -19,7 +19,7 @@ pub(super) fn unpacked(flags: u8, packed: &[u8]) -> io::Result<Cow<'_, [u8]>> {
         LZ4 => lz4(packed).map(Cow::from).ok_or_else(|| flaw("a value cannot be unpacked")),
         ZSTD => {
             let mut value = Vec::new();
-            zstd::Decoder::with_buffer(packed)?.take(MOST as u64).read_to_end(&mut value)?;
+            zstd::Decoder::with_buffer(packed)?.take(MAX_VALUE_BYTES as u64).read_to_end(&mut value)?;
             Ok(value.into())
         }
         _ => Err(flaw("a value is packed with xz, which this program does not read")),
@@ -29,7 +29,7 @@ pub(super) fn unpacked(flags: u8, packed: &[u8]) -> io::Result<Cow<'_, [u8]>> {
 /// The size of the value, then one block of LZ4.
 fn lz4(packed: &[u8]) -> Option<Vec<u8>> {
     let (size, mut packed) = packed.split_first_chunk()?;
-    let size = usize::try_from(u64::from_le_bytes(*size)).ok().filter(|size| *size <= MOST)?;
+    let size = usize::try_from(u64::from_le_bytes(*size)).ok().filter(|size| *size <= MAX_VALUE_BYTES)?;
     let mut value = Vec::with_capacity(size);
     loop {
         let token = *packed.split_off_first()?;

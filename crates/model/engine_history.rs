@@ -1,12 +1,12 @@
 //! When an engine stopped and started, and what systemd made of it.
 
 use catalogue::{Kind, shows};
-use facts::Timestamp;
 use facts::engine::EngineProcess;
 use facts::log::{Level, Line, Log, Program};
+use facts::{SignedDuration, Timestamp};
 
 /// The clock is set anew at each boot, so the last lines before a quick reboot may seem to come after it.
-const BOOT_TIME_ERROR_SECONDS: i64 = 10;
+const BOOT_TIME_TOLERANCE: SignedDuration = SignedDuration::from_secs(10);
 
 /// One start of an engine.
 #[derive(Clone, Copy, Debug)]
@@ -63,7 +63,7 @@ pub fn engine_starts(log: &Log) -> Vec<EngineStart> {
 pub fn idle_since_boot(engine: &EngineProcess, log: &Log) -> Option<Timestamp> {
     let booted = engine.booted?;
     let is_attempt = |line: &Line| match line.program {
-        Program::Engine if line.age(booted) < -BOOT_TIME_ERROR_SECONDS => true,
+        Program::Engine if line.age(booted) < -BOOT_TIME_TOLERANCE.as_secs() => true,
         // An engine that fails at once writes its error without a level.
         Program::Engine => line.is_engine_start() || line.level == Level::Unknown,
         Program::Systemd => [Kind::UnitRefused, Kind::DependencyFailed, Kind::EngineUnitFailed]

@@ -6,7 +6,7 @@ use crate::members::identity::Roster;
 use catalogue::KnownErrors;
 use facts::link::Peer;
 use facts::swarm::Node;
-use facts::{Gap, Host, NodeId, NodeName, Snapshot};
+use facts::{Gap, Host, NodeId, NodeName, SignedDuration, Snapshot, Timestamp};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -45,6 +45,11 @@ impl<'a> View<'a> {
             with_firewall: &[],
             index: Index::default(),
         }
+    }
+
+    /// The time from an event to the examination, in whole seconds. It is zero if the time of the event is unknown.
+    pub fn age_of(&self, event: Option<Timestamp>) -> SignedDuration {
+        SignedDuration::from_secs(event.map_or(0, |at| self.snapshot.taken.as_second() - at.as_second()))
     }
 
     /// Whether the checks also ran on this node.

@@ -13,10 +13,10 @@ use terminal::error::notice;
 
 const FORMAT: u32 = 1;
 /// With so many changes waiting, further ones are noticed only once there is room again.
-const MOST_WAITING: usize = 5_000;
+const MAX_WAITING: usize = 5_000;
 const LONGEST_PAUSE: Duration = Duration::from_secs(300);
 /// After so many rejections in a row, only the next change leads to another try.
-const MOST_REJECTIONS: u32 = 10;
+const MAX_REJECTIONS: u32 = 10;
 
 #[derive(Serialize, Deserialize)]
 struct State {
@@ -77,7 +77,7 @@ impl Outbox {
 
     pub(crate) fn observe(&self, diagnosis: &Diagnosis, rules: Rules) {
         let mut state = self.state();
-        let events = if state.waiting.len() < MOST_WAITING {
+        let events = if state.waiting.len() < MAX_WAITING {
             state.causes.observe(diagnosis, rules)
         } else {
             Vec::new()
@@ -122,7 +122,7 @@ impl Outbox {
                 Outlook::Rejected => rejections + 1,
                 Outlook::Temporary => 0,
             };
-            if rejections >= MOST_REJECTIONS {
+            if rejections >= MAX_REJECTIONS {
                 warn("check its URL; trying again at the next change");
                 drop(self.wait_for_more_than(waiting));
                 continue;

@@ -1,13 +1,13 @@
 //! Decides when a root cause has appeared and when it is gone, so that a brief or flapping one floods no channel.
 
 use diagnosis::judge::{Diagnosis, NOT_EXAMINED, Sighting};
-use facts::Timestamp;
+use facts::{SignedDuration, Timestamp};
 use model::{Finding, Risk, Severity, Subject, shell_quote};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// For how many seconds a resolved cause is remembered, in case it returns.
-const REMEMBERED: i64 = 6 * 3600;
+/// How long a resolved cause is remembered, in case it returns.
+const MAX_RESOLVED_AGE: SignedDuration = SignedDuration::from_hours(6);
 
 #[derive(Clone, Copy)]
 pub(crate) struct Rules {
@@ -112,7 +112,8 @@ impl Tracker {
                 });
             }
         }
-        self.0.retain(|_, tracked| tracked.is_announced || age(tracked.last_seen) < REMEMBERED);
+        self.0
+            .retain(|_, tracked| tracked.is_announced || age(tracked.last_seen) < MAX_RESOLVED_AGE.as_secs());
         events
     }
 }

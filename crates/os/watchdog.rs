@@ -9,7 +9,7 @@ use terminal::exit::ExitCode;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// How long the work has to end by itself.
-const GRACE: Duration = Duration::from_millis(300);
+const EXIT_GRACE: Duration = Duration::from_millis(300);
 
 static IS_PLUGIN: AtomicBool = AtomicBool::new(false);
 static LEFTOVERS: Mutex<Vec<Leftover>> = Mutex::new(Vec::new());
@@ -96,7 +96,7 @@ pub fn start(terminated: ExitCode) -> io::Result<()> {
             code => code,
         };
         loop {
-            std::thread::sleep(GRACE);
+            std::thread::sleep(EXIT_GRACE);
             let all = leftovers();
             if all.contains(&Leftover::Remote) {
                 continue;

@@ -24,10 +24,10 @@ pub fn redact_tokens(text: &str) -> Cow<'_, str> {
     const SHORTEST_TOKEN: usize = 20;
     const ID_LENGTHS: [usize; 2] = [25, 64];
     /// `X509v3SubjectKeyIdentifier` has two numbers.
-    const FEWEST_NUMBERS: usize = 3;
+    const MIN_NUMBERS: usize = 3;
     replaced(text, "***", |run| {
         let numbers = run.split(char::is_alphabetic).filter(|digits| !digits.is_empty());
-        run.len() >= SHORTEST_TOKEN && !ID_LENGTHS.contains(&run.len()) && numbers.count() >= FEWEST_NUMBERS
+        run.len() >= SHORTEST_TOKEN && !ID_LENGTHS.contains(&run.len()) && numbers.count() >= MIN_NUMBERS
     })
 }
 

@@ -9,7 +9,7 @@ use terminal::text::{columns, count, cut, duration, utc};
 use terminal::writer::{Indent, ReportWriter, Span, Style};
 
 /// How many pieces a report shows unless `-v` asks for all; checks give the most important ones first.
-const SHOWN: usize = 6;
+const MAX_SHOWN: usize = 6;
 /// How many lines of the page one piece may take, unless `-v` asks for all.
 const LINES: usize = 3;
 
@@ -20,7 +20,7 @@ pub(super) fn write(
     evidence: &[Evidence],
     detail: Detail,
 ) -> io::Result<()> {
-    let shown = if detail.verbose { evidence.len() } else { SHOWN };
+    let shown = if detail.verbose { evidence.len() } else { MAX_SHOWN };
     for piece in evidence.iter().take(shown) {
         one(writer, indent, piece, detail)?;
     }

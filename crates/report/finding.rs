@@ -10,7 +10,7 @@ use terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// How many consequences of one check are shown unless `-v` asks for all: on a large swarm one cause has the same
 /// consequence on every node.
-const SHOWN: usize = 3;
+const MAX_SHOWN: usize = 3;
 
 /// How wide lines are in formats that hold text.
 const PLAIN_WIDTH: u16 = 100;
@@ -80,7 +80,7 @@ fn consequences(writer: &mut ReportWriter<'_>, found: &[Finding], detail: Detail
     writer.flow(Indent(2, 2), &[Span::new(Style::Bold, "Consequences:")])?;
     for same in found.chunk_by(|one, next| one.check == next.check && one.severity == next.severity) {
         // A line that says "1 more" takes as much room as the one it stands for.
-        let shown = if detail.verbose || same.len() <= SHOWN + 1 { same.len() } else { SHOWN };
+        let shown = if detail.verbose || same.len() <= MAX_SHOWN + 1 { same.len() } else { MAX_SHOWN };
         for finding in same.iter().take(shown) {
             let symbol = format!("{} ", writer.symbol(Symbol::Severity(finding.severity)));
             let between = writer.symbol(Symbol::Between);

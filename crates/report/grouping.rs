@@ -5,7 +5,7 @@ use model::{Finding, Severity, Subject};
 use terminal::text::count;
 
 /// How many of the nodes are named.
-const NAMED: usize = 12;
+const MAX_LISTED: usize = 12;
 
 /// The causes, with consecutive ones that differ only in the node as one group.
 pub(super) fn grouped(causes: &[Cause]) -> impl Iterator<Item = &[Cause]> {
@@ -44,8 +44,8 @@ fn shape<'a>(finding: &'a Finding, node: &str) -> (&'a str, &'a str, &'a str, St
 pub(super) fn elsewhere(grouping: &[Cause], hint: &str) -> Option<String> {
     let others = grouping.get(1..).filter(|others| !others.is_empty())?;
     let mut named: Vec<String> =
-        others.iter().take(NAMED).map(|cause| cause.finding.subject.to_string()).collect();
-    if let more @ 1.. = others.len().saturating_sub(NAMED) {
+        others.iter().take(MAX_LISTED).map(|cause| cause.finding.subject.to_string()).collect();
+    if let more @ 1.. = others.len().saturating_sub(MAX_LISTED) {
         named.push(format!("{more} more{hint}"));
     }
     Some(format!("The same on {}: {}", count(others.len(), "more node"), named.join(", ")))

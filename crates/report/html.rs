@@ -21,7 +21,7 @@ use terminal::writer::Symbol;
 
 const STYLE: &str = include_str!("html/style.css");
 /// How many names the picture's caption lists.
-const NAMED: usize = 60;
+const MAX_LISTED: usize = 60;
 /// How many characters of an id are shown.
 const SHORT: usize = 10;
 
@@ -180,9 +180,9 @@ fn swarm(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
         .map(|(spot, paths)| format!("<bdi>{}</bdi>{paths}", markup(&spot.label)))
         .collect();
     if !unhealthy.is_empty() {
-        let more = unhealthy.len().saturating_sub(NAMED);
+        let more = unhealthy.len().saturating_sub(MAX_LISTED);
         let more = and_more(more);
-        let names: Vec<_> = unhealthy.iter().take(NAMED).map(String::as_str).collect();
+        let names: Vec<_> = unhealthy.iter().take(MAX_LISTED).map(String::as_str).collect();
         writeln!(out, "<p>With errors or warnings: {}{more}</p>", names.join(", "))?;
     }
     writeln!(out, "</figcaption>\n</figure>\n</section>")

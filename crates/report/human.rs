@@ -12,7 +12,7 @@ use terminal::text::{columns, count, duration, utc};
 use terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// How many of the nodes that are judged together are named.
-const NAMED: usize = 12;
+const MAX_LISTED: usize = 12;
 /// The rows of a small terminal, without that of the prompt.
 const SCREEN: usize = 23;
 
@@ -207,8 +207,8 @@ fn members(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<(
     if members.is_empty() {
         return Ok(());
     }
-    let mut named: Vec<_> = members.iter().take(NAMED).map(ToString::to_string).collect();
-    if let more @ 1.. = members.len().saturating_sub(NAMED) {
+    let mut named: Vec<_> = members.iter().take(MAX_LISTED).map(ToString::to_string).collect();
+    if let more @ 1.. = members.len().saturating_sub(MAX_LISTED) {
         named.push(format!("{more} more"));
     }
     let text = format!("{} judged as one swarm: {}", count(members.len(), "node"), named.join(", "));
@@ -223,13 +223,13 @@ fn not_examined(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Res
     }
     let lead = Span::new(Style::Bold, "Not examined:");
     writer.flow(Indent(0, 2), &[lead])?;
-    for (subject, gap) in missing.iter().take(NAMED) {
+    for (subject, gap) in missing.iter().take(MAX_LISTED) {
         let symbol = Span::new(Style::Yellow, format!("{} ", writer.symbol(Symbol::Unknown)));
         let text = Span::plain(format!("{subject}: {}", gap.why));
         let origin = Span::new(Style::Faint, format!(" ({})", gap.source.origin));
         writer.flow(Indent(2, 4), &[symbol, text, origin])?;
     }
-    match missing.len().saturating_sub(NAMED) {
+    match missing.len().saturating_sub(MAX_LISTED) {
         0 => Ok(()),
         more => writer.flow(Indent(2, 4), &[Span::plain(format!("and {more} more"))]),
     }

@@ -20,7 +20,7 @@ const OF_ENGINE: [Need; 9] = [
 ];
 
 /// How many kinds of facts are named that only root may read.
-const NAMED: usize = 4;
+const MAX_LISTED: usize = 4;
 
 /// One reason.
 pub(super) struct Reason {
@@ -64,9 +64,9 @@ pub(super) fn denied(diagnosis: &Diagnosis) -> Option<String> {
     others.sort_by_key(|need| !matches!(need, Need::Firewall | Need::EngineLog));
     let engine = without_engine.then_some("the engine's API");
     let names: Vec<&str> = engine.into_iter().chain(others.iter().map(|need| need.name())).collect();
-    let more = and_more(names.len().saturating_sub(NAMED));
+    let more = and_more(names.len().saturating_sub(MAX_LISTED));
     (!names.is_empty())
-        .then(|| format!("permission denied for {}{more}", names[..names.len().min(NAMED)].join(", ")))
+        .then(|| format!("permission denied for {}{more}", names[..names.len().min(MAX_LISTED)].join(", ")))
 }
 
 fn reason(gap: &Gap, denied: Option<&str>, engine_answers: bool) -> Reason {

@@ -15,7 +15,7 @@ const LAYOUT: &str = "swarm-doctor.matrix/v1";
 /// From this width on each symbol has a value behind it, and each name an address.
 const WIDE: u16 = 100;
 /// How many nodes are named in a note.
-const NAMED: usize = 6;
+const MAX_LISTED: usize = 6;
 
 #[derive(Serialize)]
 struct Document<'a> {
@@ -157,10 +157,10 @@ fn notes(writer: &mut ReportWriter<'_>, matrix: &Matrix, state: State) -> io::Re
         writer.blank()?;
     }
     for (path, rows) in notes {
-        let mut names: Vec<_> = rows.iter().take(NAMED).map(|row| row.name.as_str()).collect();
-        let more = rows.len().saturating_sub(NAMED);
+        let mut names: Vec<_> = rows.iter().take(MAX_LISTED).map(|row| row.name.as_str()).collect();
+        let more = rows.len().saturating_sub(MAX_LISTED);
         let more = format!("{more} more");
-        if rows.len() > NAMED {
+        if rows.len() > MAX_LISTED {
             names.push(&more);
         }
         let lead = format!("{} {} ", writer.symbol(symbol(state)), path.layer);

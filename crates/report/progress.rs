@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 use terminal::text::{clean, cut};
 
 /// Shorter runs show nothing.
-const PATIENCE: Duration = Duration::from_millis(500);
+const INITIAL_DELAY: Duration = Duration::from_millis(500);
 /// A longer text would wrap on a narrow terminal, and a wrapped line cannot be removed.
 const COLUMNS: usize = 48;
 /// How often the line is updated.
-const BEAT: Duration = Duration::from_millis(250);
+const REDRAW_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A line on standard error with the current stage. It is removed when this is dropped.
 #[derive(Debug)]
@@ -30,7 +30,7 @@ impl Progress {
     pub fn start(wanted: bool, stage: &str) -> Self {
         // The line would overwrite the debug log.
         if wanted && io::stderr().is_terminal() && !tracing::enabled!(tracing::Level::DEBUG) {
-            Self::on(io::stderr(), PATIENCE, stage)
+            Self::on(io::stderr(), INITIAL_DELAY, stage)
         } else {
             Self { line: None }
         }
@@ -69,7 +69,7 @@ fn run(mut out: impl Write, patience: Duration, mut stage: String, stages: &Rece
     let start = Instant::now();
     let mut shown = false;
     loop {
-        let wait = if shown { BEAT } else { patience.saturating_sub(start.elapsed()) };
+        let wait = if shown { REDRAW_INTERVAL } else { patience.saturating_sub(start.elapsed()) };
         match stages.recv_timeout(wait) {
             Ok(next) => stage = next,
             Err(RecvTimeoutError::Timeout) => {}

@@ -8,7 +8,7 @@ use std::io;
 use terminal::text::count;
 use terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
-const MOST_CAUSES: usize = 12;
+const MAX_CAUSES: usize = 12;
 
 /// How much is written. No sentence is ever cut.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,7 +26,7 @@ pub(super) enum Room {
 pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, room: Room) -> io::Result<()> {
     let groups: Vec<&[Cause]> = grouped(&diagnosis.findings).collect();
     let problems = groups.iter().filter(|group| is_problem(group)).count();
-    let listed = if room <= Room::Little && problems > 0 { problems } else { groups.len() }.min(MOST_CAUSES);
+    let listed = if room <= Room::Little && problems > 0 { problems } else { groups.len() }.min(MAX_CAUSES);
     for group in &groups[..listed] {
         line(writer, group)?;
     }

@@ -9,7 +9,7 @@ use terminal::text::count;
 use terminal::writer::{Indent, ReportWriter, Span, Style};
 
 /// Checks that took less are counted together.
-const BRIEF: Duration = Duration::from_micros(100);
+const MIN_LISTED_TIME: Duration = Duration::from_micros(100);
 
 /// Writes how long each kind of fact and each check took, the longest first.
 pub fn stats(diagnosis: &Diagnosis, console: &Console) {
@@ -41,7 +41,7 @@ fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()>
         &[Span::new(Style::Bold, "Checks ran in "), Span::plain(millis(all).trim_start().to_owned())],
     )?;
     let (mut long, brief): (Vec<_>, Vec<_>) =
-        diagnosis.verdicts.iter().partition(|verdict| verdict.took >= BRIEF);
+        diagnosis.verdicts.iter().partition(|verdict| verdict.took >= MIN_LISTED_TIME);
     long.sort_by_key(|verdict| Reverse(verdict.took));
     for verdict in long {
         line(writer, verdict.took, &verdict.check)?;

@@ -15,7 +15,7 @@ use terminal::writer::{Indent, ReportWriter, Span, Style};
 /// The width of the column of times.
 const TIMES: usize = 22;
 /// How many nodes are named for one hole.
-const NAMED: usize = 5;
+const MAX_LISTED: usize = 5;
 
 /// Writes the episodes by day, then what the timeline cannot show.
 pub fn text(
@@ -95,8 +95,9 @@ pub fn text(
             .max()
             .map(|at| shown(at, " %Y-%m-%d %T"))
             .unwrap_or_default();
-        let mut nodes: Vec<String> = alike.iter().filter_map(|hole| hole.node.clone()).take(NAMED).collect();
-        nodes.extend((alike.len() > NAMED).then(|| format!("{} more", alike.len() - NAMED)));
+        let mut nodes: Vec<String> =
+            alike.iter().filter_map(|hole| hole.node.clone()).take(MAX_LISTED).collect();
+        nodes.extend((alike.len() > MAX_LISTED).then(|| format!("{} more", alike.len() - MAX_LISTED)));
         let nodes = if nodes.is_empty() { String::new() } else { format!("{}: ", nodes.join(", ")) };
         let what = alike.first().map_or("", |hole| &hole.what);
         writer.flow(Indent(2, 4), &[Span::plain(format!("{nodes}{what}{at}"))])?;

@@ -13,14 +13,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// How many elements all loops of one rule may visit, over all subjects. Tests are not optimised.
-const MOST_STEPS: u64 = if cfg!(test) { 20_000 } else { 2_000_000 };
+const MAX_STEPS: u64 = if cfg!(test) { 20_000 } else { 2_000_000 };
 /// How many values it may put into lists and texts, and how many it may read.
-const MOST_BUILT: u64 = 2 * MOST_STEPS;
-const MOST_READ: u64 = 25 * MOST_STEPS;
+const MAX_BUILT: u64 = 2 * MAX_STEPS;
+const MAX_READ: u64 = 25 * MAX_STEPS;
 /// So many bytes of a text count as one value.
 const BYTES_OF_VALUE: usize = 32;
 /// The sizes of compiled patterns in bytes, each with the number of values that compiling one counts as.
-const PATTERNS: [(usize, u64); 2] = [(256 << 10, MOST_READ / 10_000), (10 << 20, MOST_READ / 20)];
+const PATTERNS: [(usize, u64); 2] = [(256 << 10, MAX_READ / 10_000), (10 << 20, MAX_READ / 20)];
 /// How many compiled patterns are remembered.
 const REMEMBERED: usize = 64;
 
@@ -122,9 +122,9 @@ type Function = Box<
 
 /// Adds the functions that [`count`] calls, with one budget for all evaluations in the context.
 pub(super) fn add_functions(context: &mut Context<'_, '_>) {
-    let steps = Counter::new(MOST_STEPS, "loop steps");
-    let built = Counter::new(MOST_BUILT, "values are put into lists and texts");
-    let read = Counter::new(MOST_READ, "values are read");
+    let steps = Counter::new(MAX_STEPS, "loop steps");
+    let built = Counter::new(MAX_BUILT, "values are put into lists and texts");
+    let read = Counter::new(MAX_READ, "values are read");
     // The standard library declares none of these names, which is all that adding one can fail for.
     drop(context.add_function(STEP, move || steps.add(1).map(|()| true)));
     drop(context.add_function(BUILT, measuring(built, false)));

@@ -16,7 +16,7 @@ use terminal::error::ExpectedError;
 pub const FOLDER: &str = "/etc/swarm-doctor/checks.d";
 
 /// The most files that are read from one folder.
-const MOST_FILES: usize = 500;
+const MAX_FILES: usize = 500;
 
 /// All checks of a run. Rules are loaded once and live as long as the process, as built-in checks do.
 #[derive(Clone, Default)]
@@ -146,8 +146,8 @@ pub fn files_in(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
         }
     }
     files.sort();
-    match files.len() > MOST_FILES {
-        true => Err(std::io::Error::other(format!("more than {MOST_FILES} rules"))),
+    match files.len() > MAX_FILES {
+        true => Err(std::io::Error::other(format!("more than {MAX_FILES} rules"))),
         false => Ok(files),
     }
 }

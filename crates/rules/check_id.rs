@@ -6,7 +6,7 @@ use model::Meta;
 use terminal::spelling::hint;
 
 /// How many candidates of an ambiguous part are named.
-const NAMED: usize = 8;
+const MAX_LISTED: usize = 8;
 
 /// A check, with the old id if it was selected by that.
 #[derive(Clone, Copy)]
@@ -58,9 +58,9 @@ pub fn find(text: &str, catalogue: &Catalogue) -> Result<Resolved, String> {
         ([meta], _) | (_, [meta]) => Ok(Resolved { meta, old: None }),
         (_, []) => Err(error),
         (_, several) => {
-            let mut ids: Vec<&str> = several.iter().take(NAMED).map(|meta| meta.id.as_ref()).collect();
-            let more = format!("{} more", several.len().saturating_sub(NAMED));
-            if several.len() > NAMED {
+            let mut ids: Vec<&str> = several.iter().take(MAX_LISTED).map(|meta| meta.id.as_ref()).collect();
+            let more = format!("{} more", several.len().saturating_sub(MAX_LISTED));
+            if several.len() > MAX_LISTED {
                 ids.push(&more);
             }
             Err(format!("{text:?} matches several checks: {}", ids.join(", ")))

@@ -12,14 +12,14 @@ use std::sync::{Arc, LazyLock};
 use terminal::spelling::hint;
 
 /// The longest expression in bytes, and how deep its parser may recurse.
-const MOST_BYTES: usize = 4096;
+const MAX_BYTES: usize = 4096;
 const DEEPEST: u16 = 32;
 /// How deep the tree of an expression may be; it is evaluated by recursion.
 const DEEPEST_TREE: usize = 64;
 /// How many loops may be inside each other, and how many additions an expression may have: a text or a list that is added to
 /// itself in each of several loops grows with the power of their number.
-const MOST_LOOPS: usize = 4;
-const MOST_ADDITIONS: usize = 32;
+const MAX_LOOPS: usize = 4;
+const MAX_ADDITIONS: usize = 32;
 /// The fields with values that a bundle may withhold.
 const VALUES: [&str; 11] = [
     "args",
@@ -101,8 +101,8 @@ impl Expression {
         if text.trim().is_empty() {
             return Err(whole("an expression is expected".into()));
         }
-        if text.len() > MOST_BYTES {
-            return Err(whole(format!("the expression is longer than {MOST_BYTES} bytes")));
+        if text.len() > MAX_BYTES {
+            return Err(whole(format!("the expression is longer than {MAX_BYTES} bytes")));
         }
         let parser = PrattParser::new().max_recursion_depth(DEEPEST).max_expression_node_count(2000);
         // The parser is not ours: what it cannot read must not end the run.
@@ -118,11 +118,11 @@ impl Expression {
         if depth(&mut tree) > DEEPEST_TREE {
             return Err(whole(format!("the expression is nested more than {DEEPEST_TREE} levels deep")));
         }
-        if loops(&mut tree) > MOST_LOOPS {
-            return Err(whole(format!("more than {MOST_LOOPS} loops are inside each other")));
+        if loops(&mut tree) > MAX_LOOPS {
+            return Err(whole(format!("more than {MAX_LOOPS} loops are inside each other")));
         }
-        if additions(&mut tree) > MOST_ADDITIONS {
-            return Err(whole(format!("the expression has more than {MOST_ADDITIONS} additions")));
+        if additions(&mut tree) > MAX_ADDITIONS {
+            return Err(whole(format!("the expression has more than {MAX_ADDITIONS} additions")));
         }
         let mut reader = Reader {
             text,

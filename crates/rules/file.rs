@@ -27,9 +27,9 @@ use toml::Spanned;
 /// How long a program may run where its file does not say it.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// The longest time that a file may say.
-const MOST_TIMEOUT: Duration = Duration::from_secs(60);
+const MAX_TIMEOUT: Duration = Duration::from_secs(60);
 /// The largest compiled pattern of a log rule, in bytes.
-const MOST_OF_PATTERN: usize = 1 << 20;
+const MAX_PATTERN_BYTES: usize = 1 << 20;
 
 /// Something wrong in the file of a rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -297,8 +297,8 @@ impl Reading<'_> {
             self.fault(fact.span().start, format!("there is no fact {:?}{hint}", fact.get_ref()));
         }
         let limit = timeout.as_ref().map_or(Some(TIMEOUT), |timeout| self.duration(timeout))?;
-        if let Some(timeout) = timeout.filter(|_| limit > MOST_TIMEOUT) {
-            let what = format!("a program may run for {} s at most", MOST_TIMEOUT.as_secs());
+        if let Some(timeout) = timeout.filter(|_| limit > MAX_TIMEOUT) {
+            let what = format!("a program may run for {} s at most", MAX_TIMEOUT.as_secs());
             self.fault(timeout.span().start, what);
         }
         let program = Program {
@@ -386,7 +386,7 @@ impl Reading<'_> {
     }
 
     fn log(&mut self, written: &WrittenLog) -> Option<LogLines> {
-        let built = RegexBuilder::new(written.r#match.get_ref()).size_limit(MOST_OF_PATTERN).build();
+        let built = RegexBuilder::new(written.r#match.get_ref()).size_limit(MAX_PATTERN_BYTES).build();
         let pattern = match built {
             Ok(pattern) => Some(pattern),
             Err(error) => {

@@ -7,7 +7,7 @@ use cel::{Context, Value};
 use std::collections::BTreeMap;
 
 /// The most characters of one value in a text.
-const MOST: usize = 200;
+const MAX_VALUE_CHARS: usize = 200;
 
 /// A text with expressions in braces; `{{` and `}}` stand for braces.
 pub(super) struct Message {
@@ -100,14 +100,14 @@ fn closing(text: &str) -> Option<usize> {
 pub(super) fn shown(value: &Value) -> String {
     let mut text = String::new();
     write(value, &mut text);
-    match text.char_indices().nth(MOST) {
+    match text.char_indices().nth(MAX_VALUE_CHARS) {
         Some((at, _)) => format!("{}...", text.get(..at).unwrap_or_default()),
         None => text,
     }
 }
 
 fn write(value: &Value, out: &mut String) {
-    if out.len() > MOST * 4 {
+    if out.len() > MAX_VALUE_CHARS * 4 {
         return;
     }
     match value {

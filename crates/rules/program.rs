@@ -9,9 +9,9 @@ use model::{Check, Evidence, Findings, Meta, Subject, Target, View};
 use serde::Deserialize;
 
 /// The most findings of one program on one node.
-const MOST_FINDINGS: usize = 20;
+const MAX_FINDINGS: usize = 20;
 /// The most pieces of evidence of one finding.
-const MOST_EVIDENCE: usize = 8;
+const MAX_EVIDENCE: usize = 8;
 
 /// A check that a program makes. It runs while facts are collected; its answer is judged here.
 pub struct ProgramCheck {
@@ -61,7 +61,7 @@ impl ProgramCheck {
             ProgramEnd::Failed { why } => Err(why.clone()),
         };
         let answer = answer.map_err(gap)?;
-        for found in answer.findings.into_iter().take(MOST_FINDINGS) {
+        for found in answer.findings.into_iter().take(MAX_FINDINGS) {
             self.report(found, host, runs, out);
         }
         answer.unknown.map_or(Ok(()), |what| Err(gap(Why::Undecidable { what })))
@@ -70,7 +70,7 @@ impl ProgramCheck {
     fn report(&self, found: Found, host: &Host, runs: &Seen<Vec<ProgramRun>>, out: &mut Findings<'_>) {
         let Found { summary, severity, service, evidence } = found;
         let subject = service.map_or_else(|| Subject::Node(host.name.clone()), Subject::Service);
-        let mut shown = evidence.into_iter().take(MOST_EVIDENCE);
+        let mut shown = evidence.into_iter().take(MAX_EVIDENCE);
         let first = shown.next().unwrap_or_else(|| summary.clone());
         let finding = out.report(subject, summary, Evidence::value(runs, first));
         finding.on_nodes([host.name.clone()]);

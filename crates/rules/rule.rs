@@ -12,9 +12,9 @@ use model::{Check, Effect, Evidence, Findings, Meta, Subject, Target, View, shel
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most findings of one rule; the last one says how many more there are.
-const MOST_FINDINGS: usize = 100;
+const MAX_FINDINGS: usize = 100;
 /// The most pieces of evidence of one finding.
-const MOST_EVIDENCE: usize = 8;
+const MAX_EVIDENCE: usize = 8;
 /// The last lines of the log that a finding shows.
 const LINES_SHOWN: usize = 3;
 
@@ -288,16 +288,16 @@ impl Rule {
         }
         let mut evidence = case.lines;
         evidence.extend(self.evidence(facts, case.host, &context));
-        evidence.truncate(MOST_EVIDENCE);
+        evidence.truncate(MAX_EVIDENCE);
         // Several probes of one link are one finding.
         if let Some(same) = out.found.iter_mut().find(|finding| finding.subject == case.subject) {
-            let room = MOST_EVIDENCE.saturating_sub(same.evidence().len());
+            let room = MAX_EVIDENCE.saturating_sub(same.evidence().len());
             for piece in evidence.into_iter().take(room) {
                 same.with(piece);
             }
             return;
         }
-        if out.found.len() >= MOST_FINDINGS {
+        if out.found.len() >= MAX_FINDINGS {
             *more += 1;
             return;
         }

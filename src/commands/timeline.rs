@@ -16,7 +16,7 @@ use terminal::error::ExpectedError;
 use terminal::exit::ExitCode;
 
 /// How much more of the log is read, for the beginning of an episode that reaches into the window.
-const BEFORE: SignedDuration = SignedDuration::from_hours(1);
+const LOG_LEAD_TIME: SignedDuration = SignedDuration::from_hours(1);
 
 pub(super) fn timeline(asked: &cli::Timeline) -> Result<ExitCode, ExpectedError> {
     interruptible(async {
@@ -55,7 +55,7 @@ async fn examined(asked: &cli::Timeline) -> Result<(Vec<Member>, Vec<fleet::Miss
     }
     let now = Timestamp::now();
     // The present of a copy is not known yet, and neither is the day of its 03:00.
-    let margin = if asked.source.root == Path::new("/") { BEFORE } else { DAY * 2 };
+    let margin = if asked.source.root == Path::new("/") { LOG_LEAD_TIME } else { DAY * 2 };
     let back = now.duration_since(window(asked.from, asked.until, now, &cli::local_zone())?.since) + margin;
     let source = Source { since: back.unsigned_abs(), ..asked.source.clone() };
     let save = asked.save.as_deref();

@@ -27,9 +27,9 @@ use tokio::task::LocalSet;
 /// How many connections are served at once; more wait.
 const CONNECTIONS: usize = 32;
 /// Timeout of a request's header.
-const ASKING: Duration = Duration::from_secs(5);
+const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout of a connection; a run takes a few seconds.
-const STAYING: Duration = Duration::from_secs(60);
+const CONNECTION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Serves until it is interrupted. `ready` gets the address.
 pub async fn serve(serve: &Serve, ready: impl FnOnce(SocketAddr)) -> Result<Infallible, ExpectedError> {
@@ -114,12 +114,12 @@ where
                 let mut server = http1::Builder::new();
                 server
                     .timer(TokioTimer::new())
-                    .header_read_timeout(ASKING)
+                    .header_read_timeout(HEADER_TIMEOUT)
                     .keep_alive(false)
                     .max_buf_size(16 * 1024);
                 let served = server.serve_connection(TokioIo::new(stream), service);
                 // A bad request was answered, and a client that has gone needs no answer.
-                drop(tokio::time::timeout(STAYING, served).await);
+                drop(tokio::time::timeout(CONNECTION_TIMEOUT, served).await);
                 drop(place);
             });
         }

@@ -3,7 +3,7 @@
 use catalogue::{Kind, shows};
 use facts::host::{Address, Protocol};
 use facts::log::{Line, Log, Program};
-use facts::{Host, Seen};
+use facts::{Host, Seen, SignedDuration};
 use model::freshness;
 use model::links::gossip::gossip_members::joined_addr;
 use model::links::local_addresses::is_private;
@@ -12,8 +12,8 @@ use model::{Confidence, Evidence, Findings, Flow, Subject, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-/// The last packet must not be older than this, in seconds: firewalls log a few packets a minute at most.
-const FRESH_SECONDS: i64 = freshness::PERIODIC.as_secs();
+/// The last packet must not be older than this: firewalls log a few packets a minute at most.
+const MAX_PACKET_AGE: SignedDuration = freshness::PERIODIC;
 /// How many packets from one node to one port count.
 const PACKETS: u32 = 3;
 
@@ -74,7 +74,7 @@ pub(in crate::host) fn report_logged(
         let entry = blocked.entry((packet.from, packet.port, packet.protocol)).or_insert((0, line));
         *entry = (entry.0 + line.repeated.max(1), line);
     }
-    blocked.retain(|_, (packets, last)| *packets >= PACKETS && last.age(now) <= FRESH_SECONDS);
+    blocked.retain(|_, (packets, last)| *packets >= PACKETS && last.age(now) <= MAX_PACKET_AGE.as_secs());
     let Some((_, first)) = blocked.values().next() else { return false };
     let peers: BTreeSet<String> = blocked.keys().map(|(from, ..)| view.name_of(*from).to_string()).collect();
     let flows: BTreeSet<Flow> = blocked.keys().map(|&(_, port, protocol)| Flow { protocol, port }).collect();

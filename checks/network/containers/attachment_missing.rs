@@ -6,7 +6,7 @@ use facts::swarm::Node;
 use model::freshness;
 use model::networks::address_demand::Demand;
 use model::placement::satisfies;
-use model::tasks::task_slots::{seconds_since, slots};
+use model::tasks::task_slots::slots;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Subject, View};
 
 check! {
@@ -43,7 +43,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let services = view.snapshot.services.get()?;
     let tasks = view.snapshot.tasks.get()?;
     let nodes = view.snapshot.nodes.get()?;
-    let fresh = |task: &&Task| seconds_since(task.since, view) <= freshness::RETRIED.as_secs();
+    let fresh = |task: &&Task| view.age_of(task.since) <= freshness::RETRIED;
     let lacks_address = |task: &Task| shows(Kind::NoAddress, &task.error);
     for service in services.iter() {
         // A slot that runs a task again has recovered.

@@ -1,6 +1,6 @@
 use facts::{Availability, Host};
 use model::freshness;
-use model::members::refused_requests::{refused_requests, within_minutes};
+use model::members::refused_requests::{is_no_older, refused_requests};
 use model::{Confidence, Evidence, Findings, Judged, Target, View};
 
 check! {
@@ -32,7 +32,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
     let failed = refused_requests(log).rfind(|request| {
-        request.reason.contains(TIMED_OUT) && within_minutes(request.at, now, freshness::RECENT.as_mins())
+        request.reason.contains(TIMED_OUT) && is_no_older(request.at, now, freshness::RECENT)
     });
     let Some(failed) = failed else { return Ok(()) };
     let node = host.info.get().ok().map(|info| &info.swarm.node_id);

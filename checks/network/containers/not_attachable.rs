@@ -1,7 +1,7 @@
 use facts::network::Network;
 use facts::{Host, Timestamp};
 use model::freshness;
-use model::members::refused_requests::{refused_requests, within_minutes};
+use model::members::refused_requests::{is_no_older, refused_requests};
 use model::remedies::remove_network::{about_services, create_again_in_use};
 use model::{Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::BTreeSet;
@@ -33,9 +33,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
     let mut seen = BTreeSet::new();
-    for refused in refused_requests(log)
-        .rev()
-        .filter(|refused| within_minutes(refused.at, now, freshness::RECENT.as_mins()))
+    for refused in
+        refused_requests(log).rev().filter(|refused| is_no_older(refused.at, now, freshness::RECENT))
     {
         let Some(network) = network_of(refused.reason) else { continue };
         if !seen.insert(network) || is_over(host, network, refused.at) {

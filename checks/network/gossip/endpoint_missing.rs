@@ -33,7 +33,7 @@ check! {
 }
 
 /// How many tasks are in the evidence.
-const SHOWN: usize = 5;
+const MAX_SHOWN: usize = 5;
 
 /// A task without a record on a node.
 struct Missing<'a> {
@@ -99,7 +99,7 @@ fn report(
         );
         Evidence::absent(it.networks, what)
     };
-    let shown = missing.iter().take(SHOWN).map(absent);
+    let shown = missing.iter().take(MAX_SHOWN).map(absent);
     let Some(finding) = out.report_all(Subject::Service(service.to_owned()), summary, shown) else { return };
     if let Some(Missing { host, task, .. }) = missing.first() {
         let text = format!("task {}: running for {} s", task.id, lasted(task.since, host));

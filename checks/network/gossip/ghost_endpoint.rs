@@ -1,6 +1,8 @@
 use facts::network::{EndpointRecord, Network};
 use facts::{Gap, Host, NodeName, Seen, TaskState};
-use model::links::gossip::service_discovery::{Expected, SETTLED_SECONDS, is_live, lasted, settled_overlays};
+use model::links::gossip::service_discovery::{
+    Expected, PROPAGATION_GRACE, is_live, lasted, settled_overlays,
+};
 use model::phrase::joined;
 use model::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +33,7 @@ check! {
 }
 
 /// How many records are in the evidence.
-const SHOWN: usize = 5;
+const MAX_SHOWN: usize = 5;
 
 fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let expected = Expected::of(view)?;
@@ -102,7 +104,7 @@ fn verdict(
             return Verdict::Live;
         }
         let seconds = lasted(task.since, host);
-        if seconds < SETTLED_SECONDS {
+        if seconds < PROPAGATION_GRACE.as_secs() {
             return Verdict::TooEarly;
         }
         return Verdict::Ghost(
@@ -129,7 +131,8 @@ fn is_peer(addr: Option<IpAddr>, network: &Network) -> bool {
 
 fn too_early(service: &str, expected: &Expected<'_>) -> Gap {
     let reason = format!(
-        "{service} changed less than {SETTLED_SECONDS} s ago, or the time of its change is not known"
+        "{service} changed less than {} s ago, or the time of its change is not known",
+        PROPAGATION_GRACE.as_secs()
     );
     expected.tasks.not_asked(reason)
 }
@@ -152,7 +155,7 @@ fn report(service: &str, ghosts: &[Ghost<'_>], expected: &Expected<'_>, out: &mu
             format!("{}: {} on {}: {}{on}: {proof}", host.name, record.name, network.name, record.addr);
         Evidence::value(ghost.networks, text)
     };
-    let shown = ghosts.iter().take(SHOWN).map(record);
+    let shown = ghosts.iter().take(MAX_SHOWN).map(record);
     let Some(finding) = out.report_all(Subject::Service(service.to_owned()), summary, shown) else { return };
     let confidence = ghosts.iter().map(|ghost| ghost.confidence).max().unwrap_or(Confidence::Medium);
     finding.confidence(confidence).on_nodes(ghosts.iter().map(|ghost| ghost.host.name.clone()));

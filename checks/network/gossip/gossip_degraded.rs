@@ -1,6 +1,6 @@
 use catalogue::{Kind, sign};
-use facts::Host;
 use facts::log::{Line, Program};
+use facts::{Host, SignedDuration};
 use model::freshness;
 use model::{Confidence, Evidence, Findings, Judged, View};
 
@@ -29,8 +29,8 @@ check! {
     for each Host: run
 }
 
-/// The last report must not be older than this, in seconds: it is repeated every minute.
-const FRESH_SECONDS: i64 = freshness::RETRIED.as_secs();
+/// The last report must not be older than this: it is repeated every minute.
+const MAX_REPORT_AGE: SignedDuration = freshness::RETRIED;
 /// How many reports count.
 const REPORTS: usize = 4;
 /// The lowest score that counts.
@@ -41,7 +41,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let now = log.now(view.snapshot.taken);
     let in_window = log.within(now, freshness::PERIODIC.as_secs());
     let reports: Vec<(&Line, u32)> = in_window.filter_map(|line| Some((line, score(line)?))).collect();
-    let Some((last, score)) = reports.last().filter(|(line, _)| line.age(now) <= FRESH_SECONDS) else {
+    let Some((last, score)) = reports.last().filter(|(line, _)| line.age(now) <= MAX_REPORT_AGE.as_secs())
+    else {
         return Ok(());
     };
     if reports.len() < REPORTS || reports.iter().any(|(_, score)| *score < SCORE) {

@@ -2,7 +2,7 @@ use catalogue::{Kind, first_sign};
 use facts::join_progress::since_gossip_start;
 use facts::log::{Line, Log};
 use facts::swarm::GOSSIP_PORT;
-use facts::{Host, NodeName, Seen, Timestamp};
+use facts::{Host, NodeName, Seen, SignedDuration, Timestamp};
 use model::links::gossip::gossip_keys::undecrypted;
 use model::links::gossip::gossip_members::{event, joined_addr};
 use model::links::open_port::{Direction, allow, open_port, run_on_peer};
@@ -40,7 +40,7 @@ check! {
 }
 
 /// Gossip retries every minute and waits 10 s for each node. Lines older than two retries are history.
-const FRESH_SECONDS: i64 = 150;
+const MAX_LINE_AGE: SignedDuration = SignedDuration::from_secs(150);
 
 /// The failures that the log has for one address.
 struct Failure<'a> {
@@ -63,7 +63,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let now = log.now(view.snapshot.taken);
     let probes = host.probes.get();
     let probed = probes.as_ref().map(|probes| by_peer(&probes.value)).unwrap_or_default();
-    let fresh = |at: Timestamp| now.as_second() - at.as_second() <= FRESH_SECONDS;
+    let fresh = |at: Timestamp| now.as_second() - at.as_second() <= MAX_LINE_AGE.as_secs();
     // Without probes it is not known which senders are nodes of this swarm.
     if let Err(gap) = &probes
         && log.lines.iter().any(|line| undecrypted(&line.message).is_some() && line.at.is_none_or(fresh))
@@ -139,21 +139,23 @@ fn is_former(addr: IpAddr, host: &Host, view: &View<'_>) -> bool {
     nodes.iter().all(|node| is_known(node) && addresses(node).all(|own| own != addr))
 }
 
-/// How many seconds different keys have to last: after a rotation, a node is a moment behind.
-const KEYS_SECONDS: i64 = 60;
+/// How long different keys have to last: after a rotation, a node is a moment behind.
+const KEY_ROTATION_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
 /// The nodes that joined gossip and now send messages with other keys, for longer than a rotation takes. A copy has no
 /// probes: only its log shows which senders are nodes of this swarm.
 fn peers_with_other_keys(log: &Log, now: Timestamp) -> Vec<IpAddr> {
     let lines = since_gossip_start(log);
     let mut ages: BTreeMap<IpAddr, (i64, i64)> = BTreeMap::new();
-    for line in lines.iter().filter(|line| line.age(now) <= FRESH_SECONDS) {
+    for line in lines.iter().filter(|line| line.age(now) <= MAX_LINE_AGE.as_secs()) {
         if let Some(addr) = undecrypted(&line.message) {
             let age = line.age(now);
             ages.entry(addr).or_insert((age, age)).1 = age;
         }
     }
-    let lasts = |addr: &IpAddr| ages.get(addr).is_some_and(|(first, last)| first - last >= KEYS_SECONDS);
+    let lasts = |addr: &IpAddr| {
+        ages.get(addr).is_some_and(|(first, last)| first - last >= KEY_ROTATION_GRACE.as_secs())
+    };
     lines.iter().filter_map(|line| joined_addr(&line.message)).filter(lasts).collect()
 }
 
@@ -161,16 +163,19 @@ impl Failure<'_> {
     /// Whether connections were refused only in the seconds that gossip needs to notice a stopped engine. A worker cannot
     /// determine whether that node is still a member; managers report it as Down.
     fn is_of_stopped_engine(&self) -> bool {
-        const NOTICED_SECONDS: i64 = 30;
+        const MAX_DETECTION_DELAY: SignedDuration = SignedDuration::from_secs(30);
         let until_left =
             self.left.zip(self.first.at).map(|(left, first)| left.duration_since(first).as_secs());
-        self.reason == Kind::Refused && until_left.is_some_and(|seconds| seconds <= NOTICED_SECONDS)
+        self.reason == Kind::Refused
+            && until_left.is_some_and(|seconds| seconds <= MAX_DETECTION_DELAY.as_secs())
     }
 
     /// Whether the failures go on for longer than a rotation of the keys takes.
     fn lasts(&self) -> bool {
         let seconds = |line: &Line| line.at.map(|at| at.as_second());
-        seconds(self.last).zip(seconds(self.first)).is_some_and(|(last, first)| last - first >= KEYS_SECONDS)
+        seconds(self.last)
+            .zip(seconds(self.first))
+            .is_some_and(|(last, first)| last - first >= KEY_ROTATION_GRACE.as_secs())
     }
 
     /// The number of failures and their times.

@@ -1,6 +1,6 @@
-use facts::Host;
 use facts::join_progress::JoinProgress;
 use facts::swarm::{GOSSIP_PORT, LocalState};
+use facts::{Host, SignedDuration};
 use model::{Evidence, Findings, Judged, View};
 
 check! {
@@ -25,8 +25,8 @@ check! {
     for each Host: run
 }
 
-/// How many seconds the engine may take from a step of its join to gossip.
-const START_SECONDS: i64 = 60;
+/// How long the engine may take from a step of its join to gossip.
+const START_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let info = host.info.get()?;
@@ -44,7 +44,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if join.is_some_and(|join| join.error.is_some()) {
         return Ok(());
     }
-    if last.is_some_and(|line| line.age(log.now(view.snapshot.taken)) < START_SECONDS) {
+    if last.is_some_and(|line| line.age(log.now(view.snapshot.taken)) < START_GRACE.as_secs()) {
         return Err(log.undecidable("the node is starting its part in the swarm"));
     }
     let summary = format!("{} has no overlay networks because dockerd has not started gossip", host.name);

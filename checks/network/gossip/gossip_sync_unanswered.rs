@@ -1,7 +1,7 @@
 use catalogue::engine_version::EngineVersion;
 use facts::join_progress::since_start;
 use facts::log::{BULK_SYNC, Line, Program};
-use facts::{Host, NodeName, Timestamp};
+use facts::{Host, NodeName, SignedDuration, Timestamp};
 use model::freshness;
 use model::links::gossip::gossip_members::addresses;
 use model::links::open_port::{Direction, open_port, run_on_peer};
@@ -34,10 +34,10 @@ check! {
     for each Host: run
 }
 
-/// Lines older than this do not count, in seconds.
-const WINDOW_SECONDS: i64 = 900;
-/// The last line must not be older than this, in seconds: each of a few nodes has its turn every two minutes.
-const FRESH_SECONDS: i64 = freshness::PERIODIC.as_secs();
+/// Lines older than this do not count.
+const COUNTING_WINDOW: SignedDuration = SignedDuration::from_mins(15);
+/// The last line must not be older than this: each of a few nodes has its turn every two minutes.
+const MAX_LAST_LINE_AGE: SignedDuration = freshness::PERIODIC;
 /// How many lines about one node count.
 const TIMES: usize = 3;
 /// The versions that wait for more answers than there are: the first with the fault, and the first without it.
@@ -47,13 +47,16 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let now = log.now(view.snapshot.taken);
     let mut silent: BTreeMap<&str, Vec<&Line>> = BTreeMap::new();
-    for line in since_start(log).iter().filter(|line| (0..=WINDOW_SECONDS).contains(&line.age(now))) {
+    for line in
+        since_start(log).iter().filter(|line| (0..=COUNTING_WINDOW.as_secs()).contains(&line.age(now)))
+    {
         if let Some(member) = unanswered(line) {
             silent.entry(member).or_default().push(line);
         }
     }
     silent.retain(|_, lines| {
-        is_persistent(lines, now) && lines.last().is_some_and(|last| last.age(now) <= FRESH_SECONDS)
+        is_persistent(lines, now)
+            && lines.last().is_some_and(|last| last.age(now) <= MAX_LAST_LINE_AGE.as_secs())
     });
     if silent.is_empty() {
         return Ok(());
@@ -83,7 +86,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             "{name} failed to answer gossip from {} {} times in {} min because its connections to 7946/tcp of {} do not arrive",
             host.name,
             lines.len(),
-            WINDOW_SECONDS / 60,
+            COUNTING_WINDOW.as_secs() / 60,
             host.name
         );
         let link = Subject::Link { from: name.clone(), to: host.name.clone() };
@@ -108,9 +111,12 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 /// Two healthy nodes that join a network together may lose an answer: `bulkSyncNode` keeps one waiting exchange for each node, and
 /// its own answer to that node replaces it. Such lines do not follow the timer.
 fn is_persistent(lines: &[&Line], now: Timestamp) -> bool {
-    const PERIOD_SECONDS: i64 = 30;
+    const SYNC_INTERVAL: SignedDuration = SignedDuration::from_secs(30);
     let on_timer = |one: &&Line| {
-        lines.iter().filter(|other| (other.age(now) - one.age(now)).rem_euclid(PERIOD_SECONDS) <= 1).count()
+        lines
+            .iter()
+            .filter(|other| (other.age(now) - one.age(now)).rem_euclid(SYNC_INTERVAL.as_secs()) <= 1)
+            .count()
     };
     lines.len() >= 3 * TIMES || lines.iter().any(|line| on_timer(line) >= TIMES)
 }

@@ -3,7 +3,7 @@ use facts::join_progress::JoinProgress;
 use facts::log::Line;
 use facts::network::Network;
 use facts::swarm::LocalState;
-use facts::{Host, Seen, Why};
+use facts::{Host, Seen, SignedDuration, Why};
 use model::members::join_evidence::{message, progress};
 use model::phrase::joined;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, View};
@@ -113,8 +113,8 @@ fn is_older_than(line: &Line, network: &Network) -> bool {
     line.at.zip(network.created).is_some_and(|(at, created)| at < created)
 }
 
-/// How many seconds a join may take.
-const JOIN_SECONDS: i64 = 60;
+/// How long a join may take.
+const JOIN_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
 fn worker(host: &Host, view: &View<'_>, first: Evidence, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
@@ -137,7 +137,7 @@ fn worker(host: &Host, view: &View<'_>, first: Evidence, out: &mut Findings<'_>)
             let summary = format!("{summary}: {}", message(line));
             out.report(host, summary, first).with(Evidence::log(log, line))
         }
-        (None, Some((_, words)), Some((_, line))) if older(line, view, JOIN_SECONDS) => out
+        (None, Some((_, words)), Some((_, line))) if older(line, view, JOIN_GRACE) => out
             .report(host, format!("{summary}: {}", progress(&join)), first)
             .with(Evidence::log(log, line))
             .with(Evidence::absent(log, format!("no line \"{words}\" after that")))
@@ -172,6 +172,6 @@ fn remedy(host: &Host, error: &str) -> Remedy {
     }
 }
 
-fn older(line: &Line, view: &View<'_>, seconds: i64) -> bool {
-    line.at.is_some_and(|at| view.snapshot.taken.as_second() - at.as_second() > seconds)
+fn older(line: &Line, view: &View<'_>, limit: SignedDuration) -> bool {
+    view.age_of(line.at) > limit
 }

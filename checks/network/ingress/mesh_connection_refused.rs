@@ -2,7 +2,7 @@ use facts::balancer::Sandbox;
 use facts::container::Connect;
 use facts::link::Outcome;
 use facts::network::{MeshPort, Network};
-use facts::{Host, TaskState};
+use facts::{Host, SignedDuration, TaskState};
 use model::links::gossip::service_discovery::lasted;
 use model::paths::listening::{Deaf, deaf};
 use model::{Confidence, Evidence, Findings, Judged, Severity, Subject, Target, View};
@@ -32,9 +32,9 @@ check! {
     for each Cluster: run
 }
 
-/// For how many seconds a program is taken to be starting, and for how many it may be.
-const START: i64 = 120;
-const SLOW_START: i64 = 300;
+/// How long a program is taken to be starting, and how long it may be.
+const START_GRACE: SignedDuration = SignedDuration::from_mins(2);
+const SLOW_START_GRACE: SignedDuration = SignedDuration::from_mins(5);
 
 /// A refused connection from the load balancer of a node.
 struct Refusal<'a> {
@@ -96,11 +96,11 @@ fn judge(refusal: Refusal<'_>, view: &View<'_>, out: &mut Findings<'_>) -> Resul
         return Ok(false);
     };
     let age = lasted(task.since, host);
-    if task.desired != TaskState::Running || age < START {
+    if task.desired != TaskState::Running || age < START_GRACE.as_secs() {
         return Ok(false);
     }
     let subject = Subject::Service(service.clone());
-    let severity = if age < SLOW_START { Severity::Warning } else { Severity::Error };
+    let severity = if age < SLOW_START_GRACE.as_secs() { Severity::Warning } else { Severity::Error };
     let Some(examined) = view.snapshot.hosts.iter().find(|it| it.name == node.name) else {
         let summary = format!(
             "the task of {service} on {} refuses connections to port {target}, the target of its published port {published}",

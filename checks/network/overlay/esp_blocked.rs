@@ -5,7 +5,7 @@ use facts::{Host, NodeName};
 use model::links::extent::{ends, grouped};
 use model::links::open_port::{self, open_on_the_way, run_on_peer};
 use model::links::overlay_echo::{
-    Joins, NodeEchoes, OverlayEcho, SETTLE_SECONDS, by_node, is_up, probed_overlays,
+    JOIN_GRACE, Joins, NodeEchoes, OverlayEcho, REJOIN_GRACE, by_node, is_up, probed_overlays,
 };
 use model::links::reachability::by_peer;
 use model::{Confidence, Evidence, Findings, Flow, Judged, Remedy, Subject, View};
@@ -52,7 +52,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let reach = |node: &NodeEchoes<'_>| {
         reaches.iter().find(|reach| reach.peer.addr == node.node).filter(|reach| is_up(reach))
     };
-    let joins = log.as_ref().ok().map(|log| Joins::lately(log, view.snapshot.taken, SETTLE_SECONDS));
+    let joins =
+        log.as_ref().ok().map(|log| Joins::lately(log, view.snapshot.taken, JOIN_GRACE, REJOIN_GRACE));
     let mut cut = Vec::new();
     for node in comparable.iter().filter(|node| !node.answers(true)) {
         let Some(reach) = reach(node) else { continue };

@@ -4,7 +4,7 @@ use facts::join_progress::since_start;
 use facts::log::Line;
 use facts::network::Network;
 use facts::overlay::{DataPlane, Overlay};
-use facts::{Host, NodeName, Seen};
+use facts::{Host, NodeName, Seen, SignedDuration};
 use model::freshness;
 use model::links::overlay_echo::{
     Joins, OverlayEcho, data_path_addr, is_on_underlay, is_up, probed_overlays, without_entry,
@@ -42,9 +42,9 @@ check! {
     for each Host: run
 }
 
-/// After how many seconds every node knows every endpoint. A lost update is repeated by the bulk sync that each node does
+/// The time after which every node knows every endpoint. A lost update is repeated by the bulk sync that each node does
 /// with one other node every 30 s.
-const SYNC_SECONDS: i64 = 120;
+const SYNC_GRACE: SignedDuration = SignedDuration::from_mins(2);
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let overlays = probed_overlays(host, out)?;
@@ -167,11 +167,11 @@ fn refused_entries(host: &Host, view: &View<'_>, networks: &Seen<Vec<Network>>, 
     }
 }
 
-/// How many times an engine reports an address within [`MISSED_SECONDS`], if connections to it go on.
+/// How many times an engine reports an address within [`COUNTING_WINDOW`], if connections to it go on.
 const MISSES: u32 = 5;
-const MISSED_SECONDS: i64 = freshness::PERIODIC.as_secs();
-/// The last report must not be older than this, in seconds: the kernel asks again with each connection.
-const LAST_MISS_SECONDS: i64 = freshness::CONTINUOUS.as_secs();
+const COUNTING_WINDOW: SignedDuration = freshness::PERIODIC;
+/// The last report must not be older than this: the kernel asks again with each connection.
+const MAX_LAST_MISS_AGE: SignedDuration = freshness::CONTINUOUS;
 
 /// Reports addresses of overlays to which containers send, and for which the engine knows no endpoint. Only engines before 17.12
 /// log them.
@@ -180,15 +180,16 @@ fn unknown_endpoints(host: &Host, view: &View<'_>, networks: &Seen<Vec<Network>>
     let now = log.now(view.snapshot.taken);
     let age = |line: &Line| line.at.map_or(i64::MAX, |at| now.duration_since(at).as_secs());
     let mut missed: BTreeMap<Ipv4Addr, (u32, &Line)> = BTreeMap::new();
-    for line in since_start(log).iter().filter(|line| age(line) <= MISSED_SECONDS) {
+    for line in since_start(log).iter().filter(|line| age(line) <= COUNTING_WINDOW.as_secs()) {
         let found = sign(Kind::EndpointUnknown, &line.message);
         let Some(addr) = found.and_then(|it| it.value("addr")?.parse().ok()) else { continue };
         let (count, last) = missed.entry(addr).or_insert((0, line));
         *count = count.saturating_add(line.repeated);
         *last = line;
     }
-    let lasting =
-        missed.into_iter().filter(|(_, (count, last))| *count >= MISSES && age(last) <= LAST_MISS_SECONDS);
+    let lasting = missed
+        .into_iter()
+        .filter(|(_, (count, last))| *count >= MISSES && age(last) <= MAX_LAST_MISS_AGE.as_secs());
     for (addr, (_, last)) in lasting {
         let network =
             networks.iter().find(|it| it.driver == "overlay" && it.subnet_of(addr.into()).is_some());
@@ -231,7 +232,7 @@ fn missing(
         return Ok(());
     }
     let Some(log) = out.known(host, host.log.get()) else { return Ok(()) };
-    let joins = Joins::lately(log, view.snapshot.taken, (SYNC_SECONDS, SYNC_SECONDS));
+    let joins = Joins::lately(log, view.snapshot.taken, SYNC_GRACE, SYNC_GRACE);
     lacking.retain(|addr| {
         let gap = joins.too_early(Some(*addr));
         gap.map(|gap| out.inconclusive(Subject::link(host, view.name_of(*addr)), gap)).is_none()

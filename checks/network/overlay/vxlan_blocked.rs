@@ -3,7 +3,7 @@ use facts::swarm::DATA_PATH_PORT;
 use facts::{Host, NodeName};
 use model::links::open_port::{Direction, open_on_the_way, open_port};
 use model::links::overlay_echo::{
-    Joins, NodeEchoes, OverlayEcho, SETTLE_SECONDS, by_node, data_path_addr, is_on_underlay, is_up,
+    JOIN_GRACE, Joins, NodeEchoes, OverlayEcho, REJOIN_GRACE, by_node, data_path_addr, is_on_underlay, is_up,
     probed_overlays, underlay,
 };
 use model::links::reachability::{Reach, by_peer};
@@ -67,7 +67,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         None => apart.contains(&node.node) && (node.answers_on_underlay() || !node.is_silent()),
     };
     let up: Vec<&NodeEchoes<'_>> = nodes.iter().filter(up).collect();
-    let joins = host.log.get().ok().map(|log| Joins::lately(log, view.snapshot.taken, SETTLE_SECONDS));
+    let joins =
+        host.log.get().ok().map(|log| Joins::lately(log, view.snapshot.taken, JOIN_GRACE, REJOIN_GRACE));
     let mut silent = Vec::new();
     for node in up.iter().filter(|node| node.is_silent()) {
         let reach = reach_of(&reaches, node);

@@ -2,7 +2,7 @@ use facts::join_progress::since_start;
 use facts::log::{Line, Log};
 use facts::network::Network;
 use facts::overlay::{EngineNamespaces, VxlanDevice};
-use facts::{Host, Seen};
+use facts::{Host, Seen, SignedDuration};
 use model::freshness;
 use model::remedy::shell_quote;
 use model::{Confidence, Evidence, Finding, Findings, Judged, Severity, Step, View};
@@ -31,8 +31,8 @@ check! {
     for each Host: run
 }
 
-/// How many seconds a failed task counts. A rejected task is replaced every few seconds.
-const FRESH_SECONDS: i64 = freshness::RECENT.as_secs();
+/// How long a failed task counts. A rejected task is replaced every few seconds.
+const MAX_FAILURE_AGE: SignedDuration = freshness::RECENT;
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let networks = host.networks.get()?;
@@ -95,7 +95,7 @@ fn last_failure<'a>(log: &'a Log, view: &View<'_>) -> Option<&'a Line> {
     let now = log.now(view.snapshot.taken).as_second();
     let failed = |line: &&Line| error_of(line).contains("error creating vxlan interface: ");
     let exists = |line: &&Line| error_of(line).contains("error creating vxlan interface: file exists");
-    let fresh = |line: &&Line| line.at.is_none_or(|at| now - at.as_second() <= FRESH_SECONDS);
+    let fresh = |line: &&Line| line.at.is_none_or(|at| now - at.as_second() <= MAX_FAILURE_AGE.as_secs());
     // A later failure for another reason, such as a missing module, is the present one.
     since_start(log).iter().rev().find(failed).filter(exists).filter(fresh)
 }

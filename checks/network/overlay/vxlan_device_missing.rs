@@ -1,6 +1,5 @@
-use facts::Host;
 use facts::network::Network;
-use model::tasks::task_slots::seconds_since;
+use facts::{Host, SignedDuration};
 use model::{Evidence, Findings, Judged, Subject, View};
 
 check! {
@@ -24,8 +23,8 @@ check! {
     for each Host: run
 }
 
-/// How old a network has to be, in seconds.
-const SET_UP_SECONDS: i64 = 10;
+/// How old a network has to be.
+const MIN_NETWORK_AGE: SignedDuration = SignedDuration::from_secs(10);
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let networks = host.networks.get()?;
@@ -50,7 +49,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     };
     for network in networks.iter().filter(is_used) {
         let mut devices = namespaces.vxlans.iter().filter(|device| device.belongs_to(network));
-        if devices.any(|device| device.up) || seconds_since(network.created, view) < SET_UP_SECONDS {
+        if devices.any(|device| device.up) || view.age_of(network.created) < MIN_NETWORK_AGE {
             continue;
         }
         let name = &network.name;

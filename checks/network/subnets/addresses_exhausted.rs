@@ -1,6 +1,6 @@
 use catalogue::{Kind, shows};
 use facts::service::{Service, Task};
-use facts::{Host, TaskState};
+use facts::{Host, SignedDuration, TaskState};
 use model::freshness;
 use model::networks::address_demand::{Demand, uses};
 use model::phrase::joined;
@@ -31,10 +31,10 @@ check! {
 
 /// A rejected task is replaced every few seconds, until so many addresses are reserved for rejected tasks that the next
 /// ones stay New without a message.
-const FRESH_SECONDS: i64 = freshness::RETRIED.as_secs();
+const MAX_FAILURE_AGE: SignedDuration = freshness::RETRIED;
 
-/// How many seconds a task may be New.
-const NEW_SECONDS: i64 = 10;
+/// How long a task may be New.
+const ALLOCATION_GRACE: SignedDuration = SignedDuration::from_secs(10);
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let networks = host.networks.get()?;
@@ -43,9 +43,11 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let nodes = view.snapshot.nodes.get()?.len() as u64;
     let now = view.snapshot.taken.as_second();
     let age = |task: &Task| task.since.map_or(i64::MAX, |at| now - at.as_second());
-    let failed = |task: &&Task| age(task) <= FRESH_SECONDS && shows(Kind::NoAddress, &task.error);
+    let failed = |task: &&Task| age(task) <= MAX_FAILURE_AGE.as_secs() && shows(Kind::NoAddress, &task.error);
     let waits = |task: &&Task| {
-        task.state == TaskState::New && task.desired == TaskState::Running && age(task) >= NEW_SECONDS
+        task.state == TaskState::New
+            && task.desired == TaskState::Running
+            && age(task) >= ALLOCATION_GRACE.as_secs()
     };
     let running = |service: &Service| {
         view.tasks_of(service).filter(|task| task.state == TaskState::Running).count() as u64

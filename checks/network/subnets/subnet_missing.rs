@@ -1,6 +1,6 @@
 use catalogue::engine_version::EngineVersion;
-use facts::Host;
 use facts::network::Network;
+use facts::{Host, SignedDuration};
 use model::networks::free_subnet::free_subnet;
 use model::remedies::remove_network::create_again_in_use;
 use model::{Confidence, Evidence, Findings, Judged, Remedy, Subject, Target, View};
@@ -29,14 +29,14 @@ check! {
     for each Host: run
 }
 
-/// How many seconds the allocation may take.
-const ALLOCATION_SECONDS: i64 = 10;
+/// How long the allocation may take.
+const ALLOCATION_GRACE: SignedDuration = SignedDuration::from_secs(10);
 
 fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let networks = host.networks.get()?;
     let young = |network: &Network| {
         let now = view.snapshot.taken.as_second();
-        network.created.is_some_and(|created| now - created.as_second() < ALLOCATION_SECONDS)
+        network.created.is_some_and(|created| now - created.as_second() < ALLOCATION_GRACE.as_secs())
     };
     // A network that was not allocated has neither a subnet nor a driver.
     let lacks = |network: &&Network| {

@@ -1,16 +1,16 @@
 //! Follows a failure to the last service that fails.
 
 use super::{Symptom, usage_of};
+use facts::SignedDuration;
 use facts::usage::{Gauge, Resource};
 use model::View;
 use model::apps::workload::is_stateful;
 use model::paths::{Caller, Server};
-use model::tasks::task_slots::seconds_since;
 
 /// Through how many services a failure is followed.
 const LONGEST: usize = 5;
-/// The age in seconds up to which a failure in a log may belong to the request.
-pub(super) const FAILING_WITHIN: i64 = 15;
+/// The age up to which a failure in a log may belong to the request.
+pub(super) const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_secs(15);
 
 /// The other services that one connects to.
 pub fn servers<'a>(caller: &Caller<'a>, view: &View<'a>) -> Vec<Server<'a>> {
@@ -70,5 +70,5 @@ fn is_failing(server: &Caller<'_>, symptom: Symptom, view: &View<'_>) -> bool {
     client.present_errors().next().is_some()
         || failed_requests
             .chain(failed_connections)
-            .any(|at| at.is_some() && seconds_since(at, view) <= FAILING_WITHIN)
+            .any(|at| at.is_some() && view.age_of(at) <= MAX_FAILURE_AGE)
 }

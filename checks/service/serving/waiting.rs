@@ -5,7 +5,6 @@ use facts::connection::Error;
 use facts::usage::Connections;
 use model::View;
 use model::paths::{Caller, Server};
-use model::tasks::task_slots::seconds_since;
 
 /// The server to which a slow service has the most connections open.
 fn busiest<'a>(caller: &Caller<'a>, view: &View<'a>) -> Option<(&'a str, &'a Connections)> {
@@ -23,8 +22,7 @@ pub(super) fn timing_out<'a>(caller: &Caller<'a>, view: &View<'a>) -> Option<Str
         .iter()
         .filter(|known| known.port == Some(open.port))
         .find_map(|known| known.failure.as_ref())?;
-    let is_present =
-        failure.error == Error::Unanswered && seconds_since(failure.at, view) <= chain::FAILING_WITHIN;
+    let is_present = failure.error == Error::Unanswered && view.age_of(failure.at) <= chain::MAX_FAILURE_AGE;
     is_present.then(|| {
         format!("; its calls to {server}:{} keep timing out, although {server} accepts them", open.port)
     })

@@ -7,7 +7,7 @@ use redaction::Harmless;
 use std::collections::BTreeMap;
 
 /// Objects and lists of named values, as the engine's API and daemon.json call them.
-const NAMED: [&str; 15] = [
+const NAMED_VALUE_KEYS: [&str; 15] = [
     "Annotations",
     "DriverOpts",
     "Env",
@@ -66,7 +66,7 @@ impl Values {
         Some(match key {
             _ if is_named(above) && OWN.iter().any(|own| key.starts_with(own)) => return None,
             _ if is_named(above) => harmless.value(key, text),
-            _ if NAMED.contains(&key) => {
+            _ if NAMED_VALUE_KEYS.contains(&key) => {
                 self.entries.entry(text.to_owned()).or_insert_with(|| harmless.entry(text)).clone()
             }
             _ if COMMANDS.contains(&key) && before.is_empty() => harmless.command(text),
@@ -94,7 +94,7 @@ fn health_output(harmless: &mut Harmless, text: &str) -> String {
 fn is_named(path: &[String]) -> bool {
     match path {
         [.., log, config] if log == "LogConfig" => config == "Config",
-        [.., last] => NAMED.contains(&last.as_str()),
+        [.., last] => NAMED_VALUE_KEYS.contains(&last.as_str()),
         [] => false,
     }
 }

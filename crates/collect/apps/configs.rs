@@ -8,9 +8,9 @@ use facts::{ServiceId, Why, artifact};
 use std::collections::BTreeMap;
 
 /// The most services whose configs are read.
-const MOST: usize = 32;
+const MAX_SERVICES: usize = 32;
 /// The most configs of one service.
-const MOST_FILES: usize = 4;
+const MAX_FILES: usize = 4;
 
 /// The settings of the services that run a known program and have no running container `here`; none on a worker.
 pub(super) async fn elsewhere(session: &Session, here: &[App]) -> BTreeMap<ServiceId, Settings> {
@@ -19,9 +19,9 @@ pub(super) async fn elsewhere(session: &Session, here: &[App]) -> BTreeMap<Servi
     let is_shown = |service: &ServiceId| here.iter().any(|app| app.running && app.service == *service);
     let others = services.iter().filter(|it| !it.configs.is_empty() && !is_shown(&it.id));
     let known = others.filter_map(|it| Some((it, Program::of_service(it, &session.options.apps)?)));
-    let read = known.take(MOST).map(|(service, program)| async move {
+    let read = known.take(MAX_SERVICES).map(|(service, program)| async move {
         let mut settings = Settings::default();
-        for file in service.configs.iter().filter(|it| program.reads(&it.path)).take(MOST_FILES) {
+        for file in service.configs.iter().filter(|it| program.reads(&it.path)).take(MAX_FILES) {
             let (path, text) = config(session, file).await?;
             settings.add_file(&path, &text, &|name| program.wants(name));
         }

@@ -4,28 +4,29 @@ use super::log;
 use crate::Session;
 use crate::engine_api::is_container_gone;
 use crate::join_all;
-use facts::TaskState;
 use facts::app::Exited;
 use facts::artifact;
 use facts::service::Task;
+use facts::{SignedDuration, TaskState};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The most tasks whose output is read.
-const MOST: usize = 4;
+const MAX_TASKS: usize = 4;
 /// How often a service has to crash before the output of a task is read.
 const TIMES: usize = 2;
-/// The age of a crash in seconds up to which it counts.
-const RECENT_SECONDS: i64 = 900;
+/// The age of a crash up to which it counts.
+const MAX_CRASH_AGE: SignedDuration = SignedDuration::from_mins(15);
 /// A node that does not answer leaves the lines out.
-const LIMIT: Duration = Duration::from_millis(1500);
+const LOG_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// The newest crashed task of each service that crashes again and again on other nodes; none on a worker.
 pub(super) async fn exited(session: &Session, here: &[Exited]) -> Vec<Exited> {
     let tasks = session.fact::<artifact::Tasks>().await;
     let (Ok(tasks), Ok(engine)) = (tasks.get(), session.engine().await) else { return Vec::new() };
     let now = facts::Timestamp::now().as_second();
-    let is_recent = |task: &&Task| task.since.is_some_and(|since| now - since.as_second() < RECENT_SECONDS);
+    let is_recent =
+        |task: &&Task| task.since.is_some_and(|since| now - since.as_second() < MAX_CRASH_AGE.as_secs());
     let mut crashed: BTreeMap<_, Vec<&Task>> = BTreeMap::new();
     for task in tasks
         .iter()
@@ -38,11 +39,11 @@ pub(super) async fn exited(session: &Session, here: &[Exited]) -> Vec<Exited> {
     }
     let often = crashed.into_iter().map(|(_, tasks)| tasks).filter(|tasks| tasks.len() >= TIMES);
     let newest = often.filter_map(|tasks| tasks.into_iter().max_by_key(|task| task.since));
-    let read = newest.take(MOST).map(|task| async move {
+    let read = newest.take(MAX_TASKS).map(|task| async move {
         if is_container_gone(session, task).await {
             return None;
         }
-        let text = engine.task_log(task.id.as_str(), Some(log::LAST_READ), LIMIT).await.ok()?;
+        let text = engine.task_log(task.id.as_str(), Some(log::LAST_READ), LOG_TIMEOUT).await.ok()?;
         let text = session.mask_output_of(task, &text).await?;
         Some(Exited {
             name: format!("task {}", task.id),

@@ -14,11 +14,11 @@ use std::time::Duration;
 use tracing::debug;
 
 /// The timeout of one request.
-const TIMEOUT: Duration = Duration::from_millis(1_500);
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The most that is kept of an answer.
-const MOST: usize = 64 << 10;
+const MAX_BODY_BYTES: usize = 64 << 10;
 /// The most ports that are tried where none is configured.
-const MOST_PORTS: usize = 3;
+const MAX_PORTS: usize = 3;
 
 /// The first request; a node that has not joined answers it as well.
 const SUMMARY: &str = "/nifi-api/flow/cluster/summary";
@@ -95,7 +95,7 @@ fn listening(container: &Container) -> io::Result<Vec<u16>> {
     let mut ports: Vec<u16> = own.map(|it| it.port).collect();
     ports.sort();
     ports.dedup();
-    ports.truncate(MOST_PORTS);
+    ports.truncate(MAX_PORTS);
     Ok(ports)
 }
 
@@ -155,7 +155,7 @@ fn client(targets: &[Target]) -> Result<Client, Why> {
         .redirect(reqwest::redirect::Policy::none())
         .pool_max_idle_per_host(0)
         .user_agent(concat!("swarm-doctor/", env!("CARGO_PKG_VERSION")))
-        .timeout(TIMEOUT);
+        .timeout(REQUEST_TIMEOUT);
     for target in targets {
         if let Some(addr) = target.addr {
             builder = builder.resolve(&target.name, SocketAddr::new(addr, 0));
@@ -182,8 +182,8 @@ async fn reply(client: &Client, url: &str, host: Option<&str>) -> Result<Reply, 
     let mut body = Vec::new();
     while let Some(piece) = response.chunk().await.map_err(|error| words(&error))? {
         body.extend_from_slice(&piece);
-        if body.len() >= MOST {
-            body.truncate(MOST);
+        if body.len() >= MAX_BODY_BYTES {
+            body.truncate(MAX_BODY_BYTES);
             break;
         }
     }
@@ -192,7 +192,7 @@ async fn reply(client: &Client, url: &str, host: Option<&str>) -> Result<Reply, 
 
 fn words(error: &reqwest::Error) -> String {
     if error.is_timeout() {
-        return format!("no answer within {} ms", TIMEOUT.as_millis());
+        return format!("no answer within {} ms", REQUEST_TIMEOUT.as_millis());
     }
     describe_cause(error)
 }

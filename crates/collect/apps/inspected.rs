@@ -4,19 +4,19 @@ use crate::log_driver::{LogConfig, is_removed};
 use crate::{Session, filters};
 use facts::app::{App, Exited, LABEL, Program, Settings, setting_names};
 use facts::bundle::ArtifactStatus;
-use facts::{ContainerId, Need, Timestamp, Why};
+use facts::{ContainerId, Need, SignedDuration, Timestamp, Why};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long ago a container may have exited to show its service as it is now: a task is restarted within seconds, and
 /// what exited before that may have been another version.
-const RECENT_SECONDS: i64 = 60;
+const MAX_CRASH_AGE: SignedDuration = SignedDuration::from_mins(1);
 /// How long ago a container may have exited to be of interest at all.
-const EXITED_SECONDS: i64 = 300;
+const MAX_EXIT_AGE: SignedDuration = SignedDuration::from_mins(5);
 /// The most characters of a health check's output.
-const MOST_OUTPUT: usize = 400;
+const MAX_OUTPUT: usize = 400;
 /// The most exited containers that are inspected.
-const MOST_ENDED: usize = 16;
+const MAX_ENDED: usize = 16;
 
 /// A container as the engine inspects it.
 #[derive(Debug, Deserialize)]
@@ -148,12 +148,12 @@ pub(super) async fn exited(session: &Session) -> Result<Vec<Inspected>, Why> {
     let mut services = BTreeSet::new();
     listed.retain(|it| services.insert(it.labels.get("com.docker.swarm.service.id").cloned()));
     let mut ended = Vec::new();
-    for Listed { id, .. } in listed.into_iter().take(MOST_ENDED) {
+    for Listed { id, .. } in listed.into_iter().take(MAX_ENDED) {
         let inspected: Inspected = match session.inspect_as(&id).await {
             Err(why) if is_removed(&why) => continue,
             inspected => inspected?,
         };
-        if inspected.seconds_since_exit(session.taken).is_some_and(|age| age < EXITED_SECONDS) {
+        if inspected.seconds_since_exit(session.taken).is_some_and(|age| age < MAX_EXIT_AGE.as_secs()) {
             ended.push(inspected);
         }
     }
@@ -166,7 +166,7 @@ impl Health {
         let failed = self.log.as_ref()?.rsplit(|check| check.exit_code == 0).next()?;
         let usual =
             failed.iter().max_by_key(|check| failed.iter().filter(|it| it.output == check.output).count())?;
-        Some(usual.output.trim().chars().take(MOST_OUTPUT).collect())
+        Some(usual.output.trim().chars().take(MAX_OUTPUT).collect())
     }
 }
 
@@ -185,7 +185,7 @@ impl Inspected {
     /// Whether it failed just before. NiFi 2.x exits with 0 after a start that failed.
     fn failed_lately(&self, taken: Timestamp, named: &BTreeMap<String, String>) -> bool {
         let failed = self.state.exit_code != 0 || self.program(named).is_some_and(|it| it.name == "nifi");
-        failed && self.seconds_since_exit(taken).is_some_and(|it| it < RECENT_SECONDS)
+        failed && self.seconds_since_exit(taken).is_some_and(|it| it < MAX_CRASH_AGE.as_secs())
     }
 
     /// What is kept of it as an exited container.

@@ -16,11 +16,11 @@ pub(super) const LAST_READ: u32 = 100;
 /// How many of them are kept: programs write about their shutdown after the error that ends them.
 const LAST: usize = 60;
 /// How many of the lines about addresses and limits are kept.
-const MOST: usize = 40;
+const MAX_KEPT_LINES: usize = 40;
 /// The longest line that is kept, in characters.
-const MOST_CHARS: usize = 400;
+const MAX_CHARS: usize = 400;
 /// The same for the last lines of an exited container: in a line of JSON the message may stand behind the names of its source.
-const MOST_CHARS_OF_LAST: usize = 1000;
+const MAX_CHARS_OF_LAST: usize = 1000;
 
 /// The lines about addresses and limits, the oldest first.
 pub(super) async fn lines(
@@ -37,7 +37,7 @@ pub(super) async fn lines(
     let mut seen = BTreeSet::new();
     let is_new = |line: &&str| !repeats || seen.insert(line.replace(|char: char| char.is_ascii_digit(), ""));
     let newest = text.lines().rev().filter(|line| says_something(line)).filter(matters);
-    let mut lines: Vec<String> = newest.filter(is_new).map(shortened).take(MOST).collect();
+    let mut lines: Vec<String> = newest.filter(is_new).map(shortened).take(MAX_KEPT_LINES).collect();
     lines.reverse();
     Ok(lines)
 }
@@ -55,7 +55,7 @@ pub(super) async fn last(session: &Session, inspected: &Inspected) -> Vec<String
 
 /// The last lines of an output that say something, the oldest first.
 pub(super) fn last_of(text: &str) -> Vec<String> {
-    let cut = |line: &str| line.trim().chars().take(MOST_CHARS_OF_LAST).collect();
+    let cut = |line: &str| line.trim().chars().take(MAX_CHARS_OF_LAST).collect();
     let mut lines: Vec<String> = text.lines().filter(|line| says_something(line)).map(cut).collect();
     lines.drain(..lines.len().saturating_sub(LAST));
     lines
@@ -76,5 +76,5 @@ async fn text(session: &Session, inspected: &Inspected, tail: u32) -> Result<Str
 }
 
 fn shortened(line: &str) -> String {
-    line.trim().chars().take(MOST_CHARS).collect()
+    line.trim().chars().take(MAX_CHARS).collect()
 }

@@ -14,20 +14,20 @@ use crate::log_driver::is_removed;
 use facts::app::{App, Apps, Config, Program, Resolved, version};
 use facts::artifact::{self, Artifact as _};
 use facts::container::{Container, HostsFile};
-use facts::{Need, Why};
+use facts::{Need, SignedDuration, Why};
 use futures_util::stream::{self, StreamExt};
 use inspected::Inspected;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 /// The most containers that are examined.
-const MOST: usize = 32;
+const MAX_CONTAINERS: usize = 32;
 /// The most exited containers of which the last lines are read.
-const MOST_EXITED: usize = 8;
+const MAX_EXITED: usize = 8;
 /// How many files of one are read.
-const MOST_FILES: usize = 32;
+const MAX_FILES: usize = 32;
 /// How long a start script may take to write the settings, on a busy host.
-const PREPARING_SECONDS: i64 = 20;
+const START_SCRIPT_GRACE: SignedDuration = SignedDuration::from_secs(20);
 /// Number of concurrent applications, each on a separate thread.
 const AT_ONCE: usize = 8;
 
@@ -41,7 +41,7 @@ pub(super) async fn apps(session: &Session) -> Vec<Artifact> {
         Ok(exited) => exited,
         Err(why) => return vec![place.missed(why)],
     };
-    let crashed = stream::iter(exited.iter().take(MOST_EXITED))
+    let crashed = stream::iter(exited.iter().take(MAX_EXITED))
         .map(|it| async move { it.exited(log::last(session, it).await) });
     let mut crashed: Vec<_> = crashed.buffered(AT_ONCE).collect().await;
     crashed.extend(elsewhere::exited(session, &crashed).await);
@@ -50,7 +50,7 @@ pub(super) async fn apps(session: &Session) -> Vec<Artifact> {
         Err(why) => return vec![place.missed(why)],
     };
     let containers = containers(session).await;
-    let known = inspected.into_iter().take(MOST).map(|(program, it)| {
+    let known = inspected.into_iter().take(MAX_CONTAINERS).map(|(program, it)| {
         let container = containers.iter().find(|container| container.id == it.id).cloned();
         examine(session, program, it, container)
     });
@@ -75,7 +75,7 @@ async fn examine(
     app.running_seconds = inspected.running_seconds(session.taken);
     let mut paths = inspected.paths(program);
     // The start script of NiFi writes the variables into the file of the image, line by line.
-    if program.name == "nifi" && app.running_seconds.is_some_and(|it| it < PREPARING_SECONDS) {
+    if program.name == "nifi" && app.running_seconds.is_some_and(|it| it < START_SCRIPT_GRACE.as_secs()) {
         let unwritten = paths.extract_if(.., |path| !inspected.is_mounted(path));
         app.unread.extend(unwritten.map(|path| format!("{path}: the start script may still change it")));
     }
@@ -152,7 +152,7 @@ async fn files(
         };
         let mut paths = paths;
         for mounted in process.mounted_settings() {
-            if !paths.contains(&mounted) && paths.len() < MOST_FILES {
+            if !paths.contains(&mounted) && paths.len() < MAX_FILES {
                 paths.push(mounted);
             }
         }

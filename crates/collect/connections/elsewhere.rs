@@ -14,23 +14,23 @@ use facts::connection::{
 };
 use facts::service::{Service, Task};
 use facts::swarm::NodeState;
-use facts::{NodeId, TaskState, Timestamp, artifact};
+use facts::{NodeId, SignedDuration, TaskState, Timestamp, artifact};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 use std::time::Duration;
 
 /// The most services that are read; those whose task is the newest come first.
-const MOST: usize = 32;
+const MAX_SERVICES: usize = 32;
 
 /// The most configs of a service that are read.
 const MAX_CONFIGS: usize = 8;
 
 /// If a node takes longer, the output of its task is unknown.
-const LIMIT: Duration = Duration::from_millis(1500);
+const LOG_TIMEOUT: Duration = Duration::from_millis(1500);
 
-/// After how many seconds a running task stands for its service, and not the one that failed before it.
-const RECOVERED: i64 = 60;
+/// The time after which a running task stands for its service, and not the one that failed before it.
+const MIN_STABLE_UPTIME: SignedDuration = SignedDuration::from_mins(1);
 
 /// One task of each service that `here` does not name; none on a worker.
 pub(super) async fn clients(
@@ -62,7 +62,7 @@ pub(super) async fn clients(
             task.since,
         ))
     });
-    let read = chosen.into_iter().take(MOST).filter_map(|task| {
+    let read = chosen.into_iter().take(MAX_SERVICES).filter_map(|task| {
         let is_here = task.node.as_ref() == Some(&info.swarm.node_id);
         Some(client(session, directory, tasks, others.get(&task.service)?, task, is_here))
     });
@@ -73,8 +73,10 @@ pub(super) async fn clients(
 fn rank(task: &Task, now: Timestamp) -> Option<u8> {
     let age = now.duration_since(task.since?).as_secs();
     match task.state {
-        TaskState::Running if task.desired == TaskState::Running => Some(if age > RECOVERED { 2 } else { 0 }),
-        TaskState::Failed if age <= RECOVERED && task.container.is_some() => Some(1),
+        TaskState::Running if task.desired == TaskState::Running => {
+            Some(if age > MIN_STABLE_UPTIME.as_secs() { 2 } else { 0 })
+        }
+        TaskState::Failed if age <= MIN_STABLE_UPTIME.as_secs() && task.container.is_some() => Some(1),
         _ => None,
     }
 }
@@ -92,7 +94,11 @@ async fn client(
     }
     let read = async {
         ensure_readable(service)?;
-        session.engine().await?.timed_task_log(task.id.as_str(), LAST_LINES, session.patience(LIMIT)).await
+        session
+            .engine()
+            .await?
+            .timed_task_log(task.id.as_str(), LAST_LINES, session.patience(LOG_TIMEOUT))
+            .await
     };
     let (output, unread_output) = match read.await {
         Ok(output) => (output, None),

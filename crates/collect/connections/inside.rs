@@ -18,7 +18,7 @@ const MAX_PROBES: usize = 32;
 /// The most addresses of a name, and the most tasks behind it, that are probed.
 const MAX_ADDRESSES: usize = 4;
 /// Timeout of one connection.
-const TIMEOUT: Duration = Duration::from_millis(600);
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(600);
 
 /// The addresses that did not answer a SYN of the container for a second or more, from `/proc/PID/net/tcp`.
 fn unanswered(table: &str) -> BTreeSet<SocketAddr> {
@@ -129,7 +129,7 @@ pub(super) fn probe(
 
 async fn connect(target: SocketAddr) -> Connect {
     let began = Instant::now();
-    let outcome = tcp::connect_despite_loss(target, TIMEOUT).await;
+    let outcome = tcp::connect_despite_loss(target, CONNECT_TIMEOUT).await;
     let took_us = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
     Connect { addr: target.ip(), port: target.port(), outcome, took_us }
 }

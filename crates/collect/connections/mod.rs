@@ -187,7 +187,7 @@ async fn examine(session: &Session, mut client: Client, directory: Arc<Directory
             let is_early = |line: &Line<'_>| {
                 let age =
                     line.at.zip(inspected.state.started_at).map(|(at, started)| at.duration_since(started));
-                age.is_some_and(|age| age.as_secs() <= output::START_SECONDS)
+                age.is_some_and(|age| age.as_secs() <= output::START_GRACE.as_secs())
             };
             client.fails_since_start = has_any_error(lines.filter(is_early), &client.repeated);
         }

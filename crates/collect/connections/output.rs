@@ -2,18 +2,18 @@
 
 use super::inspected::Inspected;
 use crate::Session;
-use facts::connection::{Client, FAILED_WITHIN, Line, access, errors, errors_since};
-use facts::{Timestamp, Why};
+use facts::connection::{Client, Line, MAX_FAILURE_AGE, access, errors, errors_since};
+use facts::{SignedDuration, Timestamp, Why};
 use std::time::Duration;
 
 /// How many of the last lines of a container are read.
 pub(super) const LAST_LINES: u32 = 100;
 
-/// For how many seconds a container counts as starting.
-pub(super) const START_SECONDS: i64 = 20;
+/// How long a container counts as starting.
+pub(super) const START_GRACE: SignedDuration = SignedDuration::from_secs(20);
 
-/// After how many seconds without a line a program no longer counts as busy with its start.
-const SILENT: i64 = 20;
+/// After this long without a line, a program no longer counts as busy with its start.
+const MAX_PAUSE_IN_START: SignedDuration = SignedDuration::from_secs(20);
 
 /// What a container wrote at its start, and its last lines. The start is read only where it repeats an error, which may have begun
 /// there.
@@ -22,30 +22,33 @@ pub(super) async fn output(
     client: &Client,
     inspected: &Inspected,
 ) -> Result<(String, String), Why> {
-    const LIMIT: Duration = Duration::from_secs(1);
+    const LOG_TIMEOUT: Duration = Duration::from_secs(1);
     inspected.host_config.log_config.ensure_readable()?;
     let engine = session.engine().await?;
     let last =
         engine.timed_log(client.container.as_str(), LAST_LINES, session.options.request_deadline).await?;
     let (repeated, _) = errors(Line::all(&last), session.taken);
-    let end =
-        inspected.state.started_at.filter(|_| !repeated.is_empty()).map(|at| at.as_second() + START_SECONDS);
+    let end = inspected
+        .state
+        .started_at
+        .filter(|_| !repeated.is_empty())
+        .map(|at| at.as_second() + START_GRACE.as_secs());
     let Some(end) =
         end.map(|end| Line::all(&last).find_map(|line| line.at).map_or(end, |at| at.as_second().min(end)))
     else {
         return Ok((String::new(), last));
     };
-    Ok((engine.timed_log_until(client.container.as_str(), end, LIMIT).await.unwrap_or_default(), last))
+    Ok((engine.timed_log_until(client.container.as_str(), end, LOG_TIMEOUT).await.unwrap_or_default(), last))
 }
 
 /// When the last line was written, unless that was a moment ago.
 pub(super) fn ended(output: &str, now: Timestamp) -> Option<Timestamp> {
-    Line::all(output).next_back().filter(|line| !line.is_within(SILENT, now))?.at
+    Line::all(output).next_back().filter(|line| !line.is_within(MAX_PAUSE_IN_START, now))?.at
 }
 
 /// The recent lines about failed connections, the newest first.
 pub(super) fn failures(output: &str, now: Timestamp) -> impl Iterator<Item = Line<'_>> {
-    Line::all(output).rev().filter(move |line| line.is_within(FAILED_WITHIN, now) && line.is_failure())
+    Line::all(output).rev().filter(move |line| line.is_within(MAX_FAILURE_AGE, now) && line.is_failure())
 }
 
 /// Notes the requests in the last lines of a running task, and the errors that may be about the doctor's own.

@@ -27,7 +27,7 @@ const FRONT_LIMIT: Duration = Duration::from_secs(10);
 /// How long a backend may take.
 const BACKEND_LIMIT: Duration = Duration::from_secs(4);
 /// How much longer the collection takes at most because of a request.
-pub(crate) const LIMIT: Duration = FRONT_LIMIT.saturating_add(BACKEND_LIMIT);
+pub(crate) const MAX_EXTRA_TIME: Duration = FRONT_LIMIT.saturating_add(BACKEND_LIMIT);
 const MAX_BACKENDS: usize = 8;
 const MAX_TASKS: usize = 4;
 /// In a larger swarm, a worker sends the request only if it runs the service. Otherwise `--all-nodes` would flood the site.

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 const LAST_LINES: u32 = 300;
 const MAX_TASKS: usize = 3;
-const LIMIT: Duration = Duration::from_millis(1500);
+const LOG_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// What its containers on this node wrote and, on a manager, its newest other tasks that run or have failed.
 pub(super) async fn output(
@@ -38,13 +38,16 @@ pub(super) async fn output(
     let local = here
         .iter()
         .take(MAX_TASKS)
-        .map(async |container| engine.timed_log(container.id.as_str(), LAST_LINES, LIMIT).await.ok());
+        .map(async |container| engine.timed_log(container.id.as_str(), LAST_LINES, LOG_TIMEOUT).await.ok());
     let remote = others.into_iter().take(MAX_TASKS).map(async |task| {
         if is_container_gone(session, task).await {
             return None;
         }
         session
-            .mask_output_of(task, &engine.timed_task_log(task.id.as_str(), LAST_LINES, LIMIT).await.ok()?)
+            .mask_output_of(
+                task,
+                &engine.timed_task_log(task.id.as_str(), LAST_LINES, LOG_TIMEOUT).await.ok()?,
+            )
             .await
     });
     let (local, remote) = tokio::join!(join_all(local), join_all(remote));

@@ -10,7 +10,7 @@ use facts::artifact;
 use facts::detail::Detail;
 
 /// The most services that are read.
-const MOST: usize = 8;
+const MAX_SERVICES: usize = 8;
 
 pub(super) async fn details(session: &Session) -> Vec<Artifact> {
     let place = Place::of::<artifact::Details>("the logs, configs and files of services");
@@ -54,6 +54,6 @@ pub(super) async fn details(session: &Session) -> Vec<Artifact> {
             covered: covered.unwrap_or_default(),
         }
     };
-    let details = join_all(names.into_iter().take(MOST).map(read)).await;
+    let details = join_all(names.into_iter().take(MAX_SERVICES).map(read)).await;
     if details.is_empty() { Vec::new() } else { vec![place.kept_as_json(&details)] }
 }

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 /// The most that is kept of all files.
-const MOST_IN_ALL: usize = 24 << 20;
+const MAX_IN_ALL: usize = 24 << 20;
 
 /// Where these files are.
 const DIRECTORIES: [&str; 2] = ["/var/log", "/var/log/upstart"];
@@ -75,10 +75,10 @@ pub(super) fn end(root: &Root, offset_seconds: i32, latest: Timestamp) -> Option
         match log.packing {
             Packing::Plain => tail::last_time(&log.file, &dates).ok()?,
             Packing::Gzip => {
-                tail::unpacked(MultiGzDecoder::new(log.file), &dates, tail::MOST_KEPT).end(&dates)
+                tail::unpacked(MultiGzDecoder::new(log.file), &dates, tail::MAX_KEPT).end(&dates)
             }
             Packing::Zstd => {
-                tail::unpacked(zstd::Decoder::new(log.file).ok()?, &dates, tail::MOST_KEPT).end(&dates)
+                tail::unpacked(zstd::Decoder::new(log.file).ok()?, &dates, tail::MAX_KEPT).end(&dates)
             }
             Packing::Other => None,
         }
@@ -94,7 +94,7 @@ pub(super) fn logs(root: &Root, span: &Span) -> Vec<Artifact> {
     logs.retain(|log| log.written >= span.since);
     // Where there is not room for all, the newest win.
     logs.sort_by(|a, b| b.written.cmp(&a.written).then_with(|| a.path.cmp(&b.path)));
-    let mut room = MOST_IN_ALL;
+    let mut room = MAX_IN_ALL;
     for log in logs {
         read(log, span, &mut room, &mut artifacts);
     }
@@ -167,11 +167,11 @@ fn read(log: Log, span: &Span, room: &mut usize, artifacts: &mut Vec<Artifact>) 
         return artifacts.push(gap(&path, not_asked(format!("no time was left to read {name}"))));
     }
     if *room == 0 {
-        let reason = format!("newer files filled the {} that are kept in all", mebibytes(MOST_IN_ALL));
+        let reason = format!("newer files filled the {} that are kept in all", mebibytes(MAX_IN_ALL));
         return artifacts.push(gap(&path, not_asked(reason)));
     }
     let dates = tail::Dates { since: span.since, written, offset_seconds: span.offset_seconds };
-    let most = tail::MOST_KEPT.min(*room);
+    let most = tail::MAX_KEPT.min(*room);
     let kept = match packing {
         Packing::Gzip => Ok(tail::unpacked(MultiGzDecoder::new(file), &dates, most)),
         Packing::Zstd => zstd::Decoder::new(file).map(|file| tail::unpacked(file, &dates, most)),

@@ -13,14 +13,14 @@ use std::thread;
 use std::time::Instant;
 
 /// The most that is kept of one file.
-pub(super) const MOST_KEPT: usize = 8 << 20;
+pub(super) const MAX_KEPT: usize = 8 << 20;
 
 /// How much of the end is kept as it is, at least. Before that, lines that are alike are folded: a busy day has far more than
-/// [`MOST_KEPT`].
+/// [`MAX_KEPT`].
 const WHOLE: usize = 1 << 20;
 
 /// Maximum uncompressed size of one compressed file, which can only be read from its beginning.
-const MOST_UNPACKED: u64 = 256 << 20;
+const MAX_UNPACKED: u64 = 256 << 20;
 
 /// How much is read at a time. It should fit in the cache of a core.
 const PIECE: usize = 1 << 20;
@@ -38,7 +38,7 @@ const THREADS: usize = 4;
 const GLANCE: usize = 16 << 10;
 
 /// How much too early a piece of a file has to end before it is left out: the zone of its clock may have changed since.
-const MARGIN: SignedDuration = SignedDuration::from_hours(1);
+const TIME_ZONE_MARGIN: SignedDuration = SignedDuration::from_hours(1);
 
 /// What is needed to decide whether a line of a file is too old.
 #[derive(Clone, Copy, Debug)]
@@ -81,7 +81,7 @@ impl LeftOut {
                 format!("there was time to read only the last {} of {name}", mebibytes(read as usize))
             }
             Self::End => {
-                format!("only the first {} of {name} were unpacked", mebibytes(MOST_UNPACKED as usize))
+                format!("only the first {} of {name} were unpacked", mebibytes(MAX_UNPACKED as usize))
             }
             Self::OlderLines => {
                 format!("only the last {} of engine lines in {name} were kept", mebibytes(most_kept))
@@ -194,7 +194,7 @@ fn together(file: &File, newest_first: &[Range<u64>], folded: bool) -> Vec<io::R
         // Lines that are not alike stay, and of them only the newest are wanted.
         if folder.held() > 2 * PIECE {
             std::mem::take(&mut folder).finish(&mut kept.lines);
-            kept.keep_last(MOST_KEPT + PIECE);
+            kept.keep_last(MAX_KEPT + PIECE);
         }
     }
     folder.finish(&mut kept.lines);
@@ -209,7 +209,7 @@ fn read_piece<'a>(file: &File, piece: &Range<u64>, bytes: &'a mut [u8]) -> io::R
 
 /// What is wanted of a file that can only be read from its beginning.
 pub(super) fn unpacked(file: impl Read, dates: &Dates, most: usize) -> Kept {
-    let mut from = file.take(MOST_UNPACKED);
+    let mut from = file.take(MAX_UNPACKED);
     let mut kept = Kept::default();
     let mut age = Age::Unknown;
     let mut piece = Vec::with_capacity(PIECE);
@@ -304,7 +304,7 @@ impl Iterator for Back<'_> {
             }
         };
         let is_old = |at: Option<Timestamp>| {
-            at.is_some_and(|at| at.checked_add(MARGIN).is_ok_and(|at| at < self.dates.since))
+            at.is_some_and(|at| at.checked_add(TIME_ZONE_MARGIN).is_ok_and(|at| at < self.dates.since))
         };
         if is_old(at) && is_old(self.next) {
             return None;

@@ -14,7 +14,7 @@ const LIST: u16 = 6 << 8 | 7;
 /// `IPSET_ATTR_PROTOCOL`, with the first version that reports set indexes.
 const PROTOCOL: [u8; 8] = [5, 0, 1, 0, 7, 0, 0, 0];
 /// The maximum number of stored members of one set.
-const MOST_MEMBERS: usize = 20_000;
+const MAX_MEMBERS: usize = 20_000;
 
 /// The ipsets, if any rule refers to one; their names are put into the rules. Without such a rule nothing is requested,
 /// because a request loads the module.
@@ -43,7 +43,7 @@ pub(super) fn ipsets(tables: &mut [Table]) -> io::Result<Vec<IpSet>> {
         let members = attributes.nested(IPSET_ATTR_ADT).into_iter().flat_map(Attributes::all);
         for (_, one) in members {
             match member(&set.parts, Attributes(one)) {
-                Some(member) if set.members.len() < MOST_MEMBERS => set.members.push(member),
+                Some(member) if set.members.len() < MAX_MEMBERS => set.members.push(member),
                 _ => set.cut = true,
             }
         }

@@ -9,11 +9,11 @@ use std::time::Duration;
 /// 38 to 43, and a question at least 56: in what it holds the node's name is one thing more.
 const ANSWER: u16 = 55;
 /// How long gossip waits for an answer (memberlist's `ProbeTimeout`).
-const PATIENCE: Duration = Duration::from_millis(500);
+const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long an engine that is well takes to answer, with some time to spare.
 const AT_ONCE: Duration = Duration::from_millis(100);
 /// Where an interface is part of another, the same datagram is heard twice.
-const TWICE: Duration = Duration::from_millis(2);
+const DUPLICATE_WINDOW: Duration = Duration::from_millis(2);
 
 /// What was overheard between this node and another.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -64,7 +64,7 @@ impl Listened {
 }
 
 fn put(heard: &mut Vec<Datagram>, datagram: Datagram) {
-    let again = |last: &Datagram| last.bytes == datagram.bytes && datagram.at - last.at < TWICE;
+    let again = |last: &Datagram| last.bytes == datagram.bytes && datagram.at - last.at < DUPLICATE_WINDOW;
     if !heard.last().is_some_and(again) {
         heard.push(datagram);
     }
@@ -99,8 +99,8 @@ fn left_open(asked: &[Datagram], back: &[Datagram], until: Duration) -> usize {
     };
     let open = |question: &&Datagram| {
         !question.answers()
-            && question.at + PATIENCE <= until
-            && back.iter().filter(within(question.at, PATIENCE)).all(is_question)
+            && question.at + PROBE_TIMEOUT <= until
+            && back.iter().filter(within(question.at, PROBE_TIMEOUT)).all(is_question)
     };
     asked.iter().filter(open).count()
 }

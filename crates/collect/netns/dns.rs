@@ -20,7 +20,7 @@ use tracing::debug;
 /// The address of the embedded DNS server in each network namespace.
 pub(super) const EMBEDDED: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);
 /// Timeout of one question. Service names are answered from memory; other names are forwarded.
-const TIMEOUT: Duration = Duration::from_millis(700);
+const QUERY_TIMEOUT: Duration = Duration::from_millis(700);
 
 /// Asks the embedded DNS server for the IPv4 addresses of all names at once, from the namespace of this thread.
 pub(crate) fn ask(names: &[String]) -> io::Result<Vec<Answer>> {
@@ -35,7 +35,7 @@ pub(crate) fn ask(names: &[String]) -> io::Result<Vec<Answer>> {
 /// together with those for UDP, and no upstream server is involved.
 pub(super) fn connect_embedded() -> io::Result<Outcome> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    Ok(runtime.block_on(tcp::connect((EMBEDDED, 53).into(), TIMEOUT)))
+    Ok(runtime.block_on(tcp::connect((EMBEDDED, 53).into(), QUERY_TIMEOUT)))
 }
 
 /// Whether DNS servers answer at all, asked from the namespace of this thread.
@@ -69,10 +69,10 @@ async fn probe_server(addr: IpAddr) -> Result<(), String> {
         let mut answer = [0; 512];
         socket.recv(&mut answer).await
     };
-    match timeout(TIMEOUT, exchange).await {
+    match timeout(QUERY_TIMEOUT, exchange).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(error)) => Err(error.to_string()),
-        Err(_) => Err(format!("{} within {} ms", Answer::SILENT, TIMEOUT.as_millis())),
+        Err(_) => Err(format!("{} within {} ms", Answer::SILENT, QUERY_TIMEOUT.as_millis())),
     }
 }
 
@@ -83,7 +83,7 @@ fn resolver() -> Result<TokioResolver, NetError> {
     let config = ResolverConfig::from_name_servers(vec![NameServerConfig::udp_and_tcp(IpAddr::V4(EMBEDDED))]);
     let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
     let options: &mut ResolverOpts = builder.options_mut();
-    options.timeout = TIMEOUT;
+    options.timeout = QUERY_TIMEOUT;
     options.attempts = 0;
     options.cache_size = 0;
     options.use_hosts_file = ResolveHosts::Never;
@@ -93,7 +93,7 @@ fn resolver() -> Result<TokioResolver, NetError> {
 async fn answer(resolver: &TokioResolver, name: &str) -> Answer {
     let began = Instant::now();
     let lookup = async { resolver.lookup(fqdn(name)?, RecordType::A).await };
-    let result = match timeout(TIMEOUT, lookup).await {
+    let result = match timeout(QUERY_TIMEOUT, lookup).await {
         Ok(Ok(lookup)) => {
             let addr = |data: &RData| match data {
                 RData::A(addr) => Some(IpAddr::V4(addr.0)),
@@ -124,7 +124,7 @@ fn error_text(error: &NetError) -> String {
     let code = match error {
         NetError::Dns(DnsError::NoRecordsFound(none)) => none.response_code,
         NetError::Dns(DnsError::ResponseCode(code)) => *code,
-        NetError::Timeout => return format!("{} within {} ms", Answer::SILENT, TIMEOUT.as_millis()),
+        NetError::Timeout => return format!("{} within {} ms", Answer::SILENT, QUERY_TIMEOUT.as_millis()),
         NetError::Io(error) => return error.to_string(),
         error => return error.to_string(),
     };

@@ -10,7 +10,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 
 /// Timeout of one connection.
-const TIMEOUT: Duration = Duration::from_millis(300);
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 /// The maximum number of ports.
 const MAX_PORTS: usize = 3;
 /// The maximum number of task addresses for each port.
@@ -42,7 +42,7 @@ pub(crate) fn connect_all(targets: Vec<SocketAddr>) -> io::Result<Vec<Connect>> 
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let one = |target: SocketAddr| async move {
         let began = Instant::now();
-        let outcome = tcp::connect(target, TIMEOUT).await;
+        let outcome = tcp::connect(target, CONNECT_TIMEOUT).await;
         let took_us = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
         Connect { addr: target.ip(), port: target.port(), outcome, took_us }
     };

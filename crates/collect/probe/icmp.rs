@@ -13,8 +13,8 @@ use surge_ping::{Client, Config, ICMP, IcmpPacket, PingIdentifier, PingSequence,
 const TRIES: u32 = 2;
 
 /// The timeout of an echo of a burst is four times the first round-trip time, within these limits.
-const LATE: Duration = Duration::from_millis(300);
-const LATEST: Duration = Duration::from_millis(1000);
+const MIN_ECHO_TIMEOUT: Duration = Duration::from_millis(300);
+const MAX_ECHO_TIMEOUT: Duration = Duration::from_millis(1000);
 
 /// One socket for each address family, opened on first use.
 #[derive(Default)]
@@ -54,7 +54,7 @@ impl Echoes {
     pub(super) async fn burst(&self, addr: IpAddr, first_us: u64, group: u32) -> Option<Burst> {
         let first = self.one_burst(addr, first_us, group).await?;
         // On a host that is short of CPU time, replies near the timeout count as lost.
-        if first.lost() > 0 && Duration::from_micros(first.rtt_us) > LATE / 3 {
+        if first.lost() > 0 && Duration::from_micros(first.rtt_us) > MIN_ECHO_TIMEOUT / 3 {
             return self.one_burst(addr, first.rtt_us, group).await;
         }
         let again = if first.is_slow() { self.one_burst(addr, first_us, group).await } else { None };
@@ -67,7 +67,8 @@ impl Echoes {
             IpAddr::V6(_) => self.v6.get(),
         };
         let client = client?.as_ref().ok()?;
-        let timeout = LATE.max(Duration::from_micros(first_us.saturating_mul(4))).min(LATEST);
+        let timeout =
+            MIN_ECHO_TIMEOUT.max(Duration::from_micros(first_us.saturating_mul(4))).min(MAX_ECHO_TIMEOUT);
         let echoes = (0..BURST_ECHOES).map(|at| async move {
             // Even a sleep of no time lasts until the next tick of the timer.
             if at >= group {

@@ -18,7 +18,7 @@ const MAX_TASKS: usize = 256;
 /// The most tasks whose processes and connections are listed.
 const MAX_LISTED: usize = 32;
 /// How long a task that may be throttled is watched: four periods of the scheduler.
-const WATCHED: Duration = Duration::from_millis(420);
+const THROTTLING_WINDOW: Duration = Duration::from_millis(420);
 
 pub(super) async fn usage(session: &Session) -> Vec<Artifact> {
     let place = Place::of::<artifact::Usage>("the control groups and processes of the tasks");
@@ -92,7 +92,7 @@ async fn measure(session: &Session) -> Result<Vec<Usage>, Why> {
             task.before.is_some_and(Throttling::is_frequent) && processes::any_runs(&task.cgroup.pids())
         };
         if watched.iter().any(may_be_throttled) {
-            std::thread::sleep(WATCHED.saturating_sub(began.elapsed()));
+            std::thread::sleep(THROTTLING_WINDOW.saturating_sub(began.elapsed()));
         }
         let (mut all, mut listed) = (Vec::new(), 0);
         for (task, early) in watched.iter().zip(early) {

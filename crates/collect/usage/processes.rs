@@ -9,7 +9,7 @@ use std::fs;
 use std::net::{IpAddr, Ipv6Addr};
 
 /// The most kinds of processes, and the most peers, that are kept.
-const MOST: usize = 12;
+const MAX_KEPT: usize = 12;
 const MAX_THREADS: usize = 512;
 
 fn read(pid: u32, file: &str) -> String {
@@ -68,7 +68,7 @@ pub(super) fn spaces(process: &Process) -> Vec<Gauge> {
         let [limit, free] = [stat.blocks(), stat.blocks_free()].map(|blocks| blocks * stat.fragment_size());
         Some(Gauge { resource: Resource::Space(point.to_owned()), used: limit - free, limit, hits: 0 })
     };
-    points.into_iter().take(MOST).filter_map(gauge).collect()
+    points.into_iter().take(MAX_KEPT).filter_map(gauge).collect()
 }
 
 pub(super) fn by_name(pids: &[u32]) -> Vec<Processes> {
@@ -129,5 +129,5 @@ fn most_frequent<T: Ord>(items: impl Iterator<Item = T>) -> impl Iterator<Item =
     items.for_each(|item| *counts.entry(item).or_default() += 1);
     let mut counts: Vec<(T, usize)> = counts.into_iter().collect();
     counts.sort_by_key(|(_, count)| Reverse(*count));
-    counts.into_iter().take(MOST)
+    counts.into_iter().take(MAX_KEPT)
 }

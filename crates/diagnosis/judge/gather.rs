@@ -5,15 +5,15 @@ use facts::bundle::ArtifactStatus;
 use facts::bundle::{Bundle, Manifest};
 use facts::swarm::Node;
 use facts::swarm::saved_ip;
-use facts::{Need, NodeName, Snapshot, Timestamp};
+use facts::{Need, NodeName, SignedDuration, Snapshot, Timestamp};
 use model::members::identity::{Identity, Roster, known_to};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-/// From how many seconds between two bundles on it is worth a word: the cluster may have changed in between.
-const APART: i64 = 15 * 60;
+/// Bundles that are further apart get a note: the cluster may have changed in between.
+const MAX_BUNDLE_SPREAD: SignedDuration = SignedDuration::from_mins(15);
 /// How many machines are named.
-const NAMED: usize = 5;
+const MAX_LISTED: usize = 5;
 
 /// One machine of several.
 #[derive(Clone, Debug)]
@@ -329,7 +329,7 @@ fn apart(members: &[Profile], notes: &mut Vec<String>) {
         return;
     };
     let seconds = last.taken.duration_since(first.taken).as_secs();
-    if seconds > APART {
+    if seconds > MAX_BUNDLE_SPREAD.as_secs() {
         notes.push(format!(
             "they were taken {} apart, {} at {} and {} at {}: what changed in between looks like a contradiction",
             span(seconds),
@@ -383,7 +383,9 @@ fn shared_ids(members: &[Profile]) -> impl Iterator<Item = String> {
     let differ = |two: &[&Profile]| two[0].node_id != two[1].node_id && two[0].addr != two[1].addr;
     UNIQUE.into_iter().flat_map(move |(name, value, effect)| {
         let shared = by_value(members, value).into_values().filter(move |hosts| hosts.windows(2).any(differ));
-        shared.take(NAMED).map(move |hosts| format!("{} have the same {name}: {effect}", hostnames(&hosts)))
+        shared
+            .take(MAX_LISTED)
+            .map(move |hosts| format!("{} have the same {name}: {effect}", hostnames(&hosts)))
     })
 }
 
@@ -426,8 +428,8 @@ fn span(seconds: i64) -> String {
 }
 
 fn listed(names: &[&str]) -> String {
-    let mut shown: Vec<String> = names.iter().take(NAMED).map(ToString::to_string).collect();
-    if let more @ 1.. = names.len().saturating_sub(NAMED) {
+    let mut shown: Vec<String> = names.iter().take(MAX_LISTED).map(ToString::to_string).collect();
+    if let more @ 1.. = names.len().saturating_sub(MAX_LISTED) {
         shown.push(format!("{more} more"));
     }
     shown.join(", ")

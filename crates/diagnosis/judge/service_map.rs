@@ -8,7 +8,7 @@ use model::{Finding, Severity, Subject, View};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// With more services than this, connections are not drawn.
-const MOST_CONNECTED: usize = 300;
+const MAX_CONNECTED: usize = 300;
 
 /// What a manager knows of the services.
 #[derive(Clone, Debug, Default)]
@@ -85,7 +85,7 @@ impl ServiceMap {
                 .filter(|task| task.state == TaskState::Running && !is_on_down_node(task, nodes));
             let mut calls = BTreeMap::new();
             for caller in
-                (listed.len() <= MOST_CONNECTED).then(|| Caller::of_service(service, view)).flatten().iter()
+                (listed.len() <= MAX_CONNECTED).then(|| Caller::of_service(service, view)).flatten().iter()
             {
                 for trace in caller.dependencies.iter().map(|dependency| Trace::of(caller, dependency, view))
                 {

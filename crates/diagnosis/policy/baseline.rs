@@ -9,7 +9,7 @@ use std::path::Path;
 use terminal::error::ExpectedError;
 
 /// How many resolved findings are named.
-const NAMED: usize = 5;
+const MAX_LISTED: usize = 5;
 
 /// The findings of the saved report.
 #[derive(Clone, Debug)]
@@ -122,10 +122,13 @@ impl Baseline {
         };
         let known = known.into_iter().map(|known| (known == Some(true)).then(|| excuse.clone())).collect();
         left.retain(|entry| complete(&entry.check));
-        let mut names: Vec<String> =
-            left.iter().take(NAMED).map(|entry| format!("{} on {}", entry.check, entry.subject)).collect();
-        if left.len() > NAMED {
-            names.push(format!("{} more", left.len() - NAMED));
+        let mut names: Vec<String> = left
+            .iter()
+            .take(MAX_LISTED)
+            .map(|entry| format!("{} on {}", entry.check, entry.subject))
+            .collect();
+        if left.len() > MAX_LISTED {
+            names.push(format!("{} more", left.len() - MAX_LISTED));
         }
         let gone = (!left.is_empty())
             .then(|| format!("resolved, and still in the baseline {}: {}", self.file, names.join(", ")));

@@ -37,11 +37,11 @@ impl<'a> Showing<'a> {
 
     /// One line for each, the one that changed last first.
     fn services(&self, is_wanted: impl Fn(&Service) -> bool) -> Section {
-        const MOST: usize = 50;
+        const MAX_SERVICES: usize = 50;
         let mut services: Vec<&'a Service> =
             self.view.snapshot.services.items().iter().filter(|service| is_wanted(service)).collect();
         services.sort_by_key(|service| std::cmp::Reverse(service.updated));
-        let rows = services.iter().take(MOST).map(|service| {
+        let rows = services.iter().take(MAX_SERVICES).map(|service| {
             let change = format!(
                 "{} {}",
                 if service.previous_image.is_some() { "updated" } else { "created" },
@@ -58,7 +58,10 @@ impl<'a> Showing<'a> {
                 ]),
             )
         });
-        Section { omitted: services.len().saturating_sub(MOST), ..Section::up_to(MOST, "Services", rows) }
+        Section {
+            omitted: services.len().saturating_sub(MAX_SERVICES),
+            ..Section::up_to(MAX_SERVICES, "Services", rows)
+        }
     }
 
     pub(super) fn network(&self, name: &str) -> Vec<Section> {

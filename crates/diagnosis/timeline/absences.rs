@@ -4,13 +4,13 @@ use super::Proof;
 use super::period::{Period, after, grouped};
 use super::records::{Records, Witness};
 use super::signs::{Kind, Sign};
-use facts::Timestamp;
+use facts::{SignedDuration, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// For how many seconds gossip may suspect a member before it gives the member up.
-const SUSPECTED: i64 = 45;
-/// The most seconds between two tries of a session.
-const RETRY: i64 = 20;
+/// How long gossip may suspect a member before it gives the member up.
+const MAX_SUSPICION: SignedDuration = SignedDuration::from_secs(45);
+/// The longest time between two tries of a session.
+const MAX_RETRY_INTERVAL: SignedDuration = SignedDuration::from_secs(20);
 
 /// One source about one node.
 #[derive(Clone, Debug)]
@@ -136,11 +136,11 @@ fn goes_on(witness: &Witness<'_>, sign: &Sign<'_>) -> bool {
 /// The times in which the agent tried in a row to get a session.
 fn sessions(witness: &Witness<'_>) -> Vec<Absence> {
     let failures = witness.signs.iter().filter(|sign| sign.kind == Kind::SessionFailed).collect();
-    let rows = grouped(failures, RETRY, |sign| Period::at(sign.at)).into_iter();
+    let rows = grouped(failures, MAX_RETRY_INTERVAL.as_secs(), |sign| Period::at(sign.at)).into_iter();
     let absence = |(mut period, signs): (Period, Vec<&Sign<'_>>)| {
         // Each change of the leader cancels the sessions.
         let first = signs.iter().find(|sign| !sign.line.error().contains("context canceled"))?;
-        period.end = period.end.filter(|end| after(*end, RETRY) < witness.host.taken);
+        period.end = period.end.filter(|end| after(*end, MAX_RETRY_INTERVAL.as_secs()) < witness.host.taken);
         let error =
             first.line.error().rsplit("desc = ").next().unwrap_or_default().trim_matches('"').to_owned();
         Some(Absence {
@@ -225,7 +225,7 @@ fn lost_members(witness: &Witness<'_>, records: &Records<'_>) -> (Vec<Absence>, 
                 }
             }
             Kind::MemberGone => {
-                let near = witness.within(Period::at(sign.at).widened(SUSPECTED, 1));
+                let near = witness.within(Period::at(sign.at).widened(MAX_SUSPICION.as_secs(), 1));
                 // After a quick restart the old member fails when the new one has joined.
                 let mut joins = near.iter().filter(|it| it.kind == Kind::MemberJoined && it.at <= sign.at);
                 let joined =

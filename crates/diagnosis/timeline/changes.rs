@@ -3,11 +3,12 @@
 use super::period::{Period, grouped};
 use super::records::Records;
 use super::{Episode, Kind, Proof};
+use facts::SignedDuration;
 use facts::service::{Service, Task};
 use std::collections::BTreeMap;
 
-/// The most seconds between two tasks of one update, where only the tasks tell of it.
-const STEP: i64 = 120;
+/// The longest time between two tasks of one update, where only the tasks tell of it.
+const MAX_GAP_WITHIN_UPDATE: SignedDuration = SignedDuration::from_mins(2);
 
 pub(super) fn of(records: &Records<'_>) -> Vec<Episode> {
     let mut episodes = updates(records);
@@ -113,5 +114,5 @@ fn remembered_updates(service: &Service, tasks: &[&Task], records: &Records<'_>)
         update(&service.name, state, Period { end: period.end.filter(|_| !lasts(state)), ..period })
             .with(proof)
     };
-    grouped(steps, STEP, |(period, _)| *period).into_iter().map(episode).collect()
+    grouped(steps, MAX_GAP_WITHIN_UPDATE.as_secs(), |(period, _)| *period).into_iter().map(episode).collect()
 }

@@ -4,11 +4,12 @@ use super::period::{Period, grouped};
 use super::records::Records;
 use super::signs::Kind as Sign;
 use super::{Episode, Kind, Proof};
+use facts::SignedDuration;
 use model::conditions::Condition;
 use std::collections::BTreeMap;
 
-/// The most seconds until a manager notices that the leader is gone: twice the election timeout, and some time to spare.
-const NOTICED: i64 = 25;
+/// The longest time until a manager notices that the leader is gone: twice the election timeout, and some time to spare.
+const MAX_DETECTION_DELAY: SignedDuration = SignedDuration::from_secs(25);
 
 /// What one manager saw.
 struct Vacancy<'a> {
@@ -61,13 +62,15 @@ pub(super) fn of(records: &Records<'_>, outages: &[Episode]) -> Vec<Episode> {
     let elections = grouped(vacancies, 0, |it| it.period);
     let last = elections.len().saturating_sub(1);
     let episode = |(at, (mut period, seen)): (usize, (Period, Vec<Vacancy<'_>>))| {
-        let causes: Vec<_> =
-            outages.iter().filter(|it| it.period().widened(0, NOTICED).has(period.start)).collect();
+        let causes: Vec<_> = outages
+            .iter()
+            .filter(|it| it.period().widened(0, MAX_DETECTION_DELAY.as_secs()).has(period.start))
+            .collect();
         // The leader is gone from the moment at which the last of them went.
         let recent = causes
             .iter()
             .map(|it| it.start)
-            .filter(|start| Period::at(*start).widened(0, NOTICED).has(period.start));
+            .filter(|start| Period::at(*start).widened(0, MAX_DETECTION_DELAY.as_secs()).has(period.start));
         period.start = recent.max().unwrap_or(period.start);
         let mut episode = Episode::new(Kind::Election, "", period, "the managers had no leader".into());
         episode.broken = Some(Condition::Quorum);

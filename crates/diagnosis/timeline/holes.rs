@@ -3,12 +3,12 @@
 use super::period::after;
 use super::records::{Records, Witness, corrected};
 use super::{Hole, Window};
-use facts::Timestamp;
+use facts::{SignedDuration, Timestamp};
 use model::phrase::and_more;
 use terminal::text::{count, duration};
 
 /// A running member of a swarm logs the statistics of its gossip every five minutes.
-const SILENCE: i64 = 600;
+const MAX_SILENCE: SignedDuration = SignedDuration::from_mins(10);
 
 pub(super) fn of(records: &Records<'_>, window: Window) -> Vec<Hole> {
     let mut holes: Vec<Hole> =
@@ -33,7 +33,7 @@ fn of_node(witness: &Witness<'_>, window: Window) -> Vec<Hole> {
     match witness.host.log.get() {
         Ok(log) => {
             if let Some(first) =
-                witness.written.first().filter(|first| **first > after(window.since, SILENCE))
+                witness.written.first().filter(|first| **first > after(window.since, MAX_SILENCE.as_secs()))
             {
                 add(Some(*first), "lines of dockerd are missing before".into());
             }

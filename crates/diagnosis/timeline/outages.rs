@@ -4,12 +4,13 @@ use super::absences::{Absence, Ending, How, Seen};
 use super::period::{Period, grouped};
 use super::records::{Records, Witness};
 use super::{Episode, Kind};
+use facts::SignedDuration;
 use model::conditions::Condition;
 use std::collections::BTreeMap;
 use terminal::text::duration;
 
-/// Sources notice the same absence up to so many seconds apart.
-const APART: i64 = 5;
+/// Sources notice the same absence up to this far apart.
+const MAX_SOURCE_SPREAD: SignedDuration = SignedDuration::from_secs(5);
 
 /// The episodes in which nodes were away. Sessions alone are left to [`of_sessions`].
 pub(super) fn of(absences: &[Absence], records: &Records<'_>) -> Vec<Episode> {
@@ -21,7 +22,7 @@ pub(super) fn of(absences: &[Absence], records: &Records<'_>) -> Vec<Episode> {
     for (node, own) in by_node {
         let sessions: Vec<_> =
             absences.iter().filter(|it| it.node == node && matches!(it.seen, Seen::Session(_))).collect();
-        for (period, mut sources) in grouped(own, APART, |it| it.period) {
+        for (period, mut sources) in grouped(own, MAX_SOURCE_SPREAD.as_secs(), |it| it.period) {
             sources.extend(sessions.iter().filter(|it| it.period.overlaps(period)));
             episodes.push(outage(node, period, &sources, records));
         }
@@ -36,7 +37,11 @@ pub(super) fn of_sessions(absences: &[Absence], known: &[Episode], records: &Rec
         let explains = |it: &Episode| {
             let concerns = it.subject == absence.node
                 || it.breaks(Condition::Session) && records.may_manage(&it.subject);
-            concerns && it.period().widened(APART, APART).has(absence.period.start)
+            concerns
+                && it
+                    .period()
+                    .widened(MAX_SOURCE_SPREAD.as_secs(), MAX_SOURCE_SPREAD.as_secs())
+                    .has(absence.period.start)
         };
         let what = format!("{} lost its session with the managers", absence.node);
         let mut episode = Episode::new(Kind::Heartbeat, &absence.node, absence.period, what);
@@ -132,7 +137,7 @@ fn outage(node: &str, mut period: Period, sources: &[&Absence], records: &Record
 fn is_frozen(witness: &Witness<'_>, period: Period) -> bool {
     let inner = period.widened(-1, -2);
     let covers = witness.written.first().is_some_and(|first| *first < period.start);
-    let lasts = period.end.is_none_or(|end| end.duration_since(period.start).as_secs() >= APART);
+    let lasts = period.end.is_none_or(|end| end.duration_since(period.start) >= MAX_SOURCE_SPREAD);
     covers && lasts && !witness.wrote(inner)
 }
 

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// The difference in milliseconds from which a clock is corrected. Less may be the delay of the probe.
-const SKEW: i64 = 500;
+const MIN_SKEW_MS: i64 = 500;
 
 /// An examined node.
 pub(super) struct Witness<'a> {
@@ -192,8 +192,9 @@ fn clocks(hosts: &[&Host]) -> Vec<Option<i64>> {
     let mut sorted: Vec<i64> = ahead.iter().flatten().copied().collect();
     sorted.sort();
     let median = sorted.get(sorted.len().saturating_sub(1) / 2).copied().unwrap_or(0);
-    let skew =
-        |ahead: i64| Some(ahead.saturating_sub(median)).filter(|it| it.saturating_abs() >= SKEW).unwrap_or(0);
+    let skew = |ahead: i64| {
+        Some(ahead.saturating_sub(median)).filter(|it| it.saturating_abs() >= MIN_SKEW_MS).unwrap_or(0)
+    };
     ahead.into_iter().map(|ahead| ahead.map(skew)).collect()
 }
 

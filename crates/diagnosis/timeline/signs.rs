@@ -75,7 +75,7 @@ pub(super) fn of(log: &Log, corrected: impl Fn(Timestamp) -> Timestamp) -> Vec<S
 
 /// Keeps the newest signs, and the lines that date a silence of dockerd: the first, the last, and those beside a sign.
 pub(super) fn thin_out(lines: &mut Vec<Line>) {
-    const MOST: usize = 1000;
+    const MAX_LINES: usize = 1000;
     let is_sign: Vec<bool> =
         lines.iter().map(|line| Row::first(rows_of(line.program), &line.message).is_some()).collect();
     let mut keeps = (0..lines.len()).map(|at| {
@@ -83,7 +83,7 @@ pub(super) fn thin_out(lines: &mut Vec<Line>) {
         is_edge || is_sign[at.saturating_sub(1)..].iter().take(3).any(|it| *it)
     });
     lines.retain(|_| keeps.next() == Some(true));
-    lines.drain(..lines.len().saturating_sub(MOST));
+    lines.drain(..lines.len().saturating_sub(MAX_LINES));
     lines.shrink_to_fit();
 }
 

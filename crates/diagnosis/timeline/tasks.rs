@@ -5,16 +5,16 @@ use super::records::Records;
 use super::signs::Kind as Sign;
 use super::{Episode, Kind, Proof};
 use catalogue::{Kind as Error, shows};
-use facts::TaskState;
 use facts::service::Task;
+use facts::{SignedDuration, TaskState};
 use model::conditions::Condition;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use terminal::text::count;
 
-/// Failures of a service with at most so many seconds between them are one episode.
-const AGAIN: i64 = 120;
-/// For how many seconds after its return a node reports the tasks that it lost.
-const REPORTED: i64 = 10;
+/// Failures of a service with at most this much time between them are one episode.
+const MAX_GAP_WITHIN_EPISODE: SignedDuration = SignedDuration::from_mins(2);
+/// How long after its return a node reports the tasks that it lost.
+const MAX_REPORT_DELAY: SignedDuration = SignedDuration::from_secs(10);
 
 /// A task that failed.
 struct Failure {
@@ -38,7 +38,7 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
         let at = failure.proof.at;
         let of_node = |it: &Episode| {
             let lost_it = it.breaks(Condition::Engine) && Some(&it.subject) == failure.node.as_ref();
-            lost_it && it.period().widened(1, REPORTED).has(at)
+            lost_it && it.period().widened(1, MAX_REPORT_DELAY.as_secs()).has(at)
         };
         let of_update = |it: &&mut Episode| {
             it.kind == Kind::Rollback && it.subject == failure.service && it.period().widened(1, 1).has(at)
@@ -58,7 +58,9 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
     }
     let next: HashMap<_, _> = successors.iter().map(|(old, new)| (old.id.as_str(), *new)).collect();
     for (service, failures) in by_service {
-        for (mut period, failures) in grouped(failures, AGAIN, |it| Period::at(it.proof.at)) {
+        for (mut period, failures) in
+            grouped(failures, MAX_GAP_WITHIN_EPISODE.as_secs(), |it| Period::at(it.proof.at))
+        {
             let Some(last) = failures.last() else { continue };
             let nodes: BTreeSet<_> = failures.iter().filter_map(|it| it.node.as_deref()).collect();
             let place = match nodes.first() {
@@ -67,8 +69,9 @@ pub(super) fn add(episodes: &mut Vec<Episode>, records: &Records<'_>) {
                 None => String::new(),
             };
             let running = next.get(last.task.as_str()).filter(|task| task.state == TaskState::Running);
-            let again =
-                running.and_then(|task| records.since(task)).filter(|at| period.widened(0, AGAIN).has(*at));
+            let again = running
+                .and_then(|task| records.since(task))
+                .filter(|at| period.widened(0, MAX_GAP_WITHIN_EPISODE.as_secs()).has(*at));
             period.end = period.end.max(again);
             let what = format!("{} of {service} failed{place}", count(failures.len(), "task"));
             let mut episode = Episode::new(Kind::Task, &service, period, what);
@@ -100,7 +103,7 @@ fn successors<'a>(records: &Records<'a>) -> Vec<(&'a Task, &'a Task)> {
 
 /// Where the tasks of a node went.
 fn moves(episode: &Episode, successors: &[(&Task, &Task)], records: &Records<'_>) -> Vec<String> {
-    let period = episode.period().widened(1, REPORTED);
+    let period = episode.period().widened(1, MAX_REPORT_DELAY.as_secs());
     let replaced = successors.iter().filter(|(old, new)| {
         records.of_leader(new.created).is_some_and(|at| period.has(at))
             && records.node_of(old).as_ref() == Some(&episode.subject)

@@ -14,8 +14,8 @@ use std::collections::BTreeMap;
 use terminal::error::ExpectedError;
 use terminal::spelling::hint;
 
-/// For how many seconds a state has to last. Swarm watches a new task as long.
-const SETTLED: i64 = 5;
+/// How long a state has to last. Swarm watches a new task as long.
+const MIN_STABLE_TIME: SignedDuration = SignedDuration::from_secs(5);
 /// A program may exit once or twice until its database is up.
 const EXITS: usize = 3;
 /// A service that was last changed so long before the others is no longer in the stack file.
@@ -168,7 +168,7 @@ fn keeps_from_answering(finding: &Finding, service: &Service) -> bool {
 
 fn stage<'a>(service: &'a Service, began: Option<Timestamp>, view: &View<'a>) -> Stage {
     use TaskState::{Complete, Failed, Pending, Ready, Rejected, Running};
-    let has_lasted = |since| seconds_since(since, view) >= SETTLED;
+    let has_lasted = |since| view.age_of(since) >= MIN_STABLE_TIME;
     let failed = view.tasks_of(service).filter(|task| matches!(task.state, Failed | Rejected));
     let error =
         failed.max_by_key(|task| task.since).map(|task| format!(": {}", task.error)).unwrap_or_default();
@@ -216,8 +216,10 @@ fn stage<'a>(service: &'a Service, began: Option<Timestamp>, view: &View<'a>) ->
         .map(|task| seconds_since(task.created, view) - seconds_since(task.since, view))
         .max()
         .unwrap_or(0);
-    let steady =
-        running.iter().filter(|task| seconds_since(task.since, view) >= SETTLED.max(longest_life)).count();
+    let steady = running
+        .iter()
+        .filter(|task| seconds_since(task.since, view) >= MIN_STABLE_TIME.as_secs().max(longest_life))
+        .count();
     let progress = format!(
         "{} of {wanted} tasks {} the new version",
         (running.len() + done).min(wanted),

@@ -2,12 +2,12 @@
 
 use super::{Asking, State};
 use checks::service::serving::servers;
+use facts::SignedDuration;
 use facts::connection::access::{Requests, route};
 use facts::connection::request::Url;
-use model::tasks::task_slots::seconds_since;
 
-/// The age in seconds up to which a failure shows the present.
-const RECENT: i64 = 20;
+/// The age up to which a failure shows the present.
+const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_secs(20);
 
 impl Asking<'_, '_> {
     /// Adds an unknown hop if other requests on the route of the URL keep failing between those that succeed.
@@ -21,7 +21,7 @@ impl Asking<'_, '_> {
                 && requests.failed >= 2
                 && requests.failed * 10 >= requests.total
                 && requests.lapsed.is_some()
-                && seconds_since(requests.lapsed, self.view) <= RECENT
+                && self.view.age_of(requests.lapsed) <= MAX_FAILURE_AGE
         };
         let Some(Requests { failed, total, .. }) = logged.requests.iter().find(is_unsteady) else { return };
         let detail = format!("{failed} of the last {total} for {route} failed, says the log of {server}");

@@ -5,7 +5,7 @@ use checks::service::serving::{describe_gauge, servers, usage_of};
 use model::tasks::last_update::edits;
 use model::tasks::last_words::last_error;
 
-const MOST: usize = 3;
+const MAX_LEADS: usize = 3;
 
 impl Asking<'_, '_> {
     /// Notes a service as the suspect, with what is unusual about it and about those that it connects to.
@@ -30,7 +30,7 @@ impl Asking<'_, '_> {
                 .and_then(|(client, _)| last_error(&client.repeated).or_else(|| last_error(&client.errors)));
             leads.extend(error.map(|error| format!("{name} has logged: {error}")));
         }
-        leads.truncate(MOST);
+        leads.truncate(MAX_LEADS);
         (self.answer.suspect, self.answer.leads) = (Some(name.to_owned()), leads);
     }
 }

@@ -6,7 +6,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use tokio::process::Command;
 
 /// The most processes between the user's shell and this one: sudo twice, a root shell, a script, the docker command.
-const MOST_ANCESTORS: usize = 8;
+const MAX_ANCESTORS: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Account {
@@ -72,7 +72,7 @@ fn agent_before_sudo() -> Option<OsString> {
     let is_sudo =
         |pid: &u32| std::fs::read(format!("/proc/{pid}/comm")).is_ok_and(|name| name.starts_with(b"sudo"));
     let sudo = std::iter::successors(Some(std::os::unix::process::parent_id()), parent)
-        .take(MOST_ANCESTORS)
+        .take(MAX_ANCESTORS)
         .find(is_sudo)?;
     let environment = std::fs::read(format!("/proc/{sudo}/environ")).ok()?;
     let socket =

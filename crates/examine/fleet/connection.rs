@@ -20,13 +20,13 @@ const DIGEST: &[u8] = b"swarm-doctor: digest\n";
 const READY: &[u8] = b"swarm-doctor: ready\n";
 const SEND: &[u8] = b"swarm-doctor: send\n";
 /// The most that a login shell may print before the exchange begins, in bytes.
-const MOST_OF_GREETING: u64 = 64 << 10;
+const MAX_GREETING_BYTES: u64 = 64 << 10;
 /// The most that a node may send: more than the largest bundle that is read has when packed.
-const MOST_OF_BUNDLE: u64 = 128 << 20;
+const MAX_BUNDLE_BYTES: u64 = 128 << 20;
 /// How much of the error output is read, in bytes. The rest is discarded.
-const MOST_OF_ERRORS: usize = 8 << 10;
+const MAX_ERRORS_BYTES: usize = 8 << 10;
 /// How long the error output is read after a command has failed. It stays open as long as the connection.
-const DRAIN: Duration = Duration::from_millis(200);
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(200);
 /// The program that is sent.
 pub(super) const PROGRAM: &str = "/proc/self/exe";
 
@@ -104,7 +104,7 @@ impl Connection {
             .map_err(|error| Why::Undecidable { what: format!("the exchange with ssh failed: {error}") })?;
         debug!(parent: span, took = ?began.elapsed(), code = ended.code, "received {} bytes", ended.bytes.len());
         if ended.code != Some(0) {
-            let _ = tokio::time::timeout(DRAIN, read_errors(&mut self.stderr, &mut errors)).await;
+            let _ = tokio::time::timeout(DRAIN_TIMEOUT, read_errors(&mut self.stderr, &mut errors)).await;
         }
         Ok(Ended { errors: String::from_utf8_lossy(&errors).into_owned(), ..ended })
     }
@@ -147,10 +147,10 @@ impl Session {
                 bytes.truncate(length);
                 return Ok(Ended { answered, bytes, code, is_open: true, errors: String::new() });
             }
-            if bytes.len() as u64 > MOST_OF_BUNDLE {
+            if bytes.len() as u64 > MAX_BUNDLE_BYTES {
                 return Err(io::Error::other(format!(
                     "the bundle has more than {} MiB",
-                    MOST_OF_BUNDLE >> 20
+                    MAX_BUNDLE_BYTES >> 20
                 )));
             }
         }
@@ -179,7 +179,7 @@ enum Answer {
 
 /// Reads until the other side asks for something; `None` where it does not.
 async fn greeting(out: &mut BufReader<ChildStdout>) -> Option<Answer> {
-    let mut out = out.take(MOST_OF_GREETING);
+    let mut out = out.take(MAX_GREETING_BYTES);
     let mut line = Vec::new();
     loop {
         line.clear();
@@ -214,7 +214,7 @@ async fn digest() -> io::Result<String> {
 async fn read_errors(stderr: &mut ChildStderr, text: &mut Vec<u8>) {
     let mut piece = [0; 4096];
     while let Ok(length @ 1..) = stderr.read(&mut piece).await {
-        let room = MOST_OF_ERRORS.saturating_sub(text.len()).min(length);
+        let room = MAX_ERRORS_BYTES.saturating_sub(text.len()).min(length);
         text.extend_from_slice(piece.get(..room).unwrap_or_default());
     }
 }

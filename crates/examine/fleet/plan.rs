@@ -8,7 +8,7 @@ use std::path::Path;
 use terminal::error::ExpectedError;
 
 /// The most nodes that are examined.
-const MOST_NODES: usize = 10_000;
+const MAX_NODES: usize = 10_000;
 
 /// A node to examine.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,8 +56,8 @@ impl Plan {
             if host.is_empty() {
                 continue;
             }
-            if plan.targets.len() == MOST_NODES {
-                return Err(failed(&std::io::Error::other(format!("more than {MOST_NODES} hosts"))));
+            if plan.targets.len() == MAX_NODES {
+                return Err(failed(&std::io::Error::other(format!("more than {MAX_NODES} hosts"))));
             }
             let host = host.trim_start_matches("ssh://");
             if let Some(port) = host.split_once(':').and_then(|(_, port)| port.parse::<u16>().ok()) {
@@ -149,7 +149,7 @@ impl Plan {
     fn add(&mut self, target: Target) -> Option<Target> {
         let wanted =
             |pattern: &Pattern| pattern.matches(target.name.as_str()) || pattern.matches(&target.addr);
-        if !(self.only.is_empty() || self.only.iter().any(wanted)) || self.targets.len() >= MOST_NODES {
+        if !(self.only.is_empty() || self.only.iter().any(wanted)) || self.targets.len() >= MAX_NODES {
             return None;
         }
         if let Some(other) = self.targets.iter_mut().find(|other| other.is(&target)) {

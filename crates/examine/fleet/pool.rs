@@ -9,12 +9,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// Each open connection takes a process and four of the usual 1,024 file descriptors.
-const MOST_OPEN: usize = 100;
+const MAX_OPEN: usize = 100;
 /// `ufw limit` refuses the sixth connection in 30 s.
 const FIRST_PAUSE: Duration = Duration::from_secs(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(120);
 /// How long the connections have to end by themselves.
-const CLOSING: Duration = Duration::from_millis(200);
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// By the arguments of ssh that name the host.
 type Hosts = BTreeMap<Vec<String>, Host>;
@@ -47,7 +47,7 @@ pub async fn sharing_connections<T>(work: impl Future<Output = T>) -> T {
     let hosts = pool().take().unwrap_or_default();
     let closed = join_all(hosts.into_values().filter_map(|host| host.idle).map(Connection::close));
     // Dropping the others kills them.
-    drop(tokio::time::timeout(CLOSING, closed).await);
+    drop(tokio::time::timeout(CLOSE_TIMEOUT, closed).await);
     outcome
 }
 
@@ -83,7 +83,7 @@ pub(super) fn accounts(destination: &[String]) -> Vec<Account> {
 pub(super) fn keep(destination: Vec<String>, connection: Connection) {
     let mut pool = pool();
     let Some(hosts) = pool.as_mut() else { return };
-    let has_room = hosts.values().filter(|host| host.idle.is_some()).count() < MOST_OPEN;
+    let has_room = hosts.values().filter(|host| host.idle.is_some()).count() < MAX_OPEN;
     hosts.insert(
         destination,
         Host { account: Some(connection.account), idle: has_room.then_some(connection), failure: None },

@@ -8,7 +8,7 @@ use terminal::Printable;
 /// How many nodes have a line at the same time.
 const LINES: usize = 12;
 /// How often the lines are drawn.
-const BEAT: Duration = Duration::from_millis(250);
+const REDRAW_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The lines of all nodes.
 pub(super) struct Progress {
@@ -27,7 +27,7 @@ impl Progress {
         let lines = MultiProgress::with_draw_target(target);
         let all = lines.add(ProgressBar::new(0));
         all.set_style(style("{pos} of {len} nodes examined ({elapsed})"));
-        all.enable_steady_tick(BEAT);
+        all.enable_steady_tick(REDRAW_INTERVAL);
         Self { lines, all }
     }
 

@@ -29,7 +29,7 @@ const CAPABILITIES: [&str; 7] =
 /// The variable with the id of the task.
 pub(super) const TASK: &str = "SWARM_DOCTOR_TASK";
 /// Timeout of one request to the engine.
-const REQUEST: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -48,7 +48,7 @@ pub async fn relay(relay: &Relay) -> Result<ExitCode, ExpectedError> {
     let mut ended = signal(SignalKind::terminate())
         .map_err(|error| ExpectedError::usage(format!("cannot handle SIGTERM: {error}")))?;
     let mut options = options(&relay.collect()?.source, Asked::default())?;
-    options.request_deadline = REQUEST;
+    options.request_deadline = REQUEST_TIMEOUT;
     tokio::select! {
         () = wait_for_free_cpu(relay.node_timeout / 2) => {}
         _ = ended.recv() => return Ok(ExitCode::Terminated),
@@ -102,10 +102,12 @@ impl<'a> Container<'a> {
         };
         let name = CreateContainerOptionsBuilder::new().name(&format!("swarm-doctor-{}", relay.run)).build();
         let body = body(relay, own);
-        let created = engine.call(REQUEST, |client| client.create_container(Some(name), body)).await?;
+        let created =
+            engine.call(REQUEST_TIMEOUT, |client| client.create_container(Some(name), body)).await?;
         let container = Self { engine, id: created.id };
-        let started = engine
-            .call(REQUEST, |client| client.start_container(&container.id, None::<StartContainerOptions>));
+        let started = engine.call(REQUEST_TIMEOUT, |client| {
+            client.start_container(&container.id, None::<StartContainerOptions>)
+        });
         if let Err(why) = started.await {
             drop(container.remove().await);
             return Err(why);
@@ -131,7 +133,7 @@ impl<'a> Container<'a> {
 
     async fn remove(&self) -> Result<(), Why> {
         let all = RemoveContainerOptionsBuilder::new().force(true).v(true).build();
-        self.engine.call(REQUEST, |client| client.remove_container(&self.id, Some(all))).await
+        self.engine.call(REQUEST_TIMEOUT, |client| client.remove_container(&self.id, Some(all))).await
     }
 }
 

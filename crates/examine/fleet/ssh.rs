@@ -22,7 +22,7 @@ const OF_REPORTS: [ExitCode; 3] = [ExitCode::Errors, ExitCode::Unknown, ExitCode
 /// The exit code of ssh where it did not connect.
 const NOT_CONNECTED: i32 = 255;
 /// The longest wait for a connection.
-const CONNECT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How nodes are examined over ssh.
 pub(super) struct Ssh {
@@ -157,7 +157,7 @@ impl Ssh {
     }
 
     fn ssh_arguments(&self, destination: &[String]) -> Vec<String> {
-        let connect = CONNECT.min(self.timeout).as_secs().max(1);
+        let connect = CONNECT_TIMEOUT.min(self.timeout).as_secs().max(1);
         let options = [
             "BatchMode=yes".to_owned(),
             format!("ConnectTimeout={connect}"),

@@ -24,13 +24,13 @@ use tokio::sync::Mutex;
 use tokio::time::sleep;
 
 /// Timeout of one request to the manager.
-const REQUEST: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the list of tasks counts as new.
-const FRESH: Duration = Duration::from_millis(150);
+const MAX_TASK_LIST_AGE: Duration = Duration::from_millis(150);
 /// How often a log is read again that is not whole yet.
 const ATTEMPTS: u32 = 5;
 /// How much longer than a node may take, what was created is left alone by other runs.
-const SPARE: Duration = Duration::from_secs(30);
+const CLEANUP_GRACE: Duration = Duration::from_secs(30);
 /// Where the engine of each node listens.
 const SOCKET: &str = "/var/run/docker.sock";
 
@@ -96,7 +96,7 @@ impl Service {
     pub(super) async fn create(options: &Options, job: &Job<'_>) -> Result<Self, ExpectedError> {
         let failed =
             |why: Why| ExpectedError::usage(format!("cannot create the service for --via swarm: {why}"));
-        let options = Options { request_deadline: REQUEST, ..options.clone() };
+        let options = Options { request_deadline: REQUEST_TIMEOUT, ..options.clone() };
         let engine = Engine::connect(&options).await.map_err(failed)?;
         let login = if job.registry_auth { Some(credentials(job.image).await?) } else { None };
         sweep(&engine).await.map_err(failed)?;
@@ -110,7 +110,8 @@ impl Service {
                 number => format!("{number} nodes"),
             }
         ));
-        let created = engine.call(REQUEST, |client| client.create_service(spec(&run, job), login)).await;
+        let created =
+            engine.call(REQUEST_TIMEOUT, |client| client.create_service(spec(&run, job), login)).await;
         let id = created.map_err(failed)?.id.unwrap_or_default();
         let refused = job
             .nodes
@@ -141,12 +142,12 @@ impl Service {
                 Some(task) if task.status.state == "running" => stage.set("collecting"),
                 _ => {}
             }
-            sleep(FRESH).await;
+            sleep(MAX_TASK_LIST_AGE).await;
         };
         stage.set("reading its log");
         let mut last = None;
         for attempt in 0..ATTEMPTS {
-            let log = self.engine.task_log(&task.id, None, REQUEST).await;
+            let log = self.engine.task_log(&task.id, None, REQUEST_TIMEOUT).await;
             match log.as_deref().map(lines::read) {
                 Ok(Ok(packed)) => {
                     let read = bundle::read_from(packed.as_slice());
@@ -164,7 +165,7 @@ impl Service {
             if task.status.state != "complete" {
                 break;
             }
-            sleep(FRESH * (attempt + 1)).await;
+            sleep(MAX_TASK_LIST_AGE * (attempt + 1)).await;
         }
         Err(last.unwrap_or(Why::Undecidable { what: "its log was not read".into() }))
     }
@@ -172,7 +173,7 @@ impl Service {
     /// The task on a node, by a list that is not older than a moment.
     async fn task(&self, node: &NodeId) -> Option<Task> {
         let mut tasks = self.tasks.lock().await;
-        if tasks.as_ref().is_none_or(|(at, _)| at.elapsed() >= FRESH) {
+        if tasks.as_ref().is_none_or(|(at, _)| at.elapsed() >= MAX_TASK_LIST_AGE) {
             let of_service = filters(&[("service", &[&self.id])]);
             let listed = self.engine.read(&format!("/tasks?{of_service}")).await;
             // A manager that does not answer now may answer before the deadline.
@@ -192,7 +193,7 @@ impl Drop for Service {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             let remove = async {
                 let engine = Engine::connect(&options).await?;
-                engine.call(REQUEST, |client| client.delete_service(&id)).await
+                engine.call(REQUEST_TIMEOUT, |client| client.delete_service(&id)).await
             };
             runtime.map_err(|error| Why::Undecidable { what: error.to_string() })?.block_on(remove)
         };
@@ -211,14 +212,14 @@ async fn sweep(engine: &Engine) -> Result<(), Why> {
     let listed: Vec<Listed> = engine.read(&format!("/services?{}", filters(&[("label", &[RUN])]))).await?;
     for service in listed.iter().filter(|service| service.spec.labels.as_ref().is_some_and(is_stale)) {
         notice(&format!("removing the service {} that a killed run left", service.id));
-        engine.call(REQUEST, |client| client.delete_service(&service.id)).await?;
+        engine.call(REQUEST_TIMEOUT, |client| client.delete_service(&service.id)).await?;
     }
     Ok(())
 }
 
 /// The service as Swarm is asked for it.
 fn spec(run: &str, job: &Job<'_>) -> ServiceSpec {
-    let until = second_after(job.timeout.saturating_add(SPARE));
+    let until = second_after(job.timeout.saturating_add(CLEANUP_GRACE));
     let wanted = |node: &&Node| !job.targets.iter().any(|target| target.id.as_ref() == Some(&node.id));
     let constraints: Vec<String> =
         job.nodes.iter().filter(wanted).map(|node| format!("node.id!={}", node.id.as_str())).collect();

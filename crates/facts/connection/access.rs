@@ -8,16 +8,16 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::net::IpAddr;
 
-/// The age in seconds up to which a request counts.
-const WITHIN: i64 = 120;
+/// The age up to which a request counts.
+const MAX_REQUEST_AGE: SignedDuration = SignedDuration::from_mins(2);
 /// From how many seconds a request is slow.
 const SLOW: f64 = 2.0;
 /// How soon after a success a failure counts as a lapse.
-const LAPSE: SignedDuration = SignedDuration::from_secs(3);
+const MAX_LAPSE_DELAY: SignedDuration = SignedDuration::from_secs(3);
 /// What nginx and Traefik log when the client has stopped waiting.
 const ABANDONED: u16 = 499;
 /// The most routes that are kept.
-const MOST: usize = 12;
+const MAX_ROUTES: usize = 12;
 
 /// The recent requests whose paths begin alike.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -61,7 +61,9 @@ pub fn status(line: &str) -> Option<u16> {
 /// Counts the recent requests by route, without those of the doctor.
 pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Vec<Requests> {
     let mut routes = std::collections::BTreeMap::<_, (Requests, Option<Timestamp>)>::new();
-    for line in lines.filter(|line| line.is_within(WITHIN, now) && !line.text.contains("swarm-doctor/")) {
+    for line in
+        lines.filter(|line| line.is_within(MAX_REQUEST_AGE, now) && !line.text.contains("swarm-doctor/"))
+    {
         let Some(Logged { route, site, status, seconds, upstream }) = logged(line.text) else { continue };
         let (counts, last_success) =
             routes.entry((site, route.clone())).or_insert((Requests { route, ..Requests::default() }, None));
@@ -69,8 +71,9 @@ pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Ve
         // A WebSocket is logged with 101 or 0 when it ends.
         let is_slow = !has_failed && status >= 200 && (status == ABANDONED || seconds >= Some(SLOW));
         if has_failed {
-            counts.lapsed =
-                line.at.filter(|at| last_success.is_some_and(|before| at.duration_since(before) <= LAPSE));
+            counts.lapsed = line
+                .at
+                .filter(|at| last_success.is_some_and(|before| at.duration_since(before) <= MAX_LAPSE_DELAY));
         } else if status < 400 {
             *last_success = line.at;
         }
@@ -82,7 +85,7 @@ pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Ve
     }
     let mut routes: Vec<Requests> = routes.into_values().map(|(counts, _)| counts).collect();
     routes.sort_by_key(|route| std::cmp::Reverse((route.failed, route.slow, route.total)));
-    routes.truncate(MOST);
+    routes.truncate(MAX_ROUTES);
     routes
 }
 

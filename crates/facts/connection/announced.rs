@@ -6,7 +6,7 @@ use crate::host::{Listener, Owner, Protocol};
 use std::net::{IpAddr, Ipv4Addr};
 
 /// The most sockets that are kept.
-const MOST: usize = 8;
+const MAX_SOCKETS: usize = 8;
 
 /// The sockets that these lines name. A port alone, or with a name, stands for all addresses.
 pub fn announced<'a>(lines: impl Iterator<Item = Line<'a>>) -> Vec<Listener> {
@@ -18,7 +18,7 @@ pub fn announced<'a>(lines: impl Iterator<Item = Line<'a>>) -> Vec<Listener> {
         };
         let Some((addr, port)) = socket(&lower[start..]) else { continue };
         let listener = Listener { protocol: Protocol::Tcp, addr, port, owner: Owner::Unknown, queued: None };
-        if found.len() < MOST && !found.contains(&listener) {
+        if found.len() < MAX_SOCKETS && !found.contains(&listener) {
             found.push(listener);
         }
     }

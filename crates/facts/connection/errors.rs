@@ -2,15 +2,17 @@
 
 use super::output::{Line, WORDS};
 use crate::Timestamp;
+use jiff::SignedDuration;
 
-/// How often an error is written, and in how many seconds, to count as repeated.
-const REPEATED: (usize, i64) = (3, 300);
+/// An error counts as repeated if it comes this often within [`COUNTING_WINDOW`].
+const MIN_REPETITIONS: usize = 3;
+const COUNTING_WINDOW: SignedDuration = SignedDuration::from_secs(300);
 
-/// The age in seconds up to which its last line shows the present.
-const RECENT: i64 = 60;
+/// The age up to which its last line shows the present.
+const MAX_LAST_LINE_AGE: SignedDuration = SignedDuration::from_mins(1);
 
 /// The most errors of each kind that are kept.
-const MOST: usize = 8;
+const MAX_ERRORS: usize = 8;
 
 /// The last form of each error, the oldest first: those that are repeated up to now, and the others.
 pub fn errors<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> (Vec<String>, Vec<String>) {
@@ -23,13 +25,14 @@ pub fn errors<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> (Vec
         shape.retain(|char| !char.is_ascii_digit());
         let before =
             shapes.iter().position(|(other, ..)| *other == shape).map_or(0, |at| shapes.remove(at).1);
-        shapes.push((shape, before + usize::from(line.is_within(REPEATED.1, now)), line));
+        shapes.push((shape, before + usize::from(line.is_within(COUNTING_WINDOW, now)), line));
     }
     let newest = |all: Vec<(String, usize, Line<'_>)>| {
-        all.iter().skip(all.len().saturating_sub(MOST)).map(|(.., line)| line.kept()).collect()
+        all.iter().skip(all.len().saturating_sub(MAX_ERRORS)).map(|(.., line)| line.kept()).collect()
     };
-    let (repeated, others) =
-        shapes.into_iter().partition(|(_, count, last)| *count >= REPEATED.0 && last.is_within(RECENT, now));
+    let (repeated, others) = shapes
+        .into_iter()
+        .partition(|(_, count, last)| *count >= MIN_REPETITIONS && last.is_within(MAX_LAST_LINE_AGE, now));
     (newest(repeated), newest(others))
 }
 

@@ -52,7 +52,7 @@ const EXTENSIONS: &[&str] = &[
 const NEAR: u32 = 4;
 
 /// The most addresses that are kept.
-const MOST: usize = 64;
+const MAX_ADDRESSES: usize = 64;
 
 /// Whether a file of this name may hold settings.
 pub fn is_settings_file(path: &str) -> bool {
@@ -102,7 +102,7 @@ pub fn of_files(files: &[(String, String)]) -> Vec<Dependency> {
                     address.port.or(apart.map(|(_, port)| port)),
                     origin,
                 ));
-                if found.len() == MOST {
+                if found.len() == MAX_ADDRESSES {
                     return found;
                 }
             }

@@ -30,6 +30,7 @@ pub use traefik::{traefik_files, traefik_options, traefik_routes};
 use crate::container::{Attachment, Connect};
 use crate::host::{Listener, Protocol};
 use crate::{ContainerId, TaskId, Timestamp, Why};
+use jiff::SignedDuration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -39,8 +40,8 @@ use std::net::{IpAddr, Ipv4Addr};
 /// The address of the engine's DNS server, whose sockets are in each container.
 const EMBEDDED_DNS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
 
-/// The age in seconds up to which a failed connection in the output of a program that goes on counts.
-pub const FAILED_WITHIN: i64 = 600;
+/// The age up to which a failed connection in the output of a program that goes on counts.
+pub const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_mins(10);
 
 /// The TCP sockets of the program in a container.
 pub fn sockets(listeners: &[Listener]) -> impl Iterator<Item = &Listener> + Clone {

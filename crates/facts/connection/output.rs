@@ -3,6 +3,7 @@
 use super::address::{Address, is_host};
 use super::{Dependency, Error, Failure, Origin};
 use crate::Timestamp;
+use jiff::SignedDuration;
 use rows::{Row, embedded};
 use serde::Deserialize;
 use std::net::IpAddr;
@@ -46,9 +47,9 @@ impl<'a> Line<'a> {
             .map(|(at, text)| Self { at: at.parse().ok(), text })
     }
 
-    /// Whether it was written at most so many seconds ago.
-    pub fn is_within(self, seconds: i64, now: Timestamp) -> bool {
-        self.at.is_some_and(|at| now.duration_since(at).as_secs() <= seconds)
+    /// Whether it was written at most `max_age` ago.
+    pub fn is_within(self, max_age: SignedDuration, now: Timestamp) -> bool {
+        self.at.is_some_and(|at| now.duration_since(at).as_secs() <= max_age.as_secs())
     }
 
     /// Whether it reports that a connection failed.

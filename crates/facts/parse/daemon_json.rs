@@ -7,7 +7,7 @@ use crate::{Fact, Gap, Seen, Text, Why};
 use serde_json::Value;
 
 /// The most keys of a file and of its groups. dockerd has about a hundred options.
-const MOST_KEYS: usize = 500;
+const MAX_KEYS: usize = 500;
 
 pub(crate) fn daemon_json(file: Stored<'_>) -> Fact<Option<DaemonJson>> {
     let entry = file.bundle.entries(file.need).next();
@@ -30,11 +30,11 @@ pub(crate) fn daemon_json(file: Stored<'_>) -> Fact<Option<DaemonJson>> {
     });
     match fact {
         Fact::Seen(Seen { value: Some(DaemonJson { parsed: Ok(options), .. }), source })
-            if keys(&options) > MOST_KEYS =>
+            if keys(&options) > MAX_KEYS =>
         {
             Fact::Unseen(Gap {
                 source,
-                why: Why::Undecidable { what: format!("it has more than {MOST_KEYS} keys") },
+                why: Why::Undecidable { what: format!("it has more than {MAX_KEYS} keys") },
             })
         }
         fact => fact,

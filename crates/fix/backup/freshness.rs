@@ -12,8 +12,8 @@ use std::path::Path;
 use std::time::Duration;
 
 /// How long the write is tried again, and how long it may then take to reach this manager.
-const PATIENCE: Duration = Duration::from_secs(15);
-const PAUSE: Duration = Duration::from_millis(300);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
+const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Waits until the log in `state` has all changes up to now. The error says why that is not known.
 pub(super) async fn confirm(state: &Path, info: &Value, context: &FixContext<'_>) -> Result<()> {
@@ -27,21 +27,21 @@ pub(super) async fn confirm(state: &Path, info: &Value, context: &FixContext<'_>
         Some(_) => {}
     }
     let node = format!("/nodes/{}", info["Swarm"]["NodeID"].as_str().unwrap_or_default());
-    let deadline = context.system.uptime() + PATIENCE;
+    let deadline = context.system.uptime() + WRITE_TIMEOUT;
     let commit = loop {
         match save_unchanged(&node, context).await {
             Ok(commit) => break commit,
             // Another update of the node came first, or the managers are electing a leader.
-            Err(_) if context.system.uptime() < deadline => context.system.sleep(PAUSE).await,
+            Err(_) if context.system.uptime() < deadline => context.system.sleep(RETRY_INTERVAL).await,
             Err(error) => return unknown(&format!("no leader confirmed it ({error})")),
         }
     };
-    let deadline = context.system.uptime() + PATIENCE;
+    let deadline = context.system.uptime() + WRITE_TIMEOUT;
     while !Log::read(state).is_ok_and(|log| log.commit() >= commit) {
         if context.system.uptime() >= deadline {
             return unknown(&format!("the manager has not caught up with entry {commit} of the leader"));
         }
-        context.system.sleep(PAUSE).await;
+        context.system.sleep(RETRY_INTERVAL).await;
     }
     Ok(())
 }

@@ -25,7 +25,7 @@ const COMMAND: &str = "backup";
 const STOP_TITLE: &str = "Copy the swarm state while dockerd is stopped";
 /// How often the state is read before it counts as damaged, and the pause in between.
 const TRIES: u32 = 6;
-const PAUSE: Duration = Duration::from_millis(400);
+const RETRY_INTERVAL: Duration = Duration::from_millis(400);
 
 /// Saves the swarm state of this manager.
 ///
@@ -166,7 +166,7 @@ async fn until_sound<T>(
                 )));
             }
         }
-        context.interrupts.unless_caught(context.system.sleep(PAUSE)).await?;
+        context.interrupts.unless_caught(context.system.sleep(RETRY_INTERVAL)).await?;
     }
 }
 

@@ -12,9 +12,9 @@ use std::path::Path;
 use std::time::Duration;
 
 /// The time limit of `ip addr`.
-const LIMIT: Duration = Duration::from_secs(10);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long another host may take to show that it holds the address.
-const PROBE: Duration = Duration::from_secs(2);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A port to probe; a refused connection shows a host as well.
 const PORT: u16 = 2377;
 
@@ -48,14 +48,15 @@ pub(super) async fn plan(planned: &mut Planned, add: AddressAdd, context: &FixCo
 }
 
 async fn is_taken(addr: IpAddr, context: &FixContext<'_>) -> bool {
-    match context.system.connect(SocketAddr::from((addr, PORT)), PROBE).await {
+    match context.system.connect(SocketAddr::from((addr, PORT)), PROBE_TIMEOUT).await {
         Ok(()) => return true,
         Err(error) if error.kind() == ErrorKind::ConnectionRefused => return true,
         Err(_) => {}
     }
     // A host whose firewall drops everything still answers ARP.
     let neighbour = context.system.neighbour(addr);
-    neighbour.is_ok_and(|entry| entry.is_some_and(|entry| !entry.failed && entry.confirmed < PROBE * 2))
+    neighbour
+        .is_ok_and(|entry| entry.is_some_and(|entry| !entry.failed && entry.confirmed < PROBE_TIMEOUT * 2))
 }
 
 impl AddressAdd {
@@ -87,7 +88,7 @@ impl Change for AddressAdd {
     }
 
     async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        self.commands().iter().try_for_each(|argv| context.system.run(argv, LIMIT).map(drop))
+        self.commands().iter().try_for_each(|argv| context.system.run(argv, COMMAND_TIMEOUT).map(drop))
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
@@ -96,7 +97,7 @@ impl Change for AddressAdd {
 
     async fn revert(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
         if context.system.holds(self.addr) {
-            context.system.run(&self.removal(), LIMIT)?;
+            context.system.run(&self.removal(), COMMAND_TIMEOUT)?;
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// The time limit of `dockerd --validate`.
-const LIMIT: Duration = Duration::from_secs(30);
+const VALIDATION_TIMEOUT: Duration = Duration::from_secs(30);
 /// A file with one key, beside the journal.
 const ONE_KEY: &str = "one-key.json";
 
@@ -79,7 +79,7 @@ fn validate_alone(key: &str, value: &Value, saved: &Path, context: &FixContext<'
 
 fn validate(path: &Path, context: &FixContext<'_>) -> Result<Verdict> {
     let argv = ["dockerd", "--validate", "--config-file", &path.to_string_lossy()].map(str::to_owned);
-    match context.system.run(&argv, LIMIT) {
+    match context.system.run(&argv, VALIDATION_TIMEOUT) {
         Ok(_) => Ok(Verdict::Accepted),
         Err(FixError::Command { failure: CommandFailure::Start(_), .. }) => Ok(Verdict::Unavailable),
         Err(FixError::Command { failure: CommandFailure::Exit { status: Some(_), output }, .. }) => {

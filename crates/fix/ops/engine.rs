@@ -9,9 +9,9 @@ use std::path::Path;
 use std::time::Duration;
 
 /// The time limit of the service manager.
-const LIMIT: Duration = Duration::from_secs(120);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long dockerd may take to answer after its start.
-const ANSWER: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What is done to dockerd.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,7 +87,7 @@ pub(super) fn argv(action: Action, context: &FixContext<'_>) -> Result<Vec<Strin
 pub(crate) async fn start(context: &FixContext<'_>) -> Result<()> {
     if context.system.engine_pid().is_none() {
         context.system.reset_start_limit();
-        context.system.run(&argv(Action::Start, context)?, LIMIT)?;
+        context.system.run(&argv(Action::Start, context)?, COMMAND_TIMEOUT)?;
     }
     answers(context).await
 }
@@ -95,7 +95,7 @@ pub(crate) async fn start(context: &FixContext<'_>) -> Result<()> {
 /// Restarts dockerd, and waits until it answers.
 pub(super) async fn restart(context: &FixContext<'_>) -> Result<()> {
     context.system.reset_start_limit();
-    context.system.run(&argv(Action::Restart, context)?, LIMIT)?;
+    context.system.run(&argv(Action::Restart, context)?, COMMAND_TIMEOUT)?;
     answers(context).await
 }
 
@@ -110,11 +110,11 @@ pub(crate) fn stop(context: &FixContext<'_>) -> Result<()> {
     if !may_run(context) {
         return Ok(());
     }
-    context.system.run(&argv(Action::Stop, context)?, LIMIT).map(drop)
+    context.system.run(&argv(Action::Stop, context)?, COMMAND_TIMEOUT).map(drop)
 }
 
 async fn answers(context: &FixContext<'_>) -> Result<()> {
-    let deadline = context.system.uptime() + ANSWER;
+    let deadline = context.system.uptime() + START_TIMEOUT;
     let mut seen = false;
     loop {
         let Err(error) = context.system.ping().await else { return Ok(()) };
@@ -170,7 +170,7 @@ impl Change for EngineAction {
                     context.system.reset_start_limit();
                 }
                 let argv = if self.argv.is_empty() { &argv(self.action, context)? } else { &self.argv };
-                context.system.run(argv, LIMIT)?;
+                context.system.run(argv, COMMAND_TIMEOUT)?;
             }
         }
         if self.action == Action::Stop { Ok(()) } else { answers(context).await }

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The time limit of one program; firewalld writes and loads its rules before it answers.
-const LIMIT: Duration = Duration::from_secs(30);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// One change, as one program with its arguments.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -109,7 +109,7 @@ pub(super) fn plan(
 }
 
 fn run(argv: &[String], context: &FixContext<'_>) -> Result<String> {
-    context.system.run(argv, LIMIT)
+    context.system.run(argv, COMMAND_TIMEOUT)
 }
 
 fn words(words: &[&str]) -> Vec<String> {

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 const PORT: u16 = 7946;
 /// How long gossip may take to start once the cluster has a leader.
-const START: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long it has to work without a break: the gossip of the old cluster may still be ending.
-const STEADY: Duration = Duration::from_secs(3);
-const PAUSE: Duration = Duration::from_millis(500);
+const MIN_STABLE_TIME: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Waits until both work.
 ///
@@ -24,12 +24,12 @@ pub(super) async fn wait(context: &FixContext<'_>) -> Result<()> {
     loop {
         let (state, now) = (ensure_alive(context).await, context.system.uptime());
         match state {
-            Ok(()) if now >= last_dead + STEADY => return Ok(()),
+            Ok(()) if now >= last_dead + MIN_STABLE_TIME => return Ok(()),
             Ok(()) => {}
-            Err(error) if now >= began + START => return Err(error),
+            Err(error) if now >= began + START_TIMEOUT => return Err(error),
             Err(_) => last_dead = now,
         }
-        context.system.sleep(PAUSE).await;
+        context.system.sleep(POLL_INTERVAL).await;
     }
 }
 

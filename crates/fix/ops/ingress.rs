@@ -12,7 +12,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// How long a removed network may take to be gone on every node.
-const REMOVAL: Duration = Duration::from_secs(40);
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Plans to give the network another subnet.
 pub(super) async fn plan(planned: &mut Planned, subnet: &str, context: &FixContext<'_>) -> Result<()> {
@@ -139,7 +139,7 @@ fn same(network: &Value, request: &Value) -> bool {
 pub(super) async fn remove(context: &FixContext<'_>) -> Result<()> {
     let Some(ingress) = present(context).await? else { return Ok(()) };
     let path = format!("/networks/{}", path_segment(text(&ingress["Id"]))?);
-    let deadline = context.system.uptime() + REMOVAL;
+    let deadline = context.system.uptime() + REMOVAL_TIMEOUT;
     loop {
         match context.change(Method::DELETE, &path, &Value::Null).await {
             // The manager counts a service until its last task is gone. Waiting does not help against a new port.
@@ -163,7 +163,7 @@ pub(super) async fn create(network: &Value, context: &FixContext<'_>) -> Result<
     if present(context).await?.is_some() {
         return Ok(());
     }
-    let deadline = context.system.uptime() + REMOVAL;
+    let deadline = context.system.uptime() + REMOVAL_TIMEOUT;
     loop {
         match context.change(Method::POST, "/networks/create", network).await {
             // The engine releases the previous network a moment later.

@@ -11,12 +11,12 @@ use std::time::Duration;
 use std::{fmt, io};
 
 /// How long another manager may take to accept a connection.
-const CONNECT: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the kernel may take to probe a neighbour again that it believes reachable: up to 45 s of reachable state, 5 s
 /// of delay and three probes (Linux `net/core/neighbour.c`).
 const PROBED_AGAIN: Duration = Duration::from_secs(60);
 /// The pause between two attempts.
-const PAUSE: Duration = Duration::from_millis(300);
+const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 /// How many errors in a row, without a neighbour entry, show that a router is in between.
 const ROUTER_ERRORS: u32 = 3;
 /// How many workers are tried at a time.
@@ -99,7 +99,7 @@ async fn sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option<Sign
         if !context.system.has_route(addr) {
             return Some(SignOfLife::NoRoute);
         }
-        let failure = match context.system.connect(addr, CONNECT).await {
+        let failure = match context.system.connect(addr, CONNECT_TIMEOUT).await {
             Ok(()) => return Some(SignOfLife::ManagerPortOpen),
             Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
                 return Some(SignOfLife::HostAnswers);
@@ -118,7 +118,7 @@ async fn sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option<Sign
                 if errors_without_entry == ROUTER_ERRORS {
                     return Some(SignOfLife::NoRoute);
                 }
-                context.system.sleep(PAUSE).await;
+                context.system.sleep(RETRY_INTERVAL).await;
                 continue;
             }
             Err(error) => return Some(SignOfLife::Undetermined(error)),
@@ -136,7 +136,7 @@ async fn sign_of_life(addr: SocketAddr, context: &FixContext<'_>) -> Option<Sign
         }
         failed_before = neighbour.failed;
         // No time passes where this host itself rejects the connection.
-        context.system.sleep(PAUSE).await;
+        context.system.sleep(RETRY_INTERVAL).await;
     }
 }
 
@@ -146,7 +146,7 @@ pub(super) async fn ensure_none_promoted(
     cluster_id: &str,
     context: &FixContext<'_>,
 ) -> Result<()> {
-    let greet = async |addr: &SocketAddr| (addr.ip(), context.system.greet(*addr, CONNECT).await);
+    let greet = async |addr: &SocketAddr| (addr.ip(), context.system.greet(*addr, CONNECT_TIMEOUT).await);
     let mut greetings = stream::iter(workers).map(greet).buffered(AT_ONCE);
     while let Some((ip, greeting)) = greetings.next().await {
         // The address may belong to another swarm by now, which its certificate shows.

@@ -19,7 +19,7 @@ pub(crate) const COPY: &str = "swarm";
 /// The name of a copy of the swarm state that a rollback replaces.
 const REPLACED: &str = "replaced-swarm";
 /// How long a manager may take to answer a TLS handshake.
-const HANDSHAKE: Duration = Duration::from_secs(5);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The file below the swarm state in which an engine records how it joined: without it, it starts in no swarm.
 pub(super) const DOCKER_STATE: &str = "docker-state.json";
 /// The certificate of the node, below the swarm state.
@@ -27,10 +27,10 @@ const CERTIFICATE: &str = "certificates/swarm-node.crt";
 /// A database that a worker's engine writes all the time and creates where it is missing.
 const TASKS: &str = "worker/tasks.db";
 /// How long an engine that left may hold the gossip port before it is restarted.
-const RELEASE: Duration = Duration::from_secs(60);
+const PORT_RELEASE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The default listen address of an engine.
 const LISTEN: &str = "0.0.0.0:2377";
-const SETTLES: Duration = Duration::from_secs(90);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A manager is unlocked.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -144,7 +144,7 @@ pub(super) async fn plan_leave(planned: &mut Planned, force: bool, context: &Fix
     }
     planned.notes.push(format!(
         "If dockerd still holds {GOSSIP_PORT}/tcp {} s after it has left the swarm, it is restarted.",
-        RELEASE.as_secs()
+        PORT_RELEASE_TIMEOUT.as_secs()
     ));
     planned.push(Operation::Leave(Leave { force, state }));
     Ok(())
@@ -248,7 +248,7 @@ async fn manager_of_token(digest: &str, info: &Value, context: &FixContext<'_>) 
             why = format!("{named} is not an IP address");
             continue;
         };
-        why = match context.system.greet(addr, HANDSHAKE).await {
+        why = match context.system.greet(addr, HANDSHAKE_TIMEOUT).await {
             Greeting::Tls(answer) => match answer.root_ca {
                 RootCa::Returned { digest: theirs, .. } if theirs == digest => return Ok(addr),
                 RootCa::Returned { .. } => {
@@ -271,7 +271,7 @@ pub(super) fn address_of(text: &str) -> Option<IpAddr> {
 
 /// Waits until the engine that left has released the gossip port: one that joins before has no networks in its swarm.
 async fn gossip_ends(context: &FixContext<'_>) -> Result<()> {
-    let deadline = context.system.uptime() + RELEASE;
+    let deadline = context.system.uptime() + PORT_RELEASE_TIMEOUT;
     while context.system.uptime() < deadline {
         if context.system.can_bind(GOSSIP_PORT).is_ok() {
             return Ok(());
@@ -332,7 +332,7 @@ impl Change for Unlock {
     }
 
     fn settles_within(&self) -> Duration {
-        SETTLES
+        SETTLE_TIMEOUT
     }
 
     fn needs_engine(&self) -> bool {
@@ -432,7 +432,7 @@ impl Change for Leave {
     }
 
     fn settles_within(&self) -> Duration {
-        SETTLES
+        SETTLE_TIMEOUT
     }
 
     fn needs_engine(&self) -> bool {
@@ -476,7 +476,7 @@ impl Change for Join {
     }
 
     fn settles_within(&self) -> Duration {
-        SETTLES
+        SETTLE_TIMEOUT
     }
 
     fn needs_engine(&self) -> bool {
@@ -522,7 +522,7 @@ impl Change for Init {
     }
 
     fn settles_within(&self) -> Duration {
-        SETTLES
+        SETTLE_TIMEOUT
     }
 
     fn needs_engine(&self) -> bool {

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// The time limit of modprobe.
-const LIMIT: Duration = Duration::from_secs(20);
+const MODPROBE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A module that is not loaded.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -42,7 +42,7 @@ impl Change for ModuleLoad {
     }
 
     async fn apply(&self, _saved: &Path, context: &FixContext<'_>) -> Result<()> {
-        context.system.run(&["modprobe".into(), self.name.clone()], LIMIT).map(drop)
+        context.system.run(&["modprobe".into(), self.name.clone()], MODPROBE_TIMEOUT).map(drop)
     }
 
     async fn is_applied(&self, context: &FixContext<'_>) -> Result<bool> {
@@ -54,6 +54,6 @@ impl Change for ModuleLoad {
         if context.system.module_users(&self.name) != Some(0) {
             return Ok(());
         }
-        context.system.run(&["modprobe".into(), "-r".into(), self.name.clone()], LIMIT).map(drop)
+        context.system.run(&["modprobe".into(), "-r".into(), self.name.clone()], MODPROBE_TIMEOUT).map(drop)
     }
 }

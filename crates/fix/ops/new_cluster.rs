@@ -16,9 +16,9 @@ use std::path::Path;
 use std::time::Duration;
 
 /// The pause between two attempts.
-const PAUSE: Duration = Duration::from_millis(300);
+const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 /// How long the new cluster may take to have a leader.
-const LEADER: Duration = Duration::from_secs(60);
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(60);
 const LOCKED: &str = "autolock is on in this swarm, and a new cluster takes no unlock key: Docker refuses to load the \
                       encrypted state and leaves the engine in no swarm until it is restarted and unlocked; restore \
                       managers instead, or run `swarm-doctor backup` and then `swarm-doctor restore`, which takes the key";
@@ -206,14 +206,14 @@ pub(crate) async fn settle(context: &FixContext<'_>) -> Result<()> {
 }
 
 async fn wait_for_leader(context: &FixContext<'_>) -> Result<()> {
-    let deadline = context.system.uptime() + LEADER;
+    let deadline = context.system.uptime() + ELECTION_TIMEOUT;
     loop {
         match context.get("/services").await {
             Ok(_) => return Ok(()),
             Err(error) if context.system.uptime() >= deadline => {
                 return Err(FixError::Failed(format!("the new cluster has no leader: {error}")));
             }
-            Err(_) => context.system.sleep(PAUSE).await,
+            Err(_) => context.system.sleep(RETRY_INTERVAL).await,
         }
     }
 }

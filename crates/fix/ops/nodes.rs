@@ -10,8 +10,8 @@ use std::path::Path;
 use std::time::Duration;
 
 /// How long raft may take to release a demoted manager.
-const DEMOTION: Duration = Duration::from_secs(40);
-const SETTLES: Duration = Duration::from_secs(90);
+const DEMOTION_TIMEOUT: Duration = Duration::from_secs(40);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A new availability of a node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -109,7 +109,7 @@ impl Change for Availability {
     }
 
     fn settles_within(&self) -> Duration {
-        SETTLES
+        SETTLE_TIMEOUT
     }
 
     fn needs_engine(&self) -> bool {
@@ -143,7 +143,7 @@ impl Change for Demote {
     }
 
     fn settles_within(&self) -> Duration {
-        SETTLES
+        SETTLE_TIMEOUT
     }
 
     fn needs_engine(&self) -> bool {
@@ -190,7 +190,7 @@ impl Change for NodeRemove {
     }
 
     fn settles_within(&self) -> Duration {
-        SETTLES
+        SETTLE_TIMEOUT
     }
 
     fn needs_engine(&self) -> bool {
@@ -208,7 +208,7 @@ impl Change for NodeRemove {
             set(&self.id, "Role", "manager", "worker", context).await?;
         }
         let path = format!("/nodes/{}", path_segment(&self.id)?);
-        let deadline = context.system.uptime() + DEMOTION;
+        let deadline = context.system.uptime() + DEMOTION_TIMEOUT;
         loop {
             match context.change(Method::DELETE, &path, &Value::Null).await {
                 // Raft releases a manager a moment after its demotion.

@@ -14,9 +14,9 @@ use std::path::Path;
 use std::time::Duration;
 
 /// How long the new tasks may take to run. A longer update continues without swarm-doctor.
-const ROLLOUT: Duration = Duration::from_secs(120);
+const ROLLOUT_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long the managers may take to begin an update.
-const BEGINNING: Duration = Duration::from_secs(5);
+const UPDATE_START_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A new specification of a service. Specifications can hold secrets, so that the journal has only their digests and the
 /// copies are readable for root alone.
@@ -143,8 +143,8 @@ pub(super) async fn rolled_out(id: &str, context: &FixContext<'_>) -> Result<()>
                 return Err(FixError::Failed(format!("the new tasks of {name} fail: {why}")));
             }
             // The manager drops the status of the last update when it accepts a new one, and sets none where no task is replaced.
-            "" if context.system.uptime() >= began + BEGINNING => return Ok(()),
-            _ if context.system.uptime() >= began + ROLLOUT => return Ok(()),
+            "" if context.system.uptime() >= began + UPDATE_START_TIMEOUT => return Ok(()),
+            _ if context.system.uptime() >= began + ROLLOUT_TIMEOUT => return Ok(()),
             _ => context.system.sleep(Duration::from_millis(500)).await,
         }
     }

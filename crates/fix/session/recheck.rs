@@ -1,6 +1,6 @@
 //! Examines the node before and after a fix, and waits until its effects show.
 
-use super::{Expected, SETTLES, Session, Tally};
+use super::{Expected, SETTLE_TIMEOUT, Session, Tally};
 use crate::error::{FixError, Result};
 use crate::plan::{Verification, returned, verification};
 use crate::unsettled::vanished;
@@ -17,13 +17,13 @@ use std::time::Duration;
 use terminal::MessageKind;
 
 /// How long new tasks are watched for a problem that the old ones had. Checks give a young task some time.
-const WARMS_UP: Duration = Duration::from_secs(30);
+const WARM_UP_TIME: Duration = Duration::from_secs(30);
 
 /// How much longer a fix waits for a swarm that is still starting.
 const STARTING_GRACE: Duration = Duration::from_secs(100);
 
 /// The pause between two examinations.
-const PAUSE: Duration = Duration::from_millis(700);
+const POLL_INTERVAL: Duration = Duration::from_millis(700);
 
 /// The checks that find a running dockerd unable to start again.
 const NEXT_START: [&str; 5] = [
@@ -53,7 +53,7 @@ impl Session<'_> {
             if !diagnosis.is_starting() || context.system.uptime() >= deadline {
                 return Ok(diagnosis);
             }
-            self.interrupts.unless_caught(context.system.sleep(PAUSE)).await?;
+            self.interrupts.unless_caught(context.system.sleep(POLL_INTERVAL)).await?;
         }
     }
 
@@ -108,7 +108,7 @@ impl Session<'_> {
             if verification == Verification::Fixed || context.system.uptime() >= deadline {
                 return Ok(verification);
             }
-            self.interrupts.unless_caught(context.system.sleep(PAUSE)).await?;
+            self.interrupts.unless_caught(context.system.sleep(POLL_INTERVAL)).await?;
         }
     }
 
@@ -119,20 +119,20 @@ impl Session<'_> {
         tally: &Tally,
         context: &FixContext<'_>,
     ) -> Expected<Diagnosis> {
-        let deadline = context.system.uptime() + SETTLES;
+        let deadline = context.system.uptime() + SETTLE_TIMEOUT;
         loop {
             let diagnosis = self.after_start(context).await?;
             let plans = Plan::all(&diagnosis, &context.here);
             let known = plans.iter().all(|plan| familiar.contains(&plan.key()));
             let now = context.system.uptime();
-            let may_return = tally.engine_cycled.is_some_and(|since| now < since + WARMS_UP)
+            let may_return = tally.engine_cycled.is_some_and(|since| now < since + WARM_UP_TIME)
                 && vanished(&tally.earlier, &diagnosis)
                     .iter()
                     .any(|old| matches!(old.subject, Subject::Service(_)));
             if !may_return && (known || now >= deadline) {
                 return Ok(diagnosis);
             }
-            self.interrupts.unless_caught(context.system.sleep(PAUSE)).await?;
+            self.interrupts.unless_caught(context.system.sleep(POLL_INTERVAL)).await?;
         }
     }
 }

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 /// Where the system keeps its programs; the PATH of the caller is not used.
 const PATH: &str = "/usr/sbin:/usr/bin:/sbin:/bin";
 /// How long the output of a program is read after its end; a service that it started may hold it open.
-const DRAIN: Duration = Duration::from_millis(300);
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Runs a program to its end; its standard output.
 pub(super) fn run(argv: &[String], limit: Duration) -> Result<String> {
@@ -45,7 +45,7 @@ pub(super) fn run(argv: &[String], limit: Duration) -> Result<String> {
     };
     let text = |pieces: mpsc::Receiver<Vec<u8>>| {
         let mut bytes = Vec::new();
-        while let Ok(piece) = pieces.recv_timeout(DRAIN) {
+        while let Ok(piece) = pieces.recv_timeout(DRAIN_TIMEOUT) {
             bytes.extend(piece);
         }
         String::from_utf8_lossy(&bytes).into_owned()

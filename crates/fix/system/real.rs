@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 use tokio::net::TcpStream;
 
 /// The time limit of one request: a manager gives the others 20 s.
-const REQUEST: Duration = Duration::from_secs(40);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
 /// What a process on the host of the engine shares with it: the places that fixes write to. A mount can hide each of them.
 const SHARED: [&str; 9] = [
     "/etc",
@@ -284,7 +284,7 @@ impl System for RealSystem {
         Box::pin(async move {
             let engine = self.engine().await?;
             let request = format!("{method} {path}");
-            let answer = engine.change(method, path, body, REQUEST).await;
+            let answer = engine.change(method, path, body, REQUEST_TIMEOUT).await;
             let answer = answer.map_err(|why| FixError::Api { request: request.clone(), why })?;
             if answer.trim_ascii().is_empty() {
                 return Ok(Value::Null);

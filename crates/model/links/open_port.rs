@@ -6,7 +6,7 @@ use facts::swarm::GOSSIP_PORT;
 use facts::{Host, NodeName};
 
 /// With more senders than this, a command has a placeholder.
-const MOST_SENDERS: usize = 12;
+const MAX_SENDERS: usize = 12;
 
 /// The direction in which a port has to be opened, and on which node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,7 +74,7 @@ pub fn allow(port: Flow, like: &Host) -> Vec<String> {
         }
     };
     let senders = Sender::known_to(like);
-    if senders.len() > MOST_SENDERS {
+    if senders.len() > MAX_SENDERS {
         return commands(Sender::Unknown);
     }
     senders.into_iter().flat_map(commands).collect()

@@ -10,7 +10,7 @@ use facts::log::{Line, Log};
 use facts::network::Network;
 use facts::overlay::{Capture, DataPlane, Echo, EchoPath, Overlay, Peer, SizedEcho};
 use facts::swarm::{SwarmState, saved_ip};
-use facts::{Gap, Host, Seen, Timestamp, Why};
+use facts::{Gap, Host, Seen, SignedDuration, Timestamp, Why};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -160,18 +160,21 @@ fn describe_tcp(outcome: &Outcome) -> &'static str {
     }
 }
 
-/// For how many seconds after a node joined gossip its endpoints may still be missing here, and ours there; the longest seen
-/// was 2.5 s. And the same for a node that gossip had given up: its endpoints were forgotten, and come back with the bulk sync
+/// How long after a node joined gossip its endpoints may still be missing here, and ours there; the longest seen
+/// was 2.5 s.
+pub const JOIN_GRACE: SignedDuration = SignedDuration::from_secs(10);
+/// The same for a node that gossip had given up: its endpoints were forgotten, and come back with the bulk sync
 /// that each node does with one other node every 30 s.
-pub const SETTLE_SECONDS: (i64, i64) = (10, 45);
-/// Within how many seconds before a refutation this node has to have failed to reach others, how often. A busy node is
+pub const REJOIN_GRACE: SignedDuration = SignedDuration::from_secs(45);
+/// A refutation counts if this node failed to reach others this often, this shortly before. A busy node is
 /// suspected now and then and refutes it at once; no other node removes its endpoints.
-const CUT_OFF: (i64, usize) = (30, 2);
+const MIN_FAILED_PROBES: usize = 2;
+const CUT_OFF_WINDOW: SignedDuration = SignedDuration::from_secs(30);
 
 /// The nodes whose endpoints may still be on the way.
 pub struct Joins<'a> {
     log: &'a Seen<Log>,
-    /// How many seconds ago each joined.
+    /// How long ago each joined.
     by_addr: BTreeMap<IpAddr, i64>,
     /// When this node last learned that others had given it up: any of them may have forgotten its endpoints.
     refuted: Option<i64>,
@@ -183,7 +186,12 @@ impl<'a> Joins<'a> {
     ///
     /// Source: moby `daemon/libnetwork/networkdb/event_delegate.go`, `NotifyJoin`, `NotifyLeave`; memberlist `state.go`,
     /// `refute`.
-    pub fn lately(log: &'a Seen<Log>, now: Timestamp, (first, again): (i64, i64)) -> Self {
+    pub fn lately(
+        log: &'a Seen<Log>,
+        now: Timestamp,
+        join_grace: SignedDuration,
+        rejoin_grace: SignedDuration,
+    ) -> Self {
         let mut joins = Self { log, by_addr: BTreeMap::new(), refuted: None };
         let (mut left, mut unreached) = (BTreeSet::new(), Vec::new());
         for Line { at, message, .. } in &log.lines {
@@ -193,15 +201,18 @@ impl<'a> Joins<'a> {
             {
                 unreached.push(ago);
             }
-            let (before, often) = CUT_OFF;
-            let cut_off = || unreached.iter().filter(|then| **then - ago <= before).count() >= often;
-            if ago <= again && shows(Kind::Refutation, message) && cut_off() {
+            let cut_off = || {
+                unreached.iter().filter(|then| **then - ago <= CUT_OFF_WINDOW.as_secs()).count()
+                    >= MIN_FAILED_PROBES
+            };
+            if ago <= rejoin_grace.as_secs() && shows(Kind::Refutation, message) && cut_off() {
                 joins.refuted = Some(ago);
             }
             let Some(Event { addr, joined, .. }) = gossip_members::event(message) else { continue };
+            let grace = if left.contains(&addr) { rejoin_grace } else { join_grace };
             if !joined {
                 left.insert(addr);
-            } else if ago <= if left.contains(&addr) { again } else { first } {
+            } else if ago <= grace.as_secs() {
                 joins.by_addr.insert(addr, ago);
             }
         }

@@ -9,14 +9,14 @@ use facts::join_progress::since_gossip_start;
 use facts::link::{Attempt, Burst, Outcome, Peer, Probe};
 use facts::overlay::Echo;
 use facts::swarm::GOSSIP_PORT;
-use facts::{Gap, Host, Seen};
+use facts::{Gap, Host, Seen, SignedDuration};
 use std::net::SocketAddr;
 
-/// How long the peers of networks may lack a node that returned to gossip, in seconds. It returns over UDP, and its networks
+/// How long the peers of networks may lack a node that returned to gossip. It returns over UDP, and its networks
 /// follow with the exchange of state over TCP, every 30 s.
-const SYNC_SECONDS: i64 = 90;
+const SYNC_GRACE: SignedDuration = SignedDuration::from_secs(90);
 /// How long gossip suspects a silent node before it gives the node up.
-const SUSPICION_SECONDS: i64 = 10;
+const MAX_SUSPICION: SignedDuration = SignedDuration::from_secs(10);
 
 /// All probes of one peer.
 pub struct Reach<'a> {
@@ -134,7 +134,7 @@ pub fn engine_runs(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> Result<bo
         let now = log.now(view.snapshot.taken);
         since_gossip_start(log).iter().rev().find_map(|line| {
             let event = gossip_members::event(&line.message).filter(|it| it.addr == reach.peer.addr)?;
-            let recent = line.at.is_some_and(|at| now.duration_since(at).as_secs() <= SYNC_SECONDS);
+            let recent = line.at.is_some_and(|at| now.duration_since(at).as_secs() <= SYNC_GRACE.as_secs());
             Some(event.joined && (recent || peers_unknown))
         })
     });
@@ -148,7 +148,7 @@ pub fn engine_runs(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> Result<bo
 fn is_suspected(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> bool {
     let Ok(log) = host.log.get() else { return false };
     let gone = gossip_since_start(log).get(&reach.peer.addr).and_then(GossipHistory::gone_since);
-    gone.is_some_and(|at| view.snapshot.taken.duration_since(at).as_secs() <= SUSPICION_SECONDS)
+    gone.is_some_and(|at| view.snapshot.taken.duration_since(at).as_secs() <= MAX_SUSPICION.as_secs())
 }
 
 /// Whether the peer is back from a reboot that gossip has not noticed yet: its host answers, and all its overlays are gone.
@@ -168,7 +168,7 @@ fn has_just_booted(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> bool {
     };
     let was_refused_earlier = log.lines.iter().any(|line| {
         line.at > joined
-            && line.age(view.snapshot.taken) > SUSPICION_SECONDS
+            && line.age(view.snapshot.taken) > MAX_SUSPICION.as_secs()
             && line.dialled().is_some_and(|(to, _)| to == gossip_port)
     });
     !was_refused_earlier

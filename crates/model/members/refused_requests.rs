@@ -1,7 +1,7 @@
 //! API requests that the engine refused, as its log records them.
 
 use facts::log::{Line, Log, Program};
-use facts::{Seen, Timestamp};
+use facts::{Seen, SignedDuration, Timestamp};
 
 /// A request that the engine refused.
 pub struct RefusedRequest<'a> {
@@ -47,7 +47,7 @@ fn without_version(method: &str, path: &str) -> String {
     }
 }
 
-/// Whether `at` is at most so many minutes before `now`.
-pub fn within_minutes(at: Timestamp, now: Timestamp, minutes: i64) -> bool {
-    now.duration_since(at).as_secs() <= minutes * 60
+/// Whether `at` is at most `max_age` before `now`, counted in whole seconds.
+pub fn is_no_older(at: Timestamp, now: Timestamp, max_age: SignedDuration) -> bool {
+    now.duration_since(at).as_secs() <= max_age.as_secs()
 }

@@ -1,17 +1,16 @@
 //! docker_gwbridge, which connects tasks and the load balancer of the ingress network to their node.
 
 use crate::View;
-use crate::tasks::task_slots::seconds_since;
 use facts::host::{Address, Interface};
 use facts::network::Network;
-use facts::{Gap, Host, Seen};
+use facts::{Gap, Host, Seen, SignedDuration};
 use std::net::IpAddr;
 
 /// The name of the network and of its bridge.
 pub const GATEWAY: &str = "docker_gwbridge";
 
-/// The engine creates the interfaces of a network first and configures them then; in this many seconds it has done both.
-const SET_UP_SECONDS: i64 = 10;
+/// The engine creates the interfaces of a network first and configures them then; in this much time it has done both.
+const SET_UP_GRACE: SignedDuration = SignedDuration::from_secs(10);
 
 /// The bridge with its IPv4 address; `None` where it is missing, down or without one, which other checks report.
 pub fn working(host: &Host) -> Result<Option<(&Interface, Address)>, Gap> {
@@ -26,9 +25,9 @@ pub fn gateway_subnet_of(addr: IpAddr, networks: &[Network]) -> Option<Address> 
 
 /// A gap while the engine may still configure a network that it has just created.
 pub fn ensure_set_up(network: &Network, networks: &Seen<Vec<Network>>, view: &View<'_>) -> Result<(), Gap> {
-    if network.created.is_none() || seconds_since(network.created, view) >= SET_UP_SECONDS {
+    if network.created.is_none() || view.age_of(network.created) >= SET_UP_GRACE {
         return Ok(());
     }
-    let what = format!("{} was created less than {SET_UP_SECONDS} s ago", network.name);
+    let what = format!("{} was created less than {} s ago", network.name, SET_UP_GRACE.as_secs());
     Err(networks.undecidable(what))
 }

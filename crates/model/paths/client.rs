@@ -1,12 +1,11 @@
 //! Who connects: a service or a plain container, with its dependencies.
 
 use crate::networks::network_names::network_name;
-use crate::tasks::task_slots::seconds_since;
 use crate::{Evidence, Subject, Target, View};
-use facts::connection::{Client, Dependency, FAILED_WITHIN, Line, Origin, add_failures, sockets};
+use facts::connection::{Client, Dependency, Line, MAX_FAILURE_AGE, Origin, add_failures, sockets};
 use facts::host::Protocol;
 use facts::service::Service;
-use facts::{Gap, NodeName, Source, TaskState};
+use facts::{Gap, NodeName, SignedDuration, Source, TaskState};
 use std::collections::BTreeSet;
 
 /// A service, seen through one of its containers or only by its specification; or a plain container.
@@ -46,7 +45,7 @@ impl<'a> Caller<'a> {
             source: source.clone(),
         };
         // A program that needs no port may have recovered without a word.
-        if seconds_since(client.silent_since, view) > FAILED_WITHIN && !caller.fails_to_listen(view) {
+        if view.age_of(client.silent_since) > MAX_FAILURE_AGE && !caller.fails_to_listen(view) {
             caller.dependencies.retain(|it| it.origin != Origin::Output);
             caller.dependencies.iter_mut().for_each(|it| it.failure = None);
         }
@@ -185,7 +184,7 @@ pub fn callers<'a>(view: &View<'a>, mut unseen: impl FnMut(Subject, Gap)) -> Vec
                 .into_iter()
                 .flat_map(|it| view.tasks_of(it))
                 .filter(|it| it.state == TaskState::Running);
-            if running.any(|task| seconds_since(task.since, view) > RECOVERED) {
+            if running.any(|task| view.age_of(task.since) > MIN_STABLE_UPTIME) {
                 continue;
             }
             caller.exits = true;
@@ -203,5 +202,5 @@ pub fn callers<'a>(view: &View<'a>, mut unseen: impl FnMut(Subject, Gap)) -> Vec
     callers
 }
 
-/// After how many seconds a running task shows that its service starts.
-const RECOVERED: i64 = 60;
+/// The time after which a running task shows that its service starts.
+const MIN_STABLE_UPTIME: SignedDuration = SignedDuration::from_mins(1);

@@ -7,6 +7,7 @@ use super::{Caller, Instance, Server};
 use crate::View;
 use crate::apps::workload::{base_name, is_stateful};
 use crate::tasks::task_slots::seconds_since;
+use facts::SignedDuration;
 use facts::connection::{Dependency, Error, Failure, Origin, Probe, Proxy};
 use facts::container::Connect;
 use facts::host::Protocol;
@@ -15,14 +16,14 @@ use facts::network::{EndpointRecord, Network};
 use facts::service::{Service, Task};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// For how many seconds after its start a server may refuse connections.
-const STARTING: i64 = 15;
+/// How long after its start a server may refuse connections.
+const START_GRACE: SignedDuration = SignedDuration::from_secs(15);
 
-/// After how many seconds each node knows a new task.
-const SETTLED: i64 = 3;
+/// The time after which each node knows a new task.
+const PROPAGATION_GRACE: SignedDuration = SignedDuration::from_secs(3);
 
-/// The age in seconds up to which a line of output shows the present.
-const RECENT: i64 = 45;
+/// The age up to which a line of output shows the present.
+const MAX_LINE_AGE: SignedDuration = SignedDuration::from_secs(45);
 
 /// The path of one dependency.
 pub struct Trace<'a, 't> {
@@ -129,7 +130,9 @@ impl<'a, 't> Trace<'a, 't> {
         affected.peek().is_some()
             && affected.all(|route| {
                 route.status < 400
-                    && route.at.is_some_and(|at| at.duration_since(failed_at).as_secs() > SETTLED)
+                    && route.at.is_some_and(|at| {
+                        at.duration_since(failed_at).as_secs() > PROPAGATION_GRACE.as_secs()
+                    })
             })
     }
 
@@ -270,7 +273,7 @@ impl<'a, 't> Trace<'a, 't> {
     ) -> Option<Fault<'a>> {
         let failure = self.dependency.failure.as_ref()?;
         let age = failure.at.map_or(0, |at| seconds_since(Some(at), view));
-        if task.age? - age < STARTING {
+        if task.age? - age < START_GRACE.as_secs() {
             return None;
         }
         match (failure.error, unseen_reason(server, task, port)) {
@@ -286,7 +289,7 @@ impl<'a, 't> Trace<'a, 't> {
     /// Whether the program failed again and again, up to a moment ago.
     fn lasts(&self, view: &View<'a>) -> bool {
         let is_recent =
-            |it: &Failure| it.earlier >= 2 && it.at.is_some_and(|at| seconds_since(Some(at), view) <= RECENT);
+            |it: &Failure| it.earlier >= 2 && it.at.is_some_and(|at| view.age_of(Some(at)) <= MAX_LINE_AGE);
         self.dependency.failure.as_ref().is_some_and(|it| self.caller.exits || is_recent(it))
     }
 
@@ -326,9 +329,12 @@ impl<'a, 't> Trace<'a, 't> {
         let addr = failure.address().filter(|addr| self.is_vacant(*addr, view))?;
         let age = seconds_since(Some(failure.at?), view);
         // During an update any client may meet a task that has just ended.
-        let is_after_update = server.instances.iter().all(|it| it.age.is_some_and(|of| of - age >= SETTLED));
+        let is_after_update = server
+            .instances
+            .iter()
+            .all(|it| it.age.is_some_and(|of| of - age >= PROPAGATION_GRACE.as_secs()));
         let for_good = matches!(self.dependency.origin, Origin::File { proxy: Some(Proxy::Nginx), .. });
-        (is_after_update && (age <= RECENT || for_good && failure.earlier > 0))
+        (is_after_update && (age <= MAX_LINE_AGE.as_secs() || for_good && failure.earlier > 0))
             .then_some(Fault::Gone(service, addr))
     }
 
@@ -343,7 +349,7 @@ impl<'a, 't> Trace<'a, 't> {
     /// A program that started before its server, and neither tries again nor exits.
     fn gave_up(&self, view: &View<'a>) -> Option<Fault<'a>> {
         let age = seconds_since(Some(self.dependency.failure.as_ref()?.at?), view);
-        let has_stopped = age > RECENT || self.caller.container?.0.silent_since.is_some();
+        let has_stopped = age > MAX_LINE_AGE.as_secs() || self.caller.container?.0.silent_since.is_some();
         (has_stopped && !self.caller.is_plain() && self.caller.fails_to_listen(view))
             .then_some(Fault::GaveUp(age))
     }
@@ -363,7 +369,7 @@ impl<'a, 't> Trace<'a, 't> {
         let had = |service: &&Service| view.tasks_of(service).any(|task| task.addresses.contains(&addr));
         // A connection that began while the task ended waits for its timeout, and says nothing about the next one.
         let has_just_ended =
-            |task: &Task| task.addresses.contains(&addr) && seconds_since(task.since, view) <= RECENT;
+            |task: &Task| task.addresses.contains(&addr) && view.age_of(task.since) <= MAX_LINE_AGE;
         if self.dependency.origin == Origin::Socket
             && self.neighbours(view).flat_map(|it| view.tasks_of(it)).any(has_just_ended)
         {

@@ -1,7 +1,7 @@
 //! The way back from an update whose tasks fail.
 
 use crate::phrase::join_names;
-use crate::tasks::last_update::{NEAR, SuspectUpdate};
+use crate::tasks::last_update::{MAX_FAILURE_DELAY, SuspectUpdate};
 use crate::tasks::task_slots::seconds_since;
 use crate::{Command, Instruction, Remedy, Step, Target, View, shell_quote};
 use facts::TaskState;
@@ -51,7 +51,7 @@ fn previous_failed_too(service: &Service, view: &View<'_>) -> bool {
         match task.state {
             TaskState::Running => return false,
             TaskState::Failed | TaskState::Rejected => {
-                failed |= seconds_since(task.since, view) - update_age <= NEAR
+                failed |= seconds_since(task.since, view) - update_age <= MAX_FAILURE_DELAY.as_secs()
             }
             _ => {}
         }

@@ -5,14 +5,14 @@ use crate::View;
 use crate::phrase::join_names;
 use facts::detail::File;
 use facts::service::{Changed, Edit, Service, SpecPart, Task};
-use facts::{TaskState, Timestamp};
+use facts::{SignedDuration, TaskState, Timestamp};
 
 /// The most changes that are named.
-const NAMED: usize = 4;
-/// Within how many seconds of an update a failure belongs to it.
-pub(crate) const NEAR: i64 = 600;
-/// For how many seconds an update is suspected, where nothing shows the time before it.
-const RECENT: i64 = 3600;
+const MAX_LISTED: usize = 4;
+/// How soon after an update a failure belongs to it.
+pub(crate) const MAX_FAILURE_DELAY: SignedDuration = SignedDuration::from_mins(10);
+/// How long an update is suspected, where nothing shows the time before it.
+const MAX_UPDATE_AGE: SignedDuration = SignedDuration::from_hours(1);
 
 /// An update that changed the containers of a service, none of which is seen to have failed before it.
 pub struct SuspectUpdate {
@@ -30,15 +30,17 @@ impl SuspectUpdate {
             return None;
         }
         let is_cause = by_tasks(service, view).or_else(|| by_log(service, update.started?, view));
-        let is_recent = is_paused || seconds_since(update.started, view) < RECENT;
+        let is_recent = is_paused || view.age_of(update.started) < MAX_UPDATE_AGE;
         is_cause.unwrap_or(is_recent).then_some(Self { is_cause: is_cause.is_some(), is_paused })
     }
 }
 
 /// What the last update of a service changed, in words.
 pub fn changes(service: &Service) -> String {
-    let more = (service.changed.len() > NAMED).then(|| "more".to_owned());
-    join_names(&service.changed.iter().take(NAMED).map(ToString::to_string).chain(more).collect::<Vec<_>>())
+    let more = (service.changed.len() > MAX_LISTED).then(|| "more".to_owned());
+    join_names(
+        &service.changed.iter().take(MAX_LISTED).map(ToString::to_string).chain(more).collect::<Vec<_>>(),
+    )
 }
 
 /// The configs of a service whose lines its last update changed.
@@ -104,9 +106,13 @@ fn by_tasks(service: &Service, view: &View<'_>) -> Option<bool> {
     let life = |task: &&Task| seconds_since(task.created, view) - seconds_since(task.since, view);
     let failed_too = |task: &&Task| {
         task.state == TaskState::Failed
-            && seconds_since(task.since, view) - seconds_since(last.since, view) <= NEAR
+            && view.age_of(task.since) - view.age_of(last.since) <= MAX_FAILURE_DELAY
     };
-    Some(worked && !old.iter().any(failed_too) && new.iter().all(|task| life(task) <= NEAR))
+    Some(
+        worked
+            && !old.iter().any(failed_too)
+            && new.iter().all(|task| life(task) <= MAX_FAILURE_DELAY.as_secs()),
+    )
 }
 
 /// The same by the engines' logs, which have a line for each task that failed on their node.
@@ -120,7 +126,7 @@ fn by_log(service: &Service, started: Timestamp, view: &View<'_>) -> Option<bool
     let failures = covering.flat_map(|log| &log.lines).filter(|line| {
         line.is_task_failure() && line.fields.get("service.id").is_some_and(|id| id == service.id.as_str())
     });
-    let near = NEAR as f64;
+    let near = MAX_FAILURE_DELAY.as_secs() as f64;
     let first = failures.filter_map(|line| after(line.at)).filter(|it| *it > -near).min_by(f64::total_cmp)?;
     Some((0.0..=near).contains(&first))
 }

@@ -2,17 +2,17 @@
 
 use super::missing_image::is_missing_image;
 use crate::View;
-use facts::Host;
 use facts::log::{Line, Log};
+use facts::{Host, SignedDuration};
 
-/// Swarm tries a rejected task again within seconds, and the node logs each attempt. After this many it has stopped trying.
-const RETRIED_WITHIN: i64 = 60;
+/// Swarm tries a rejected task again within seconds, and the node logs each attempt. After this time it has stopped trying.
+const MAX_RETRY_INTERVAL: SignedDuration = SignedDuration::from_mins(1);
 
 /// Whether an error with which the node rejected a task is over: it has not come again, and no task of its service waits there.
 pub fn starts_tasks_again(host: &Host, error: &Line, view: &View<'_>) -> bool {
     let (Some(id), Some(at)) = (error.fields.get("service.id"), error.at) else { return false };
     let Ok(log) = host.log.get() else { return false };
-    let is_old = log.now(view.snapshot.taken).duration_since(at).as_secs() > RETRIED_WITHIN;
+    let is_old = log.now(view.snapshot.taken).duration_since(at).as_secs() > MAX_RETRY_INTERVAL.as_secs();
     if view.snapshot.services.get().is_err() {
         return is_old && host.info.get().is_ok();
     }

@@ -5,11 +5,11 @@ use crate::View;
 use catalogue::{Kind, shows};
 use facts::service::{Service, Task};
 use facts::swarm::NodeState;
-use facts::{NodeId, NodeName, TaskState, Timestamp};
+use facts::{NodeId, NodeName, SignedDuration, TaskState, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How long a single rejection counts as a retry and not yet as a failure, in seconds.
-const RETRY_SECONDS: i64 = 15;
+/// How long a single rejection counts as a retry and not yet as a failure.
+const RETRY_GRACE: SignedDuration = SignedDuration::from_secs(15);
 
 /// One slot of a service: a number for a replicated service, a node for a global one.
 pub struct Slot<'a> {
@@ -86,7 +86,7 @@ impl<'a> Slot<'a> {
         let (refused, ran): (Vec<_>, Vec<_>) = self.ended().partition(|task| never_started(task));
         let in_a_row = self.ended().take_while(|task| never_started(task)).count();
         // One retry may well succeed. Two rejections are a pattern, and so is a slot that stays empty.
-        let lasting = refused.first().is_some_and(|task| seconds_since(task.since, view) > RETRY_SECONDS)
+        let lasting = refused.first().is_some_and(|task| view.age_of(task.since) > RETRY_GRACE)
             && !self.current().is_some_and(makes_progress);
         let fails = in_a_row > 1 || (in_a_row > 0 && lasting) || refused.len() > ran.len();
         let fails = fails && (lasting || refused.len() > 2 || !refused.iter().all(|task| lost_a_race(task)));
@@ -95,7 +95,7 @@ impl<'a> Slot<'a> {
         let starts = self
             .current()
             .filter(|task| task.state == TaskState::Starting)
-            .is_some_and(|task| !fails_at_start || seconds_since(task.since, view) > RETRY_SECONDS);
+            .is_some_and(|task| !fails_at_start || view.age_of(task.since) > RETRY_GRACE);
         if self.running().is_none() && !starts && fails { refused } else { Vec::new() }
     }
 }
@@ -158,7 +158,7 @@ pub fn is_superseded(task: &Task, refused: &[&Task]) -> bool {
 
 /// Seconds from a time to now; 0 where the time is not known.
 pub fn seconds_since(at: Option<Timestamp>, view: &View<'_>) -> i64 {
-    at.map_or(0, |at| view.snapshot.taken.as_second() - at.as_second())
+    view.age_of(at).as_secs()
 }
 
 /// Whether a task is on a node that is down: swarm counts it as running, and it is unreachable.

@@ -7,7 +7,7 @@ const WIDTH: f64 = 520.0;
 /// Up to how many nodes stand in a ring.
 const RING: usize = 8;
 /// Up to how many nodes have their names beside them.
-const NAMED: usize = 40;
+const MAX_LISTED: usize = 40;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Point {
@@ -42,7 +42,7 @@ impl Layout {
             let card = Some(Point { x: 132.0, y: 50.0 });
             return Self { number, columns: 1, ring: true, pitch: 0.0, row: 0.0, card, width: WIDTH, height };
         }
-        if number <= NAMED {
+        if number <= MAX_LISTED {
             let (columns, row) = (4, 84.0);
             let card = Some(Point { x: 112.0, y: 48.0 });
             let (pitch, height) = (WIDTH / columns as f64, rows(columns) * row);

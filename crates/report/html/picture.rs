@@ -11,7 +11,7 @@ use terminal::text::{clean, cut, markup};
 /// How many broken links are drawn between many nodes.
 const BROKEN_LINKS: usize = 250;
 /// How many unhealthy nodes are named among many.
-const NAMED: usize = 16;
+const MAX_LISTED: usize = 16;
 /// From how many links on the healthy ones are drawn faintly.
 const CROWDED: usize = 60;
 
@@ -148,7 +148,7 @@ impl<'a> Picture<'a> {
         }
         if layout.card.is_none() {
             let unhealthy = spots().filter(|(_, (_, health))| *health > Health::Healthy);
-            for (at, (spot, _)) in unhealthy.take(NAMED) {
+            for (at, (spot, _)) in unhealthy.take(MAX_LISTED) {
                 name(spot, layout.point(at), &layout, out)?;
             }
         }

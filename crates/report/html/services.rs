@@ -7,17 +7,17 @@ use std::io::{self, Write};
 use terminal::text::markup;
 
 /// The most trees, single services, nodes, and services on a node that are drawn.
-const MOST: usize = 120;
+const MAX_DRAWN: usize = 120;
 
 pub(super) fn write(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     let Some(map) = diagnosis.services.as_ref().filter(|map| !map.services.is_empty()) else { return Ok(()) };
     writeln!(out, "<section id=\"services\">\n<h2>Services</h2>")?;
     writeln!(out, r#"<p class="about">✓ a probe connects · ✗ broken · ? not tested</p><div class="cards">"#)?;
     let (single, trees): (Vec<_>, Vec<_>) = map.trees().into_iter().partition(|tree| tree.below.is_empty());
-    for tree in trees.iter().take(MOST) {
+    for tree in trees.iter().take(MAX_DRAWN) {
         writeln!(out, r#"<ul class="tree">{}</ul>"#, item(tree))?;
     }
-    let chips: String = single.iter().take(MOST).map(|tree| whole(tree.service)).collect();
+    let chips: String = single.iter().take(MAX_DRAWN).map(|tree| whole(tree.service)).collect();
     writeln!(out, "</div>{}<p>{chips}{}</p>", more(trees.len()), more(single.len()))?;
 
     let mut nodes = BTreeMap::<_, BTreeMap<usize, usize>>::new();
@@ -25,8 +25,8 @@ pub(super) fn write(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
         service.tasks.iter().for_each(|node| *nodes.entry(node).or_default().entry(at).or_default() += 1);
     }
     writeln!(out, r#"<h2>Tasks on each node</h2><div class="cards">"#)?;
-    for (node, tasks) in nodes.iter().take(MOST) {
-        let chips = tasks.iter().take(MOST).map(|(at, count)| {
+    for (node, tasks) in nodes.iter().take(MAX_DRAWN) {
+        let chips = tasks.iter().take(MAX_DRAWN).map(|(at, count)| {
             chip(&map.services[*at], &if *count > 1 { format!("×{count}") } else { String::new() })
         });
         writeln!(
@@ -41,7 +41,7 @@ pub(super) fn write(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()
 }
 
 fn more(all: usize) -> String {
-    if all > MOST { format!("and {} more", all - MOST) } else { String::new() }
+    if all > MAX_DRAWN { format!("and {} more", all - MAX_DRAWN) } else { String::new() }
 }
 
 fn look(state: State) -> (&'static str, &'static str) {

@@ -5,11 +5,11 @@ use std::io::{self, Write};
 use terminal::text::{markup, utc};
 
 /// How many of the last episodes are shown.
-const SHOWN: usize = 30;
+const MAX_SHOWN: usize = 30;
 
 pub(super) fn write(timeline: Option<&Timeline>, out: &mut dyn Write) -> io::Result<()> {
     let Some(Timeline { window, episodes, .. }) = timeline else { return Ok(()) };
-    let left_out = episodes.len().saturating_sub(SHOWN);
+    let left_out = episodes.len().saturating_sub(MAX_SHOWN);
     let episodes = &episodes[left_out..];
     let Some(from) = episodes.first().map(|first| first.start.max(window.since)) else { return Ok(()) };
     let whole = window.until.duration_since(from).as_secs_f64().max(1.0);

@@ -12,9 +12,9 @@ use terminal::writer::{Indent, ReportWriter, Span, Style};
 /// The layout; a change that could break a reader changes its number.
 const LAYOUT: &str = "swarm-doctor.matrices/v1";
 /// How many nodes fit on a screen; of more, only those with a refuted path are shown.
-const MOST: usize = 16;
+const MAX_NODES: usize = 16;
 /// How many paths are named in a note.
-const NAMED: usize = 6;
+const MAX_LISTED: usize = 6;
 
 #[derive(Serialize)]
 struct Document<'a> {
@@ -74,13 +74,17 @@ fn grid(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<()> {
     let mut nodes: BTreeSet<&str> = matrices.iter().map(|matrix| matrix.host.as_str()).collect();
     nodes.extend(matrices.iter().flat_map(|matrix| &matrix.peers).map(|row| row.name.as_str()));
     let all = nodes.len();
-    if all > MOST {
+    if all > MAX_NODES {
         let broken = matrices.iter().flat_map(|matrix| {
             let rows = matrix.peers.iter().filter(|row| worst(&row.paths) == State::Refuted);
             rows.flat_map(|row| [matrix.host.as_str(), row.name.as_str()])
         });
-        nodes =
-            broken.take(MOST * MOST).collect::<BTreeSet<_>>().into_iter().take(MOST).collect::<BTreeSet<_>>();
+        nodes = broken
+            .take(MAX_NODES * MAX_NODES)
+            .collect::<BTreeSet<_>>()
+            .into_iter()
+            .take(MAX_NODES)
+            .collect::<BTreeSet<_>>();
         let text = format!("{all} nodes; only the {} with a broken path are shown", nodes.len());
         writer.flow(Indent(0, 2), &[Span::new(Style::Faint, text)])?;
     }
@@ -125,9 +129,12 @@ fn notes(writer: &mut ReportWriter<'_>, matrices: &[Matrix]) -> io::Result<()> {
         }
         let Some((_, _, first)) = links.first() else { continue };
         writer.blank()?;
-        let mut named: Vec<String> =
-            links.iter().take(NAMED).map(|(from, to, _)| format!("{} -> {}", from.host, to.name)).collect();
-        if let more @ 1.. = links.len().saturating_sub(NAMED) {
+        let mut named: Vec<String> = links
+            .iter()
+            .take(MAX_LISTED)
+            .map(|(from, to, _)| format!("{} -> {}", from.host, to.name))
+            .collect();
+        if let more @ 1.. = links.len().saturating_sub(MAX_LISTED) {
             named.push(format!("{more} more"));
         }
         let symbol = writer.symbol(super::symbol(State::Refuted));

@@ -38,14 +38,14 @@ const BESIDE: [&str; 12] = [
 ];
 
 /// The most entries that are looked at of those that have one of these values in one file.
-const MOST_ENTRIES: usize = 100_000;
+const MAX_ENTRIES: usize = 100_000;
 
 /// The most that is kept of all files.
-const MOST_KEPT: usize = 8 << 20;
+const MAX_KEPT: usize = 8 << 20;
 
 /// After this many consecutive entries that are too old, all earlier ones count as too old. A host without an RTC starts each
 /// boot with a time in the past, so a single entry proves nothing.
-const PATIENCE: usize = 512;
+const MAX_OLD_ENTRIES: usize = 512;
 
 /// A journal file and its content.
 struct Part {
@@ -147,10 +147,10 @@ impl Part {
             engine_writes |= ENGINE.contains(value) && !entries.is_empty();
             let mut too_old = 0;
             for (looked_at, entry) in entries.into_iter().rev().enumerate() {
-                if too_old == PATIENCE || Instant::now() >= span.until {
+                if too_old == MAX_OLD_ENTRIES || Instant::now() >= span.until {
                     break;
                 }
-                if looked_at == MOST_ENTRIES {
+                if looked_at == MAX_ENTRIES {
                     self.cut = Some(value);
                     break;
                 }
@@ -175,7 +175,7 @@ impl Part {
             what: format!("{times} times something in {name} could not be read, at first because {first}"),
         });
         let cut = |value| Why::NotAsked {
-            reason: format!("only the last {MOST_ENTRIES} entries in {name} with {value} were looked at"),
+            reason: format!("only the last {MAX_ENTRIES} entries in {name} with {value} were looked at"),
         };
         flaws.or_else(|| self.cut.map(cut))
     }
@@ -201,9 +201,9 @@ fn lines(parts: &mut [Part], marks: &[Mark], span: &Span) -> (Vec<u8>, Option<St
             Ok(_) => {}
             Err(error) => part.flaw(&error),
         }
-        if size > MOST_KEPT {
+        if size > MAX_KEPT {
             lines.pop();
-            let most = mebibytes(MOST_KEPT);
+            let most = mebibytes(MAX_KEPT);
             left_out = Some(format!("only the last {most} of engine lines in the journal were kept"));
             break;
         }

@@ -23,7 +23,7 @@ const MESSAGE: &str = "MESSAGE";
 const CONTAINER: &str = "CONTAINER_ID";
 
 /// The most fields that are remembered of one file.
-const MOST_REMEMBERED: usize = 50_000;
+const MAX_REMEMBERED: usize = 50_000;
 
 /// The longest value that is remembered.
 const LONGEST_REMEMBERED: usize = 256;
@@ -62,7 +62,7 @@ impl Records {
         let bytes = file.field(at)?;
         let field = Field::read(&bytes);
         let is_message = matches!(field, Field::Wanted(MESSAGE, _));
-        if !is_message && bytes.len() <= LONGEST_REMEMBERED && self.0.len() < MOST_REMEMBERED {
+        if !is_message && bytes.len() <= LONGEST_REMEMBERED && self.0.len() < MAX_REMEMBERED {
             self.0.insert(at, field.clone());
         }
         Ok(field)

@@ -132,12 +132,12 @@ fn keeps_all_kinds_of_lines_of_a_busy_day() {
         |number| format!("Aug  2 10:00:00 m1 dockerd[8]: level=info msg=\"rmdir {number:012}: busy\"\n");
     let first = "Aug  2 09:00:00 m1 dockerd[8]: level=error msg=\"the cause\"\n";
     let log = first.to_owned() + &(0..150_000).map(noise).collect::<String>();
-    assert!(log.len() > MOST_KEPT);
-    let from_end = end_of(&file(log.as_bytes()), &dates(), MOST_KEPT, later()).unwrap();
-    for kept in [from_end, unpacked(log.as_bytes(), &dates(), MOST_KEPT)] {
+    assert!(log.len() > MAX_KEPT);
+    let from_end = end_of(&file(log.as_bytes()), &dates(), MAX_KEPT, later()).unwrap();
+    for kept in [from_end, unpacked(log.as_bytes(), &dates(), MAX_KEPT)] {
         assert_eq!(kept.left_out, None);
         assert!(
-            kept.lines.len() < MOST_KEPT / 2
+            kept.lines.len() < MAX_KEPT / 2
                 && log.as_bytes().ends_with(&kept.lines[kept.lines.len() - WHOLE..])
         );
         let messages = messages(&kept.lines);

@@ -15,7 +15,7 @@ pub(in crate::app) const MINIO: Program = Program {
 };
 
 /// The most servers that a range such as `{1...4}` is expanded to.
-const MOST: u32 = 64;
+const MAX_SERVERS: u32 = 64;
 
 /// Every server has the same list of endpoints, and finds its own entry by its address.
 fn minio(settings: &Settings, _: Version) -> Config {
@@ -64,7 +64,7 @@ fn expanded(host: &str) -> Vec<String> {
         Some((before, first.parse::<u32>().ok()?, last.parse::<u32>().ok()?, after))
     });
     match range {
-        Some((before, first, last, after)) if last.saturating_sub(first) < MOST => {
+        Some((before, first, last, after)) if last.saturating_sub(first) < MAX_SERVERS => {
             (first..=last).map(|number| format!("{before}{number}{after}")).collect()
         }
         _ => vec![host.to_owned()],

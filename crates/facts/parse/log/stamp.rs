@@ -1,8 +1,8 @@
 //! Stamps of the outer and inner layers; a year and a zone are added where they are missing.
 
-use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
+use jiff::{SignedDuration, Timestamp};
 use std::ops::Range;
 
 /// A time with the precision that the log has.
@@ -204,7 +204,7 @@ pub(super) struct Calendar {
 }
 
 /// How far a line may be later than the one that follows: clocks get set back, logs are not in strict order.
-const DISORDER: i64 = 7 * 86_400;
+const MAX_DISORDER: SignedDuration = SignedDuration::from_hours(7 * 24);
 
 impl Calendar {
     pub(super) fn new(written: Timestamp, offset_seconds: i32) -> Self {
@@ -230,7 +230,7 @@ impl Calendar {
     }
 
     fn latest(&self, civil: DateTime) -> Option<Timestamp> {
-        let latest = self.next.as_second() + DISORDER;
+        let latest = self.next.as_second() + MAX_DISORDER.as_secs();
         let year = self.offset.to_datetime(self.next).year() + 1;
         // A 29 February has to go back to a leap year, which can be eight years off.
         (year - 9..=year).rev().find_map(|year| {
@@ -242,7 +242,7 @@ impl Calendar {
 
 /// The zone of the log's clock, if it and the engine's clock agree.
 fn zone_between(outer: Stamp, inner: Timestamp) -> Option<Offset> {
-    const QUARTER: i64 = 900;
+    const QUARTER_HOUR_SECONDS: i64 = 900;
     let utc = Offset::UTC.to_datetime(inner);
     let civil = match outer {
         Stamp::Exact(_) => return None,
@@ -258,7 +258,7 @@ fn zone_between(outer: Stamp, inner: Timestamp) -> Option<Offset> {
         )?,
     };
     let apart = Offset::UTC.to_timestamp(civil).ok()?.as_second() - inner.as_second();
-    let rounded = (apart + QUARTER / 2).div_euclid(QUARTER) * QUARTER;
+    let rounded = (apart + QUARTER_HOUR_SECONDS / 2).div_euclid(QUARTER_HOUR_SECONDS) * QUARTER_HOUR_SECONDS;
     // More than moments apart, the line was held up on its way and tells nothing about zones.
     if (apart - rounded).abs() > 5 || rounded.abs() > 14 * 3600 {
         return None;

@@ -281,15 +281,15 @@ pub fn compose_files(texts: &[&str], variables: &BTreeMap<String, Option<String>
 
 /// Refuses a file whose ranges hold more ports than are spelled out.
 fn limit_ports(services: &Yaml) -> Result<(), Fault> {
-    const MOST: usize = 500_000;
+    const MAX_TOTAL_PORTS: usize = 500_000;
     let mut ports = 0;
     for entry in services.entries().iter().filter_map(|(_, _, it)| it.get("ports")).flat_map(Yaml::items) {
         ports += service::ports(entry).len();
-        if ports > MOST {
+        if ports > MAX_TOTAL_PORTS {
             return Err(Fault {
                 line: entry.line,
                 column: 0,
-                what: format!("it has more than {MOST} ports"),
+                what: format!("it has more than {MAX_TOTAL_PORTS} ports"),
             });
         }
     }

@@ -9,9 +9,9 @@ use crate::stack::{At, Kind, Refused, is_image_reference};
 use std::collections::BTreeSet;
 
 /// The least memory of a task, in bytes.
-const LEAST_MEMORY: i64 = 4 << 20;
+const MIN_MEMORY: i64 = 4 << 20;
 /// The least share of a processor, in billionths.
-const LEAST_CPU: i64 = 1_000_000;
+const MIN_CPU: i64 = 1_000_000;
 /// Drivers whose networks are on one node.
 const LOCAL_DRIVERS: [&str; 3] = ["bridge", "macvlan", "ipvlan"];
 
@@ -292,7 +292,7 @@ fn of_deploy(name: &str, yaml: &Yaml) -> Vec<Refused> {
     for kind in ["limits", "reservations"] {
         let Some(found) = within(&["resources", kind]) else { continue };
         let asked = resources(Some(found), found.line).value;
-        if (1..LEAST_MEMORY).contains(&asked.memory_bytes) {
+        if (1..MIN_MEMORY).contains(&asked.memory_bytes) {
             let unit = if asked.memory_bytes < 1 << 20 { "; add a unit, such as 512M" } else { "" };
             let problem = format!("is {} bytes, below the minimum of 4 MiB{unit}", asked.memory_bytes);
             let line = found.get("memory").map_or(found.line, |memory| memory.line);
@@ -309,7 +309,7 @@ fn of_deploy(name: &str, yaml: &Yaml) -> Vec<Refused> {
                 &format!("is {:?}, which is not a number such as 0.5", cpus.value),
             );
         }
-        if (1..LEAST_CPU).contains(&asked.nano_cpus) {
+        if (1..MIN_CPU).contains(&asked.nano_cpus) {
             let line = found.get("cpus").map_or(found.line, |cpus| cpus.line);
             refuse(line, &["resources", kind, "cpus"], "is below 0.001");
         }

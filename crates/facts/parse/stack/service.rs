@@ -32,7 +32,7 @@ const IGNORED: [&str; 19] = [
 ];
 
 /// The most ports that a range is spelled out into; the rest is not checked.
-const MOST_PORTS: usize = 4096;
+const MAX_PORTS: usize = 4096;
 
 pub(super) fn service(name: &str, line: u32, yaml: &Yaml) -> StackService {
     let text = |key: &str| at_text(yaml.get(key)?);
@@ -195,10 +195,10 @@ pub(super) fn ports(yaml: &Yaml) -> Vec<At<StackPort>> {
     }
     let Some(inside) = range(inside) else { return Vec::new() };
     let pairs: Vec<_> = match range(outside) {
-        None if outside.is_empty() => inside.map(|target| (None, target)).take(MOST_PORTS).collect(),
+        None if outside.is_empty() => inside.map(|target| (None, target)).take(MAX_PORTS).collect(),
         // With one port inside, each port outside leads to it.
         Some(outside) if outside.len() == inside.len() || inside.len() == 1 => {
-            outside.map(Some).zip(inside.cycle()).take(MOST_PORTS).collect()
+            outside.map(Some).zip(inside.cycle()).take(MAX_PORTS).collect()
         }
         _ => return Vec::new(),
     };

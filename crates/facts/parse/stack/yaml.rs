@@ -8,13 +8,13 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// The most values that a file may hold once its aliases are followed. A real stack has some hundreds.
-const MOST_VALUES: usize = 100_000;
+const MAX_VALUES: usize = 100_000;
 /// The most bytes of text, counted likewise.
-const MOST_BYTES: usize = 16 << 20;
+const MAX_BYTES: usize = 16 << 20;
 /// How deep lists and mappings may lie in one another.
-const MOST_DEPTH: usize = 64;
+const MAX_DEPTH: usize = 64;
 /// How many lines [`indented`] moves.
-const MOST_MOVED: usize = 256;
+const MAX_MOVED: usize = 256;
 /// How the parser refuses a line of a list or mapping in brackets that stands too far left.
 const TOO_FAR_LEFT: [&str; 2] = ["invalid indentation", "invalid indentation in flow construct"];
 
@@ -139,7 +139,7 @@ struct Open {
 /// a `]` below the key of its list.
 pub(super) fn indented(text: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(text);
-    for _ in 0..MOST_MOVED {
+    for _ in 0..MAX_MOVED {
         let error = Parser::new_from_str(&text).find_map(Result::err);
         let Some(error) =
             error.filter(|error| TOO_FAR_LEFT.contains(&error.info()) || error.info() == TAB_AFTER_COLON)
@@ -210,7 +210,7 @@ pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, Fault>
             }
             Event::SequenceStart(anchor, _) | Event::MappingStart(anchor, _) => {
                 let mapping = matches!(event, Event::MappingStart(..));
-                if open.len() == MOST_DEPTH {
+                if open.len() == MAX_DEPTH {
                     return Err(at(span, "lists and mappings lie too deep in one another"));
                 }
                 open.push(Open { line, anchor, items: Vec::new(), mapping });
@@ -225,10 +225,10 @@ pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, Fault>
             Event::Nothing | Event::StreamStart | Event::DocumentStart(_) => continue,
         };
         size.values += 1;
-        if size.bytes > MOST_BYTES {
+        if size.bytes > MAX_BYTES {
             return Err(at(span, "it is larger than 16 MiB once its aliases are followed"));
         }
-        if size.values > MOST_VALUES {
+        if size.values > MAX_VALUES {
             return Err(at(span, "it holds too many values once its aliases are followed"));
         }
         if anchor > 0 {

@@ -11,20 +11,20 @@ use facts::join_progress::since_gossip_start;
 use facts::link::Outcome;
 use facts::log::{Line, Log};
 use facts::swarm::{GOSSIP_PORT, LocalState};
-use facts::{Host, NodeName, Seen};
+use facts::{Host, NodeName, Seen, SignedDuration};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 /// memberlist probes one node each second, so that it repeats its complaint every 1 to 5 seconds in a small swarm, and
-/// less often in a large one. Complaints of the last three rounds count, and of this many seconds at least.
-const FRESH_SECONDS: i64 = 20;
+/// less often in a large one. Complaints of the last three rounds count, and of this much time at least.
+const MIN_COUNTING_WINDOW: SignedDuration = SignedDuration::from_secs(20);
 const ROUNDS: i64 = 3;
 /// How many of the last statistics are read: there is one for each network, and each network has fewer nodes than the swarm.
 const STATISTICS: usize = 50;
 /// Complaints that stopped for longer than this many of their own longest intervals are over.
 const MISSED_INTERVALS: i64 = 2;
-/// How many seconds a complaint may be late on a busy node.
-const LATE_SECONDS: i64 = 2;
+/// How long a complaint may be late on a busy node.
+const COMPLAINT_TOLERANCE: SignedDuration = SignedDuration::from_secs(2);
 
 /// Evidence that datagrams are lost between this node and another.
 #[derive(Default)]
@@ -51,7 +51,7 @@ pub fn report(host: &Host, view: &View<'_>, out: &mut Findings<'_>) {
     };
     let logged = log.and_then(|log| members_by_log(log)).unwrap_or_default();
     let members = i64::try_from(logged.max(reaches.len() + 1)).unwrap_or(i64::MAX);
-    let recent = FRESH_SECONDS.max(members.saturating_mul(ROUNDS));
+    let recent = MIN_COUNTING_WINDOW.as_secs().max(members.saturating_mul(ROUNDS));
     let mut cuts: BTreeMap<NodeName, Cut<'_>> = BTreeMap::new();
     for (member, lines) in log.map(|log| complaints(log, view, recent)).unwrap_or_default() {
         let addr = log.and_then(|log| addr_of(log, &member));
@@ -177,7 +177,9 @@ fn complaints<'a>(log: &'a Seen<Log>, view: &View<'_>, recent: i64) -> BTreeMap<
 fn goes_on(times: &[i64], now: i64) -> bool {
     let longest = times.windows(2).map(|pair| pair[1] - pair[0]).max();
     match (longest, times.last()) {
-        (Some(longest), Some(last)) => now - last <= longest * MISSED_INTERVALS + LATE_SECONDS,
+        (Some(longest), Some(last)) => {
+            now - last <= longest * MISSED_INTERVALS + COMPLAINT_TOLERANCE.as_secs()
+        }
         _ => true,
     }
 }

@@ -6,21 +6,21 @@ use facts::container::{Container, Netns};
 use facts::network::{EndpointRecord, Network};
 use facts::service::{Service, Task};
 use facts::swarm::{Node, NodeState};
-use facts::{Host, NodeId, Seen, TaskId, TaskState, Timestamp};
+use facts::{Host, NodeId, Seen, SignedDuration, TaskId, TaskState, Timestamp};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 
-/// For how many seconds a state must have lasted until every node has to know it. Gossip sends a change within seconds;
+/// How long a state must have lasted until every node has to know it. Gossip sends a change within seconds;
 /// what it loses is repaired by the bulk sync, which each node does with one other node every 30 s.
-pub const SETTLED_SECONDS: i64 = 60;
+pub const PROPAGATION_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
-/// How far apart the manager and a node may have been examined, in seconds, to compare the node with the task list.
-const SAME_TIME_SECONDS: i64 = 5;
+/// How far apart the manager and a node may have been examined to compare the node with the task list.
+const MAX_EXAMINATION_SPREAD: SignedDuration = SignedDuration::from_secs(5);
 
 /// Whether a node and the lists of the manager were examined at the same time.
 pub fn taken_at_once(host: &Host, view: &View<'_>) -> bool {
     let apart = host.taken.as_second() - view.snapshot.taken.as_second();
-    apart.abs() <= SAME_TIME_SECONDS
+    apart.abs() <= MAX_EXAMINATION_SPREAD.as_secs()
 }
 
 /// What the managers know.
@@ -68,7 +68,7 @@ impl<'a> Expected<'a> {
 
     /// Whether the task list may be newer or as old as what was collected on the node, but not older.
     pub fn covers(&self, host: &Host) -> bool {
-        host.taken.as_second() - self.taken.as_second() <= SAME_TIME_SECONDS
+        host.taken.as_second() - self.taken.as_second() <= MAX_EXAMINATION_SPREAD.as_secs()
     }
 
     pub fn task(&self, id: &TaskId) -> Option<&'a Task> {
@@ -91,7 +91,7 @@ impl<'a> Expected<'a> {
 
     /// Whether a service and all its tasks have been unchanged for long enough when `host` was examined.
     pub fn is_settled(&self, service: &Service, host: &Host) -> bool {
-        let since = |at: Option<Timestamp>| lasted(at, host) >= SETTLED_SECONDS;
+        let since = |at: Option<Timestamp>| lasted(at, host) >= PROPAGATION_GRACE.as_secs();
         let mut tasks = self.tasks.value.iter().filter(|task| task.service == service.id);
         since(service.updated) && tasks.all(|task| since(task.since))
     }
@@ -113,7 +113,7 @@ impl<'a> Expected<'a> {
     fn has_settled(&self, task: &Task, host: &Host) -> bool {
         task.state == TaskState::Running
             && task.desired == TaskState::Running
-            && lasted(task.since, host) >= SETTLED_SECONDS
+            && lasted(task.since, host) >= PROPAGATION_GRACE.as_secs()
             && self.ready_node(task.node.as_ref()).is_some()
     }
 
@@ -163,7 +163,9 @@ pub fn settled_overlays<'a>(
 ) -> impl Iterator<Item = (&'a Network, &'a [EndpointRecord])> {
     networks
         .iter()
-        .filter(|network| network.driver == "overlay" && lasted(network.created, host) >= SETTLED_SECONDS)
+        .filter(|network| {
+            network.driver == "overlay" && lasted(network.created, host) >= PROPAGATION_GRACE.as_secs()
+        })
         .filter_map(|network| Some((network, network.records.as_deref()?)))
 }
 
