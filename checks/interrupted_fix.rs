@@ -1,6 +1,6 @@
 //! A fix or an undo that ended between two of its operations. Its receipt is in no bundle, so only a run on that node finds it.
 
-use facts::{Need, NodeName, Source};
+use facts::{FactGroup, NodeName, Source};
 use model::{Evidence, Findings, Meta, Role, Severity, Subject};
 use std::borrow::Cow;
 
@@ -42,10 +42,10 @@ pub struct OpenReceipt {
 impl InterruptedFixes {
     /// One finding for each receipt of this host.
     pub fn findings(&self, host: &NodeName) -> Findings<'static> {
-        let mut out = Findings::of(&META);
+        let mut out = Findings::new(&META);
         for OpenReceipt { id, is_undo, operations } in &self.receipts {
             let source =
-                Source { need: Need::Info, artifact: String::new(), origin: format!("receipt {id}") };
+                Source { need: FactGroup::Info, artifact: String::new(), origin: format!("receipt {id}") };
             let evidence = operations.iter().map(|operation| Evidence::Value {
                 source: source.clone(),
                 shown: format!("not rolled back: {operation}"),

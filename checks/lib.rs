@@ -20,10 +20,14 @@ pub mod what_if;
 
 // The types of a finding, under the names that earlier releases gave them.
 pub use model::{
-    BuiltIn, Check, Confidence, Evidence, Finding, Findings, Meta, Remedy, Risk, Severity, Step, Str,
-    Subject, Target, Thresholds, View,
+    BuiltIn, Check, CheckContext, Confidence, Evidence, Finding, Findings, Meta, Remedy, Risk, Severity,
+    Step, Str, Subject, Target, Thresholds,
 };
 pub use renamed::{RENAMED, renamed};
+
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::CheckContext as View;
 
 /// Every built-in check. Findings of one severity are shown in this order.
 pub fn built_in() -> impl Iterator<Item = &'static BuiltIn> {

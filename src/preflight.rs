@@ -5,11 +5,11 @@ use collect::{Secret, StackFile, Target};
 use diagnosis::judge::{Diagnosis, Member};
 use diagnosis::judged;
 use diagnosis::policy::Policy;
-use examine::request::{self, Asked};
+use examine::request::{self, ExtraFacts};
 use examine::{live, offline};
-use facts::join::Found;
+use facts::join::Resolution;
 use facts::swarm::LocalState;
-use facts::{Host, Need, Snapshot, Why};
+use facts::{FactGroup, GapReason, Host, Snapshot};
 use model::step;
 use model::{Severity, Step, shell_quote};
 use os::input;
@@ -35,7 +35,7 @@ pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnos
     let deploy = stack.as_ref().map(deploying);
     // Files alone do not show that a deployment would work.
     let is_whole = !preflight.stack.offline;
-    let asked = Asked { join: join.clone(), stack, clocks: false };
+    let asked = ExtraFacts { join: join.clone(), stack, clocks: false };
     let (snapshot, mut diagnosis) = examine(preflight, policy, asked).await?;
     if is_whole && diagnosis.all_findings().all(|finding| finding.severity < Severity::Error) {
         let token = join.and_then(|join| join.token).filter(|_| preflight.join.show_token);
@@ -48,7 +48,7 @@ pub async fn preflight(preflight: &Preflight, policy: &Policy) -> Result<Diagnos
 async fn examine(
     preflight: &Preflight,
     policy: &Policy,
-    asked: Asked,
+    asked: ExtraFacts,
 ) -> Result<(Snapshot, Diagnosis), ExpectedError> {
     if !preflight.bundle.is_empty() {
         return offline(&preflight.bundle, policy);
@@ -73,7 +73,7 @@ async fn examine(
         diagnosis.notes.push("nodes, ports in use and external resources are not checked offline".into());
         let gaps = diagnosis.verdicts.iter().flat_map(|verdict| &verdict.unknown);
         let unread = gaps.filter_map(|(_, gap)| match &gap.why {
-            Why::NotAsked { reason } if gap.source.need == Need::Stack => Some(reason.clone()),
+            GapReason::NotAsked { reason } if gap.source.need == FactGroup::Stack => Some(reason.clone()),
             _ => None,
         });
         let unread: BTreeSet<String> = unread.collect();
@@ -84,7 +84,11 @@ async fn examine(
     Ok((snapshot, diagnosis))
 }
 
-async fn files_alone(preflight: &Preflight, policy: &Policy, asked: Asked) -> Result<Member, ExpectedError> {
+async fn files_alone(
+    preflight: &Preflight,
+    policy: &Policy,
+    asked: ExtraFacts,
+) -> Result<Member, ExpectedError> {
     let bundle = request::collect(&preflight.source, policy, asked).await?;
     if let Some(path) = &preflight.save {
         bundle::write(&bundle, path)?;
@@ -177,7 +181,7 @@ fn next(snapshot: &Snapshot, token: &str) -> Vec<Step> {
     let Some(host) = snapshot.hosts.first() else { return Vec::new() };
     match host.join.get() {
         Ok(join) => match &join.found {
-            Found::Resolved(manager) => {
+            Resolution::Resolved(manager) => {
                 let from = manager.from.map(|from| format!("--advertise-addr {from} ")).unwrap_or_default();
                 let command = format!(
                     "docker swarm join --token {} {from}{}",
@@ -186,7 +190,7 @@ fn next(snapshot: &Snapshot, token: &str) -> Vec<Step> {
                 );
                 joining(host, command, join.token.is_some())
             }
-            Found::Unresolved { .. } => Vec::new(),
+            Resolution::Unresolved { .. } => Vec::new(),
         },
         Err(_) => inviting(host),
     }

@@ -4,7 +4,7 @@ use crate::cli::{self, Preflight};
 use diagnosis::Examination;
 use diagnosis::judge::{Diagnosis, Member};
 use diagnosis::policy::Policy;
-use examine::request::Asked;
+use examine::request::ExtraFacts;
 use examine::{live, members};
 use terminal::error::ExpectedError;
 
@@ -12,7 +12,8 @@ use terminal::error::ExpectedError;
 pub(crate) async fn what_if(preflight: &Preflight, policy: &Policy) -> Result<Diagnosis, ExpectedError> {
     let members = match preflight.bundle.as_slice() {
         [] => vec![
-            live(&preflight.source, preflight.save.as_deref(), &Policy::default(), Asked::default()).await?,
+            live(&preflight.source, preflight.save.as_deref(), &Policy::default(), ExtraFacts::default())
+                .await?,
         ],
         paths => members(paths)?,
     };

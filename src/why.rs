@@ -2,7 +2,7 @@
 
 use diagnosis::why::{Deployment, Question, State};
 use examine::asking;
-use options::Why;
+use options::WhyArgs;
 use std::time::{Duration, Instant};
 use terminal::error::ExpectedError;
 use terminal::{Console, MessageKind};
@@ -10,7 +10,7 @@ use terminal::{Console, MessageKind};
 pub use diagnosis::why::{Explanation, explain};
 
 /// Examines what the options name, and answers.
-pub(crate) async fn why(why: &Why, subject: &str) -> Result<Explanation, ExpectedError> {
+pub(crate) async fn why(why: &WhyArgs, subject: &str) -> Result<Explanation, ExpectedError> {
     let question = Question::of(subject, why.target.as_deref()).map_err(ExpectedError::usage)?;
     let mut scope = asking(&why.scope, question);
     scope.source.request.take_if(|_| why.no_request);
@@ -20,7 +20,7 @@ pub(crate) async fn why(why: &Why, subject: &str) -> Result<Explanation, Expecte
 
 /// Follows a deployment until its outcome is known or the time is over, and prints its progress.
 pub(crate) async fn deployed(
-    why: &Why,
+    why: &WhyArgs,
     name: &str,
     limit: Duration,
     console: &Console,

@@ -2,7 +2,7 @@ use facts::app::{Endpoint, HostSetting};
 use model::apps::app_member::{Member, first_per_service, members};
 use model::apps::host_scope::{HostScope, scope_inside};
 use model::remedies::app_naming::own_name;
-use model::{Confidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Findings};
 use std::iter;
 use std::net::IpAddr;
 
@@ -30,10 +30,10 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let all = members(view, out);
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let all = members(ctx, out);
     for (member, (endpoint, host_setting, first), rest) in
-        first_per_service(&all, |member| astray(member, view))
+        first_per_service(&all, |member| astray(member, ctx))
     {
         let summary = format!(
             "{} in {} advertises {} as its {} ({}), which is {}",
@@ -49,7 +49,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let finding = out
             .report(member.subject(), summary, member.evidence(&host_setting.setting))
             .confidence(first.confidence)
-            .remedy(own_name(member, &host_settings, view));
+            .remedy(own_name(member, &host_settings, ctx));
         if let Some(app) = member.app.filter(|app| !app.addresses.is_empty()) {
             finding.with(member.addresses(app));
         }
@@ -58,14 +58,14 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// What a member advertises that leads to another task or to none.
-fn astray<'m>(member: &'m Member<'_>, view: &View<'_>) -> Vec<(&'m Endpoint, &'m HostSetting, Wrong)> {
+fn astray<'m>(member: &'m Member<'_>, ctx: &CheckContext<'_>) -> Vec<(&'m Endpoint, &'m HostSetting, Wrong)> {
     // A ZooKeeper server lists its peers; no server reads its own entry.
     if !member.is_clustered() || member.program.name == "zookeeper" {
         return Vec::new();
     }
     let all: Vec<_> = member
         .advertised()
-        .map(|(it, host_setting)| (it, host_setting, wrong(host_setting, member, view)))
+        .map(|(it, host_setting)| (it, host_setting, wrong(host_setting, member, ctx)))
         .collect();
     // Beside an address that leads here, another is for other callers.
     let here: Vec<&str> = all.iter().filter(|it| it.2.is_none()).map(|(it, ..)| it.what.as_str()).collect();
@@ -82,11 +82,11 @@ struct Wrong {
     confidence: Confidence,
 }
 
-fn wrong(host_setting: &HostSetting, member: &Member<'_>, view: &View<'_>) -> Option<Wrong> {
+fn wrong(host_setting: &HostSetting, member: &Member<'_>, ctx: &CheckContext<'_>) -> Option<Wrong> {
     if let Some(what) = shared(&host_setting.host, member) {
         return Some(Wrong { what, confidence: Confidence::High });
     }
-    let (what, confidence) = match scope_inside(&host_setting.host, member, view) {
+    let (what, confidence) = match scope_inside(&host_setting.host, member, ctx) {
         // A single task is reachable at its VIP; of several, any answers.
         HostScope::Vip { what, own: true } if member.has_twins() => {
             (format!("{what}, which reaches any of its tasks"), Confidence::High)

@@ -2,7 +2,7 @@ use facts::app::{Endpoint, HostSetting};
 use model::apps::app_member::{Member, first_per_service, members};
 use model::apps::host_scope::{HostScope, advertised_with, listed_with};
 use model::remedies::app_naming::own_name;
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 use std::iter;
 
 check! {
@@ -29,15 +29,15 @@ check! {
 }
 
 /// What it advertises at loopback, unless it only serves its own host.
-fn astray<'m>(member: &'m Member<'_>, view: &View<'_>) -> Vec<(&'m Endpoint, &'m HostSetting)> {
+fn astray<'m>(member: &'m Member<'_>, ctx: &CheckContext<'_>) -> Vec<(&'m Endpoint, &'m HostSetting)> {
     let found = advertised_with(member, &HostScope::Loopback);
-    let own = found.iter().all(|(endpoint, _)| member.is_for_its_host(endpoint.port, view));
+    let own = found.iter().all(|(endpoint, _)| member.is_for_its_host(endpoint.port, ctx));
     if own { Vec::new() } else { found }
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let all = members(view, out);
-    for (member, (first, host_setting), rest) in first_per_service(&all, |it| astray(it, view)) {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let all = members(ctx, out);
+    for (member, (first, host_setting), rest) in first_per_service(&all, |it| astray(it, ctx)) {
         let (setting, at) = (&host_setting.setting, super::at(&host_setting.host, first.port));
         let why = if setting.value.is_empty() {
             format!(", because {} is blank", setting.name)
@@ -57,7 +57,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             finding.with(member.evidence(&host_setting.setting));
         }
         finding.with_all(listed_with(member, &HostScope::Loopback));
-        finding.remedy(own_name(member, &host_settings, view));
+        finding.remedy(own_name(member, &host_settings, ctx));
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 use model::apps::app_member::{first_per_service, members};
 use model::apps::host_scope::{HostScope, advertised_with, listed_with};
 use model::remedies::app_naming::{own_name, own_number};
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 use std::iter;
 
 check! {
@@ -28,8 +28,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let all = members(view, out);
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let all = members(ctx, out);
     for (member, (first, host_setting), rest) in
         first_per_service(&all, |it| advertised_with(it, &HostScope::AnyAddress))
     {
@@ -59,7 +59,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         finding.remedy(match zookeeper {
             true => own_number(member, first.what.trim_start_matches("server.")),
-            false => own_name(member, &host_settings, view),
+            false => own_name(member, &host_settings, ctx),
         });
     }
     Ok(())

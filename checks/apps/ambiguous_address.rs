@@ -4,7 +4,7 @@ use model::apps::app_member::{Member, members};
 use model::remedies::app_address::configure;
 use model::remedy::shell_quote;
 use model::service_edit::edit_command;
-use model::{Confidence, Findings, Judged, Severity, Step, View};
+use model::{CheckContext, CheckResult, Confidence, Findings, Severity, Step};
 
 check! {
     /// A clustered application picks the address that it advertises from several networks.
@@ -30,9 +30,9 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in &members(view, out) {
+    for member in &members(ctx, out) {
         let Some(spec) = member.spec else { continue };
         for requirement in &member.config.requirements {
             let Some(Choice { setting, story, fix, variables, certain }) = choice(requirement, spec) else {

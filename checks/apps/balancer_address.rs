@@ -2,7 +2,7 @@ use facts::app::Requirement;
 use model::apps::app_member::members;
 use model::phrase::joined;
 use model::remedies::app_address::configure;
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// Redis replicas connect to their primary through a VIP, so that Sentinel learns the balancer's address.
@@ -26,15 +26,15 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let all = members(view, out);
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let all = members(ctx, out);
     let Some(sentinel) = all.iter().find(|member| member.config.is_sentinel) else { return Ok(()) };
     let mut reported = Vec::new();
     for member in all.iter().filter(|member| member.service != sentinel.service) {
         for requirement in &member.config.requirements {
             let Requirement::DirectConnection { setting, host, fix } = requirement else { continue };
             let Some(spec) = member.spec.filter(|_| !reported.contains(&member.service)) else { continue };
-            let services = view.snapshot.services.get()?;
+            let services = ctx.snapshot.services.get()?;
             let primary = services.iter().find(|other| {
                 other.stack() == spec.stack()
                     && !other.dnsrr

@@ -3,7 +3,7 @@ use facts::app::{Endpoint, HostSetting};
 use model::apps::app_member::{Member, first_per_service, members};
 use model::apps::host_scope::{HostScope, scope_inside};
 use model::remedies::app_naming::{number, own_name, own_number};
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 use std::iter;
 
 check! {
@@ -31,9 +31,9 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let all = members(view, out);
-    for (member, (endpoint, host_setting, reason), rest) in first_per_service(&all, |it| foreign(it, view)) {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let all = members(ctx, out);
+    for (member, (endpoint, host_setting, reason), rest) in first_per_service(&all, |it| foreign(it, ctx)) {
         let summary = format!(
             "{} in {} binds its {} to {} ({}), which is {reason}",
             member.program.title,
@@ -62,23 +62,26 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         finding.remedy(match number(member) {
             Some(number) => own_number(member, number),
-            None => own_name(member, &host_settings, view),
+            None => own_name(member, &host_settings, ctx),
         });
     }
     Ok(())
 }
 
 /// What a member cannot bind, and why.
-fn foreign<'m>(member: &'m Member<'_>, view: &View<'_>) -> Vec<(&'m Endpoint, &'m HostSetting, String)> {
+fn foreign<'m>(
+    member: &'m Member<'_>,
+    ctx: &CheckContext<'_>,
+) -> Vec<(&'m Endpoint, &'m HostSetting, String)> {
     member
         .bound()
-        .filter_map(|(it, host_setting)| Some((it, host_setting, reason(host_setting, member, view)?)))
+        .filter_map(|(it, host_setting)| Some((it, host_setting, reason(host_setting, member, ctx)?)))
         .collect()
 }
 
 /// Why the host cannot be bound, where it cannot.
-fn reason(host_setting: &HostSetting, member: &Member<'_>, view: &View<'_>) -> Option<String> {
-    match scope_inside(&host_setting.host, member, view) {
+fn reason(host_setting: &HostSetting, member: &Member<'_>, ctx: &CheckContext<'_>) -> Option<String> {
+    match scope_inside(&host_setting.host, member, ctx) {
         HostScope::Vip { what, .. } | HostScope::Foreign { what, .. } => Some(what),
         // Between two tasks the name does not resolve.
         HostScope::Unknown if member.is_behind_vip(&host_setting.host) => {

@@ -1,11 +1,11 @@
 use facts::app::{Endpoint, HostSetting};
 use facts::container::{Container, Netns};
 use facts::host::Listener;
-use facts::{Gap, Seen};
+use facts::{Gap, Sourced};
 use model::apps::app_member::{Member, first_per_service, members};
 use model::apps::host_scope::{HostScope, scope_of_literal};
 use model::remedies::app_naming::own_name;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 use std::iter;
 
 check! {
@@ -30,12 +30,12 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let all = members(view, out);
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let all = members(ctx, out);
     for (member, (endpoint, host_setting), rest) in
-        first_per_service(&all, |member| loopback_only(member, view))
+        first_per_service(&all, |member| loopback_only(member, ctx))
     {
-        let sockets = sockets(member, view, out);
+        let sockets = sockets(member, ctx, out);
         let on_port: Vec<_> = sockets.iter().filter(|(_, it)| Some(it.port) == endpoint.port).collect();
         let at = match (scope_of_literal(&host_setting.host), on_port.first()) {
             (Some(HostScope::Loopback), _) | (_, None) => super::at(&host_setting.host, endpoint.port),
@@ -65,17 +65,17 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             };
             finding.with(member.shown(format!("GET {} ({}): {what}", probe.url, probe.target)));
         }
-        finding.remedy(own_name(member, &host_settings, view));
+        finding.remedy(own_name(member, &host_settings, ctx));
     }
     Ok(())
 }
 
 /// What others need to reach and only the member itself can.
-fn loopback_only<'m>(member: &'m Member<'_>, view: &View<'_>) -> Vec<(&'m Endpoint, &'m HostSetting)> {
+fn loopback_only<'m>(member: &'m Member<'_>, ctx: &CheckContext<'_>) -> Vec<(&'m Endpoint, &'m HostSetting)> {
     let is_sought = member.config.clustered || member.is_published();
     let bound = is_sought.then(|| member.bound()).into_iter().flatten();
     let listeners: Vec<&Listener> =
-        namespaces(member, view).filter_map(Result::ok).flat_map(|netns| &netns.listeners).collect();
+        namespaces(member, ctx).filter_map(Result::ok).flat_map(|netns| &netns.listeners).collect();
     bound.filter(|(endpoint, _)| only_loopback(member, endpoint, &listeners)).collect()
 }
 
@@ -96,10 +96,10 @@ fn only_loopback(member: &Member<'_>, endpoint: &Endpoint, listeners: &[&Listene
 /// The namespace of the member's container, or why it was not examined.
 fn namespaces<'v>(
     member: &Member<'_>,
-    view: &View<'v>,
-) -> impl Iterator<Item = Result<&'v Seen<Netns>, Gap>> {
+    ctx: &CheckContext<'v>,
+) -> impl Iterator<Item = Result<&'v Sourced<Netns>, Gap>> {
     let container = member.app.map(|app| &app.container);
-    view.snapshot.hosts.iter().filter_map(move |host| {
+    ctx.snapshot.hosts.iter().filter_map(move |host| {
         let containers = match host.containers.get() {
             Ok(containers) => containers,
             Err(gap) => return container.map(|_| Err(gap)),
@@ -112,11 +112,11 @@ fn namespaces<'v>(
 /// The sockets that listen in the container, as the kernel lists them.
 fn sockets<'v>(
     member: &Member<'_>,
-    view: &View<'v>,
+    ctx: &CheckContext<'v>,
     out: &mut Findings<'_>,
-) -> Vec<(&'v Seen<Netns>, &'v Listener)> {
+) -> Vec<(&'v Sourced<Netns>, &'v Listener)> {
     let mut sockets = Vec::new();
-    for netns in namespaces(member, view) {
+    for netns in namespaces(member, ctx) {
         match netns {
             Ok(netns) => sockets.extend(netns.listeners.iter().map(|listener| (netns, listener))),
             Err(gap) => out.inconclusive(member.subject(), gap),

@@ -4,7 +4,7 @@ use facts::{Gap, Host};
 use model::apps::app_member::{Member, members};
 use model::networks::gateway_bridge::gateway_subnet_of;
 use model::remedies::app_address::configure;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 use std::net::IpAddr;
 
 check! {
@@ -29,13 +29,13 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in members(view, out).iter().filter(|member| member.is_clustered()) {
+    for member in members(ctx, out).iter().filter(|member| member.is_clustered()) {
         let Some(app) = member.app.filter(|app| app.running && !reported.contains(&member.service)) else {
             continue;
         };
-        let Some(host) = member.host(view) else { continue };
+        let Some(host) = member.host(ctx) else { continue };
         match unshared(member, app, host) {
             Ok(None) => {}
             Ok(Some((summary, socket))) => {

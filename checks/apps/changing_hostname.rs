@@ -1,7 +1,7 @@
 use facts::app::Requirement;
 use model::apps::app_member::members;
 use model::remedies::app_naming;
-use model::{Evidence, Findings, Judged, ServiceChange, Step, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Step, Target};
 
 check! {
     /// An application stores its data under its hostname, and its hostname changes with every task.
@@ -24,9 +24,9 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in &members(view, out) {
+    for member in &members(ctx, out) {
         let folder = member.config.requirements.iter().find_map(|requirement| match requirement {
             Requirement::StableHostname { data } => Some(*data),
             _ => None,
@@ -42,7 +42,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             "{} in {} stores its data in {} under its hostname, which is the id of each new container",
             member.program.title, member.service, mount.target
         );
-        let services = view.snapshot.services.get()?;
+        let services = ctx.snapshot.services.get()?;
         let shown = format!("{}: no hostname; {} is mounted at {}", spec.name, mount.source, mount.target);
         let hostname = ServiceChange::Hostname(app_naming::name(member));
         out.report(member.subject(), summary, Evidence::value(services, shown)).remedy(

@@ -1,9 +1,9 @@
-use catalogue::{Found, KnownErrors, Place, Row};
+use catalogue::{ErrorMatch, ErrorSource, KnownErrors, Row};
 use facts::SignedDuration;
 use facts::app::App;
 use model::apps::app_member::members;
 use model::remedies::app_address::configure;
-use model::{Confidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
     /// A member of an application's cluster runs, and its own log says that it has no cluster.
@@ -33,9 +33,9 @@ check! {
 /// Members that start together miss each other for a while.
 const FORMATION_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in &members(view, out) {
+    for member in &members(ctx, out) {
         let has_settled =
             |app: &&App| app.running && app.running_seconds.is_none_or(|it| it >= FORMATION_GRACE.as_secs());
         let Some(app) = member.app.filter(has_settled) else { continue };
@@ -54,13 +54,13 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// The newest line that tells whether a program has its cluster, where it has none.
-fn last_sign<'a>(program: &str, log: &'a [String]) -> Option<(Found, &'a str)> {
+fn last_sign<'a>(program: &str, log: &'a [String]) -> Option<(ErrorMatch, &'a str)> {
     let is_own = |row: &&Row| row.programs.iter().any(|name| name == program);
     for line in log.iter().rev() {
-        if let Some(row) = KnownErrors::BUILT_IN.matching(Place::AppCluster, line).find(is_own) {
-            return Some((Found::of(row, line), line));
+        if let Some(row) = KnownErrors::BUILT_IN.matching(ErrorSource::AppCluster, line).find(is_own) {
+            return Some((ErrorMatch::of(row, line), line));
         }
-        if Place::AppCluster.rows().iter().filter(is_own).any(|row| row.is_ended_by(line)) {
+        if ErrorSource::AppCluster.rows().iter().filter(is_own).any(|row| row.is_ended_by(line)) {
             return None;
         }
     }

@@ -1,7 +1,7 @@
 use facts::app::Requirement;
 use model::apps::app_member::members;
 use model::remedies::app_address::configure;
-use model::{Confidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
     /// A clustered application looks for its peers by multicast, which overlay networks do not carry.
@@ -24,9 +24,9 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in &members(view, out) {
+    for member in &members(ctx, out) {
         for requirement in &member.config.requirements {
             let Requirement::Multicast { setting, fix, variables } = requirement else { continue };
             if !member.has_twins() || reported.contains(&member.service) {

@@ -1,10 +1,10 @@
-use catalogue::{Found, Kind, KnownErrors, Place};
+use catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors};
 use facts::SignedDuration;
 use facts::app::App;
 use model::KnownRemedy as _;
 use model::apps::app_member::{Member, members};
 use model::phrase::because;
-use model::{Findings, Judged, Remedy, Severity, Target, View};
+use model::{CheckContext, CheckResult, Findings, Remedy, Severity, Target};
 
 check! {
     /// A NiFi node is not connected to its cluster, or lists nodes that are not.
@@ -34,13 +34,14 @@ const LIST: &str = "/nifi-api/controller/cluster";
 /// The time for a start and for a vote on the flow, which takes five minutes by default.
 const JOIN_GRACE: SignedDuration = SignedDuration::from_mins(10);
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let all = members(view, out);
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let all = members(ctx, out);
     for member in all.iter().filter(|it| it.program.name == "nifi" && it.config.clustered) {
         let Some(app) = member.app.filter(|app| app.running) else { continue };
         let is_new = is_new(app);
         let logged = logged(&app.log);
-        let is_normal = |(row, _): &&(Found, _)| row.is(Kind::Connected) || is_new && row.is(Kind::Joining);
+        let is_normal =
+            |(row, _): &&(ErrorMatch, _)| row.is(Kind::Connected) || is_new && row.is(Kind::Joining);
         let cause = logged.as_ref().filter(|it| !is_normal(it));
         let answered = answered(member, app, &all);
         // What its API says is newer than its log.
@@ -74,10 +75,10 @@ fn is_new(app: &App) -> bool {
 }
 
 /// The state in its log: of the lines from its last heartbeat on that no later line ended, the one whose row comes first.
-fn logged(log: &[String]) -> Option<(Found, &String)> {
+fn logged(log: &[String]) -> Option<(ErrorMatch, &String)> {
     let mut open = Vec::new();
     for (at, line) in log.iter().enumerate().rev() {
-        let Some(found) = KnownErrors::BUILT_IN.find(Place::Nifi, line) else { continue };
+        let Some(found) = KnownErrors::BUILT_IN.find(ErrorSource::Nifi, line) else { continue };
         let is_last = found.is(Kind::Connected);
         if !log.iter().skip(at + 1).any(|later| found.row.is_ended_by(later)) {
             open.push((found, line));
@@ -86,7 +87,8 @@ fn logged(log: &[String]) -> Option<(Found, &String)> {
             break;
         }
     }
-    open.into_iter().min_by_key(|(found, _)| Place::Nifi.rows().iter().position(|row| row.id == found.row.id))
+    open.into_iter()
+        .min_by_key(|(found, _)| ErrorSource::Nifi.rows().iter().position(|row| row.id == found.row.id))
 }
 
 /// The problem that its API shows, and the proof.
@@ -113,14 +115,14 @@ fn answered(member: &Member<'_>, app: &App, all: &[Member<'_>]) -> Option<(Strin
     Some((what.into(), format!("GET {}: {} {text}", probe.url, reply.status)))
 }
 
-fn remedy(member: &Member<'_>, cause: Option<&Found>) -> Remedy {
+fn remedy(member: &Member<'_>, cause: Option<&ErrorMatch>) -> Remedy {
     if let Some(cause) = cause.filter(|cause| !cause.row.commands.is_empty()) {
         return remedy!("apps/reconnect-member", Target::AnyManager, member = member.name())
             .then([cause.step(Target::AnyManager)]);
     }
     let otherwise =
         "check that ZooKeeper answers at nifi.zookeeper.connect.string, and why the node was disconnected";
-    let text = cause.map_or_else(|| otherwise.into(), Found::remedy);
+    let text = cause.map_or_else(|| otherwise.into(), ErrorMatch::remedy);
     let step = step!(
         "apps/read-member-log",
         Target::Described("the node of the task"),

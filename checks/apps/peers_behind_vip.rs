@@ -2,7 +2,7 @@ use facts::app::{Origin, Requirement, Setting};
 use model::apps::app_member::{Member, members};
 use model::phrase::joined;
 use model::remedies::app_naming::{self, replace_host};
-use model::{Confidence, Findings, Judged, ServiceChange, Step, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Findings, ServiceChange, Step, Target};
 
 check! {
     /// A clustered application lists its members by a name that resolves to a VIP.
@@ -27,9 +27,9 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in &members(view, out) {
+    for member in &members(ctx, out) {
         let behind_vip = member.spec.is_some_and(|spec| !spec.dnsrr && !spec.vips.is_empty());
         if !behind_vip || reported.contains(&member.service) {
             continue;

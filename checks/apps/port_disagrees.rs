@@ -1,10 +1,10 @@
 use facts::container::{Container, Netns};
 use facts::host::Protocol;
 use facts::service::PublishedPort;
-use facts::{Gap, Seen};
+use facts::{Gap, Sourced};
 use model::apps::app_member::{Member, members};
 use model::remedies::host_mode::publish_in_host_mode;
-use model::{Evidence, Findings, Judged, ServiceChange, Step, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Step, Target};
 use std::net::{IpAddr, Ipv4Addr};
 
 check! {
@@ -28,15 +28,15 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in &members(view, out) {
+    for member in &members(ctx, out) {
         let Some((endpoint, own)) = member.config.endpoints.iter().find_map(|it| Some((it, it.port?))) else {
             continue;
         };
         let published =
             member.spec.iter().flat_map(|spec| &spec.ports).filter(|it| it.protocol == Some(Protocol::Tcp));
-        let Some(netns) = out.known(member.subject(), netns(member, view)) else { continue };
+        let Some(netns) = out.known(member.subject(), netns(member, ctx)) else { continue };
         let closed: Vec<&PublishedPort> = match netns {
             // A program that is still starting listens on no port yet.
             Some(netns) if listens(netns, own) => published.filter(|it| !listens(netns, it.target)).collect(),
@@ -87,9 +87,9 @@ fn publish(member: &Member<'_>, port: &PublishedPort, to: u16) -> Step {
 }
 
 /// The network namespace of its container, where that runs on a node that was examined.
-fn netns<'a>(member: &Member<'_>, view: &View<'a>) -> Result<Option<&'a Seen<Netns>>, Gap> {
+fn netns<'a>(member: &Member<'_>, ctx: &CheckContext<'a>) -> Result<Option<&'a Sourced<Netns>>, Gap> {
     let Some(app) = member.app.filter(|app| app.running) else { return Ok(None) };
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         let containers = host.containers.get()?;
         if let Some(container) = containers.value.iter().find(|it: &&Container| it.id == app.container) {
             return container.netns.get().map(Some);
@@ -103,7 +103,7 @@ fn listens(netns: &Netns, port: u16) -> bool {
 }
 
 /// The listening sockets, without the engine's DNS server.
-fn sockets(netns: &Seen<Netns>) -> impl Iterator<Item = Evidence> {
+fn sockets(netns: &Sourced<Netns>) -> impl Iterator<Item = Evidence> {
     let own = |addr: IpAddr| addr != IpAddr::V4(Ipv4Addr::new(127, 0, 0, 11));
     let tcp = netns.listeners.iter().filter(move |it| it.protocol == Protocol::Tcp && own(it.addr)).take(6);
     tcp.map(|it| Evidence::value(netns, format!("a socket listens at {}:{}/tcp", it.addr, it.port)))

@@ -1,7 +1,7 @@
-use catalogue::{Found, Kind, first_sign};
+use catalogue::{ErrorMatch, Kind, first_sign};
 use facts::app::{HttpProbe, Reply};
 use model::apps::app_member::{Member, first_per_service, members};
-use model::{Findings, Judged, ServiceChange, Step, Target, View};
+use model::{CheckContext, CheckResult, Findings, ServiceChange, Step, Target};
 
 check! {
     /// NiFi refuses requests for the name or port with which it is called.
@@ -31,8 +31,8 @@ check! {
 const GENERATED: &str = ", which then is in the certificate that it generates; where conf is a volume, first move \
                          the generated keystore.p12 and truststore.p12 out of it";
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let all = members(view, out);
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let all = members(ctx, out);
     for (member, (probe, (reply, found)), _) in first_per_service(&all, refused) {
         let (host, words) = (called(probe), found.cause());
         let summary =
@@ -66,7 +66,7 @@ fn has_own_certificate(member: &Member<'_>) -> bool {
 }
 
 /// The first relevant request that was refused.
-fn refused<'m>(member: &'m Member<'_>) -> Option<(&'m HttpProbe, (&'m Reply, Found))> {
+fn refused<'m>(member: &'m Member<'_>) -> Option<(&'m HttpProbe, (&'m Reply, ErrorMatch))> {
     let mut probe = member.app?.http_probes.iter().filter(|probe| counts(probe, member));
     probe.find_map(|probe| Some((probe, refusal(probe)?)))
 }
@@ -105,7 +105,7 @@ fn called(probe: &HttpProbe) -> String {
 }
 
 /// The answer, where it is a refusal, and its text.
-fn refusal(probe: &HttpProbe) -> Option<(&Reply, Found)> {
+fn refusal(probe: &HttpProbe) -> Option<(&Reply, ErrorMatch)> {
     let reply = probe.result.as_ref().ok()?;
     Some((reply, first_sign(&[Kind::HostRefused, Kind::NameNotCertified], &reply.body)?.1))
 }

@@ -3,7 +3,7 @@ use facts::app::WEB_SERVER;
 use model::apps::app_member::members;
 use model::apps::workload::base_name;
 use model::remedies::host_mode::publish_in_host_mode;
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// The nodes of a NiFi cluster that needs a login are published as one service through the routing mesh.
@@ -26,17 +26,17 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // What is unknown of other programs does not matter here.
-    let services = view.snapshot.services.get();
+    let services = ctx.snapshot.services.get();
     let in_services = services.is_ok_and(|all| all.iter().any(|it| base_name(&it.image) == "nifi"));
     let runs =
         |host: &Host| host.apps.get().is_ok_and(|apps| apps.apps.iter().any(|app| app.program == "nifi"));
-    if !view.snapshot.hosts.iter().any(runs) && !in_services {
+    if !ctx.snapshot.hosts.iter().any(runs) && !in_services {
         return Ok(());
     }
     let mut reported = Vec::new();
-    for member in &members(view, out) {
+    for member in &members(ctx, out) {
         let Some(spec) = member.spec.filter(|_| member.needs_session_affinity()) else { continue };
         let web = member.config.endpoints.iter().find(|it| it.what == WEB_SERVER).and_then(|it| it.port);
         let Some(port) = spec.ports.iter().find(|port| port.ingress && Some(port.target) == web) else {
@@ -50,7 +50,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             "port {} of {} sends each connection to a different NiFi node, but a login is valid on only one node",
             port.published, member.service
         );
-        let services = view.snapshot.services.get()?;
+        let services = ctx.snapshot.services.get()?;
         let shown = format!(
             "{}: port {} -> {} in ingress mode, several tasks",
             spec.name, port.published, port.target

@@ -1,7 +1,7 @@
 use facts::app::Origin;
 use model::apps::app_member::{Member, members};
 use model::remedies::app_address::{edit_mounted, restart};
-use model::{Findings, Judged, ServiceChange, Step, Target, View};
+use model::{CheckContext, CheckResult, Findings, ServiceChange, Step, Target};
 
 check! {
     /// A setting of a clustered application has an invalid value.
@@ -24,9 +24,9 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in &members(view, out) {
+    for member in &members(ctx, out) {
         for wrong in &member.config.malformed {
             let setting = &wrong.setting;
             let key = (member.service, setting.name.clone());
@@ -36,7 +36,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             reported.push(key);
             let name = &setting.name;
             let summary = format!("{} in {} {} ({setting})", member.program.title, member.name(), wrong.why);
-            let edit = wrong.meant.as_ref().and_then(|meant| edit_mounted(member, setting, meant, view));
+            let edit = wrong.meant.as_ref().and_then(|meant| edit_mounted(member, setting, meant, ctx));
             let step = match (&setting.origin, &wrong.meant) {
                 (Origin::Environment, None) if name == "ZOO_SERVERS" => {
                     let whole = member.written(name).unwrap_or_else(|| setting.value.clone());

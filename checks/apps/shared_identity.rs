@@ -2,7 +2,7 @@ use facts::app::{Origin, Setting};
 use model::apps::app_member::{Member, members};
 use model::apps::host_scope::{HostScope, scope_of_literal};
 use model::remedies::app_naming;
-use model::{Findings, Judged, Remedy, ServiceChange, Step, Target, View};
+use model::{CheckContext, CheckResult, Findings, Remedy, ServiceChange, Step, Target};
 
 check! {
     /// Two members of an application's cluster have the same identity.
@@ -26,8 +26,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let members = members(view, out);
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let members = members(ctx, out);
     let mut reported = Vec::new();
     for (at, member) in members.iter().enumerate() {
         let alike = hostname_for_all(member);

@@ -1,7 +1,7 @@
 use facts::app::Requirement;
 use model::apps::app_member::{Member, members};
 use model::remedies::app_naming;
-use model::{Findings, Judged, ServiceChange, Step, Target, View};
+use model::{CheckContext, CheckResult, Findings, ServiceChange, Step, Target};
 
 check! {
     /// RabbitMQ's node name does not fit the name by which its peers look for it.
@@ -27,10 +27,10 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = Vec::new();
-    for member in &members(view, out) {
-        by_task_name(member, &mut reported, view, out);
+    for member in &members(ctx, out) {
+        by_task_name(member, &mut reported, ctx, out);
         let long = member.config.requirements.iter().find_map(|requirement| match requirement {
             Requirement::FullHostname { setting } => Some(setting),
             _ => None,
@@ -65,7 +65,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 fn by_task_name<'a>(
     member: &Member<'a>,
     reported: &mut Vec<&'a str>,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
     let found = member.config.requirements.iter().find_map(|requirement| match requirement {
@@ -92,7 +92,7 @@ fn by_task_name<'a>(
         remedy!("apps/list-nodes-by-hostname", Target::AnyManager, service = member.service).then([
             step!(
                 "apps/classic-peer-discovery",
-                view.manager().map_or(Target::AnyManager, Target::Node),
+                ctx.manager().map_or(Target::AnyManager, Target::Node),
                 first
             ),
             Step::update(

@@ -2,11 +2,11 @@ use catalogue::{Kind, shows};
 use facts::app::App;
 use facts::network::Network;
 use facts::service::Task;
-use facts::{Gap, Seen, TaskState};
+use facts::{Gap, Sourced, TaskState};
 use model::apps::app_member::{Member, members};
 use model::networks::gateway_bridge::gateway_subnet_of;
 use model::remedies::app_address::configure;
-use model::{Confidence, Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 use std::net::IpAddr;
 
 check! {
@@ -43,11 +43,11 @@ struct Peer<'a> {
     evidence: Evidence,
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported: Vec<Subject> = Vec::new();
-    for member in &members(view, out) {
+    for member in &members(ctx, out) {
         let Some(app) = member.app.filter(|app| app.running) else { continue };
-        let Some(found) = out.known(member.subject(), peer(member, app, view)) else { continue };
+        let Some(found) = out.known(member.subject(), peer(member, app, ctx)) else { continue };
         let Some((line, peer)) = found else { continue };
         // The service of the peer advertises the address; without a list of tasks it is one like this.
         let service = peer.service.unwrap_or(member.service);
@@ -71,18 +71,22 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// The newest failed connection to an address that no peer can have on a shared network.
-fn peer<'a>(member: &Member<'_>, app: &'a App, view: &View<'a>) -> Result<Option<(&'a str, Peer<'a>)>, Gap> {
+fn peer<'a>(
+    member: &Member<'_>,
+    app: &'a App,
+    ctx: &CheckContext<'a>,
+) -> Result<Option<(&'a str, Peer<'a>)>, Gap> {
     let failed: Vec<&String> = app.log.iter().filter(|line| shows(Kind::PeerUnreached, line)).collect();
     if failed.is_empty() || !member.is_clustered() {
         return Ok(None);
     }
-    let Some(host) = member.host(view) else { return Ok(None) };
+    let Some(host) = member.host(ctx) else { return Ok(None) };
     let networks = host.networks.get()?;
-    let tasks = view.snapshot.tasks.get();
+    let tasks = ctx.snapshot.tasks.get();
     let own = |addr: &IpAddr| app.addresses.iter().any(|it| it.addr == *addr);
     for line in failed.into_iter().rev() {
         for addr in addresses(line).filter(|addr| !own(addr)) {
-            let on_ingress = tasks.as_ref().ok().and_then(|tasks| on_ingress(addr, tasks, view));
+            let on_ingress = tasks.as_ref().ok().and_then(|tasks| on_ingress(addr, tasks, ctx));
             if let Some(peer) = on_ingress.or_else(|| on_gateway_bridge(addr, networks)) {
                 return Ok(Some((line, peer)));
             }
@@ -90,17 +94,17 @@ fn peer<'a>(member: &Member<'_>, app: &'a App, view: &View<'a>) -> Result<Option
     }
     match tasks {
         // A worker lists no tasks.
-        Err(gap) if gap.why.leaves_open() => Err(gap.clone()),
+        Err(gap) if gap.why.is_inconclusive() => Err(gap.clone()),
         _ => Ok(None),
     }
 }
 
 /// The task that has the address on the ingress network. Other addresses there are those of load balancers, from which
 /// requests of clients come.
-fn on_ingress<'a>(addr: IpAddr, tasks: &Seen<Vec<Task>>, view: &View<'a>) -> Option<Peer<'a>> {
+fn on_ingress<'a>(addr: IpAddr, tasks: &Sourced<Vec<Task>>, ctx: &CheckContext<'a>) -> Option<Peer<'a>> {
     let holds = |task: &&Task| task.attachments.iter().any(|it| it.ingress && it.addresses.contains(&addr));
     let task = tasks.iter().filter(|task| task.desired == TaskState::Running).find(holds)?;
-    let services = view.snapshot.services.get().ok()?;
+    let services = ctx.snapshot.services.get().ok()?;
     let service = services.value.iter().find(|service| service.id == task.service)?;
     Some(Peer {
         addr,
@@ -112,7 +116,7 @@ fn on_ingress<'a>(addr: IpAddr, tasks: &Seen<Vec<Task>>, view: &View<'a>) -> Opt
 }
 
 /// An address of `docker_gwbridge` that is not the one of the bridge itself.
-fn on_gateway_bridge<'a>(addr: IpAddr, networks: &Seen<Vec<Network>>) -> Option<Peer<'a>> {
+fn on_gateway_bridge<'a>(addr: IpAddr, networks: &Sourced<Vec<Network>>) -> Option<Peer<'a>> {
     let subnet = gateway_subnet_of(addr, networks)?;
     let is_bridge = matches!(addr, IpAddr::V4(addr) if addr.octets()[3] <= 1);
     (!is_bridge).then(|| Peer {

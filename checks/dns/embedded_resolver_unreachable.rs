@@ -1,7 +1,7 @@
-use facts::container::{Answer, Container, Netns};
+use facts::container::{Container, DnsAnswer, Netns};
 use facts::link::Outcome;
-use facts::{Gap, Host, SignedDuration, TaskState, Why};
-use model::{Confidence, Evidence, Findings, Judged, View};
+use facts::{Gap, GapReason, Host, SignedDuration, TaskState};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 use std::collections::BTreeSet;
 
 check! {
@@ -33,7 +33,7 @@ check! {
 /// How long a task must have been running until its names have to be known.
 const MIN_TASK_AGE: SignedDuration = SignedDuration::from_secs(30);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
     let networks = host.networks.get()?;
     let mut reported = BTreeSet::new();
@@ -41,11 +41,11 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     for container in containers.value.iter().filter(|it| super::resolves_services(it, networks)) {
         let service = &container.service_name;
         let Some(netns) = out.known(container, container.netns.get()) else { continue };
-        let silent = !netns.answers.is_empty() && netns.answers.iter().all(Answer::is_unanswered);
+        let silent = !netns.answers.is_empty() && netns.answers.iter().all(DnsAnswer::is_unanswered);
         if !silent || reported.contains(service) {
             continue;
         }
-        let confidence = match out.known(container, cause(netns, container, view)) {
+        let confidence = match out.known(container, cause(netns, container, ctx)) {
             Some(Silence::NoPath) => Confidence::High,
             Some(Silence::KnownName) => Confidence::Medium,
             Some(Silence::MaybeUpstream) | None => continue,
@@ -78,21 +78,21 @@ enum Silence {
     MaybeUpstream,
 }
 
-fn cause(netns: &Netns, container: &Container, view: &View<'_>) -> Result<Silence, Gap> {
+fn cause(netns: &Netns, container: &Container, ctx: &CheckContext<'_>) -> Result<Silence, Gap> {
     match &netns.resolver {
         Some(Outcome::Open) | None => {}
         Some(_) => return Ok(Silence::NoPath),
     }
-    let tasks = match view.snapshot.tasks.get() {
+    let tasks = match ctx.snapshot.tasks.get() {
         Ok(tasks) => tasks,
         // A worker does not know whether a task stops: the container runs until the grace period is over.
-        Err(Gap { source, why: Why::NotApplicable { .. } }) => {
+        Err(Gap { source, why: GapReason::NotApplicable { .. } }) => {
             let reason = "only a manager knows whether the task is starting or stopping".into();
-            return Err(Gap { source, why: Why::NotApplicable { reason } });
+            return Err(Gap { source, why: GapReason::NotApplicable { reason } });
         }
         Err(gap) => return Err(gap),
     };
-    let now = view.snapshot.taken.as_second();
+    let now = ctx.snapshot.taken.as_second();
     let settled = tasks.iter().find(|task| task.id == container.task).is_some_and(|task| {
         let since = task.since.map_or(now, |at| at.as_second());
         task.state == TaskState::Running

@@ -1,14 +1,14 @@
 use facts::app::Apps;
 use facts::connection::Error;
 use facts::service::{Service, Task};
-use facts::{Seen, SignedDuration, TaskState};
+use facts::{SignedDuration, Sourced, TaskState};
 use model::apps::configured_hosts::{configured_hosts, contains_host, has_host_entry};
-use model::paths::Caller;
+use model::paths::ClientService;
 use model::phrase::join_names;
 use model::remedy::shell_quote;
+use model::tasks::exit_output::{exited, is_unresolved_in, unhealthy};
 use model::tasks::health_output::Cause;
-use model::tasks::last_words::{exited, is_unresolved_in, unhealthy};
-use model::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 use std::collections::BTreeSet;
 
 check! {
@@ -40,11 +40,11 @@ check! {
 /// After this long in the state `starting`, a health check counts as failing.
 const START_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
-    let tasks = view.snapshot.tasks.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
+    let tasks = ctx.snapshot.tasks.get()?;
     let all: Vec<Waiting<'_>> =
-        services.value.iter().filter_map(|service| Waiting::of(service, view)).collect();
+        services.value.iter().filter_map(|service| Waiting::find(service, ctx)).collect();
     // Rings with a common service are one deadlock.
     let mut deadlocks: Vec<Vec<(&Waiting<'_>, Mention)>> = Vec::new();
     let has = |ring: &[(&Waiting<'_>, Mention)], one: &Waiting<'_>| {
@@ -65,7 +65,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     // The names may be only in the output of the containers.
     if deadlocks.is_empty() && all.iter().any(|waiting| waiting.killed > 1) {
-        for host in &view.snapshot.hosts {
+        for host in &ctx.snapshot.hosts {
             host.apps.get()?;
         }
     }
@@ -79,9 +79,9 @@ struct Waiting<'a> {
     /// How many of its tasks were killed because their health check failed.
     killed: usize,
     /// The last lines of a killed container, where its node was examined.
-    output: Option<(&'a Seen<Apps>, &'a [String])>,
+    output: Option<(&'a Sourced<Apps>, &'a [String])>,
     /// Its container that still waits, where the output of one was read.
-    caller: Option<Caller<'a>>,
+    caller: Option<ClientService<'a>>,
 }
 
 /// Whether the names are what the services wait for: a health check contains one, or each service was killed more than
@@ -101,19 +101,19 @@ struct Mention {
 }
 
 impl<'a> Waiting<'a> {
-    fn of(service: &'a Service, view: &View<'a>) -> Option<Self> {
-        let own = || view.tasks_of(service);
+    fn find(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Self> {
+        let own = || ctx.tasks_of(service);
         if service.replicas == Some(0) || service.job || own().any(|task| task.state == TaskState::Running) {
             return None;
         }
-        let now = view.snapshot.taken.as_second();
+        let now = ctx.snapshot.taken.as_second();
         let long = |task: &&Task| task.since.is_some_and(|at| now - at.as_second() >= START_GRACE.as_secs());
         let checked = !service.health_test.is_empty() && service.health_test != ["NONE"];
         // A program that exits with 0 on SIGTERM leaves a task without an error.
         let killed = || own().filter(|task| unhealthy(task) || checked && task.state == TaskState::Complete);
         let starting = || own().filter(|task| checked && task.state == TaskState::Starting).find(long);
         let task = killed().max_by_key(|task| task.since).or_else(starting)?;
-        let output = exited(view, |container| killed().any(|task| task.id == container.task))
+        let output = exited(ctx, |container| killed().any(|task| task.id == container.task))
             // A health check that cannot run fails with or without the names.
             .filter(|(_, container)| !matches!(Cause::of(&container.health), Some(Cause::Missing(_))))
             .map(|(apps, container)| (apps, container.lines.as_slice()));
@@ -122,7 +122,7 @@ impl<'a> Waiting<'a> {
             task,
             killed: killed().count(),
             output,
-            caller: Caller::called(&service.name, view),
+            caller: ClientService::called(&service.name, ctx),
         })
     }
 
@@ -222,8 +222,8 @@ fn ring<'a>(start: &'a Waiting<'a>, all: &'a [Waiting<'a>]) -> Option<Vec<(&'a W
 fn report(
     ring: &[(&Waiting<'_>, Mention)],
     names: &BTreeSet<&str>,
-    services: &Seen<Vec<Service>>,
-    tasks: &Seen<Vec<Task>>,
+    services: &Sourced<Vec<Service>>,
+    tasks: &Sourced<Vec<Task>>,
     out: &mut Findings<'_>,
 ) {
     let Some((first, mention)) = ring.first() else { return };

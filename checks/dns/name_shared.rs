@@ -1,11 +1,11 @@
-use facts::Seen;
+use facts::Sourced;
 use facts::connection::{Dependency, Origin};
 use facts::service::Service;
 use model::apps::configured_hosts::{configured_hosts, has_host_entry};
 use model::conditions::Role;
 use model::networks::network_names::network_name;
-use model::paths::{Caller, Trace, readdress};
-use model::{Evidence, Findings, Judged, ServiceChange, Severity, Step, Subject, Target, View};
+use model::paths::{ClientService, Trace, readdress};
+use model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target};
 use std::collections::BTreeSet;
 
 check! {
@@ -34,8 +34,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
     let is_active = |it: &&Service| it.replicas != Some(0) && !it.job;
     let active = || services.iter().filter(is_active);
     let aliases = active().flat_map(|it| &it.network_aliases).filter(|(_, alias)| !alias.contains('{'));
@@ -43,7 +43,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         aliases.map(|(network, alias)| (network.as_str(), alias.as_str())).collect();
     for (network, name) in candidates {
         let owners: Vec<_> =
-            view.services_called(name).filter(is_active).filter(|it| it.goes_by(name, network)).collect();
+            ctx.services_called(name).filter(is_active).filter(|it| it.goes_by(name, network)).collect();
         let Some((first, other)) = unrelated(&owners) else { continue };
         // The answer holds both services, even for a task of the same stack as one of them.
         let variable_of = |it: &'_ Service| {
@@ -56,12 +56,12 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let on_network = active().filter(|it| it.networks.iter().any(|own| own == network));
         let others = on_network
             .filter(|it| clients.iter().all(|(client, _)| client.id != it.id) && !has_host_entry(it, name));
-        let called = others.filter(|it| report_caller(it, name, &owners, view, out)).count();
+        let called = others.filter(|it| report_caller(it, name, &owners, ctx, out)).count();
         if clients.is_empty() && called == 0 {
-            report(name, network, (first, other), None, services, view, out);
+            report(name, network, (first, other), None, services, ctx, out);
         }
         for client in clients {
-            report(name, network, (first, other), Some(client), services, view, out);
+            report(name, network, (first, other), Some(client), services, ctx, out);
         }
     }
     Ok(())
@@ -72,10 +72,10 @@ fn report_caller<'a>(
     client: &'a Service,
     name: &str,
     owners: &[&Service],
-    view: &View<'a>,
+    ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) -> bool {
-    let Some(caller) = Caller::of_service(client, view) else { return false };
+    let Some(caller) = ClientService::of_service(client, ctx) else { return false };
     let is_set = |it: &&Dependency| matches!(it.origin, Origin::File { .. } | Origin::Argument);
     let Some(dependency) =
         caller.dependencies.iter().filter(is_set).find(|it| it.host.eq_ignore_ascii_case(name))
@@ -91,7 +91,7 @@ fn report_caller<'a>(
         client.name, own.name, other.name
     );
     let evidence = caller.evidence(format!("{} names {dependency}", client.name));
-    let remedy = readdress(&Trace::of(&caller, dependency, view), &own.name, dependency.port, view);
+    let remedy = readdress(&Trace::of(&caller, dependency, ctx), &own.name, dependency.port, ctx);
     out.report(Subject::Service(client.name.clone()), summary, evidence)
         .severity(Severity::Error)
         .remedy(remedy);
@@ -116,11 +116,11 @@ fn report(
     network: &str,
     (first, other): (&Service, &Service),
     client: Option<(&Service, String)>,
-    services: &Seen<Vec<Service>>,
-    view: &View<'_>,
+    services: &Sourced<Vec<Service>>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
-    let network = network_name(network, view);
+    let network = network_name(network, ctx);
     let both = format!("{} and {}", first.name, other.name);
     let summary = match &client {
         Some((client, variable)) => format!(

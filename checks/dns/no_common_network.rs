@@ -2,7 +2,7 @@ use facts::service::Service;
 use model::apps::configured_hosts::{configured_hosts, has_host_entry};
 use model::networks::network_names::{network_name, network_names};
 use model::remedy::shell_quote;
-use model::{Confidence, Evidence, Findings, Judged, Remedy, ServiceChange, Step, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, ServiceChange, Step, Target};
 
 check! {
     /// A service is configured with the name of another service, and they share no network.
@@ -26,17 +26,17 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
     for service in services.iter().filter(|it| it.replicas != Some(0) && !it.job) {
         // A task with the host's network uses the node's DNS servers.
-        let host_network = service.networks.iter().any(|id| network_name(id, view) == "host");
+        let host_network = service.networks.iter().any(|id| network_name(id, ctx) == "host");
         if host_network {
             continue;
         }
-        let Some((variable, host, other)) = unreachable_service(service, view) else { continue };
+        let Some((variable, host, other)) = unreachable_service(service, ctx) else { continue };
         let names = |it: &Service| {
-            if it.networks.is_empty() { "no overlay".to_owned() } else { network_names(it, view) }
+            if it.networks.is_empty() { "no overlay".to_owned() } else { network_names(it, ctx) }
         };
         let (own, theirs) = (names(service), names(other));
         let summary = format!(
@@ -55,8 +55,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .with(Evidence::value(services, networks(service)))
             .with(Evidence::value(services, networks(other)));
         let (add, to) = match (other.networks.first(), service.networks.first()) {
-            (Some(network), _) => (network_name(network, view), service),
-            (None, Some(network)) => (network_name(network, view), other),
+            (Some(network), _) => (network_name(network, ctx), service),
+            (None, Some(network)) => (network_name(network, ctx), other),
             (None, None) => {
                 finding.remedy(new_network([service, other]));
                 continue;
@@ -83,7 +83,10 @@ fn new_network(both: [&Service; 2]) -> Remedy {
 }
 
 /// The first configured host that is a service on none of this service's networks.
-fn unreachable_service<'a>(service: &'a Service, view: &View<'a>) -> Option<(&'a str, &'a str, &'a Service)> {
+fn unreachable_service<'a>(
+    service: &'a Service,
+    ctx: &CheckContext<'a>,
+) -> Option<(&'a str, &'a str, &'a Service)> {
     // In arguments only `tasks.NAME` is known to be a host.
     let words =
         service.command.iter().chain(&service.args).flat_map(|word| word.split([',', ' ', '=', ':', '/']));
@@ -92,8 +95,8 @@ fn unreachable_service<'a>(service: &'a Service, view: &View<'a>) -> Option<(&'a
         let name = host.strip_prefix("tasks.").unwrap_or(host);
         let anywhere = |other: &&Service| other.id != service.id && other.replicas != Some(0);
         let shares = |other: &Service| service.networks.iter().any(|network| other.goes_by(name, network));
-        let other = view.services_called(name).find(anywhere)?;
-        let resolvable = has_host_entry(service, host) || view.services_called(name).any(shares);
+        let other = ctx.services_called(name).find(anywhere)?;
+        let resolvable = has_host_entry(service, host) || ctx.services_called(name).any(shares);
         (!resolvable).then_some((variable, host, other))
     })
 }

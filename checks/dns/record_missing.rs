@@ -1,8 +1,8 @@
-use facts::container::{Answer, Container, Netns};
+use facts::container::{Container, DnsAnswer, Netns};
 use facts::service::{Service, Task};
-use facts::{Host, NetworkId, Seen};
+use facts::{Host, NetworkId, Sourced};
 use model::links::gossip::service_discovery::{Expected, examined_containers};
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -27,10 +27,10 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let expected = Expected::of(view)?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let expected = Expected::of(ctx)?;
     let mut reported = BTreeSet::new();
-    for (host, container, netns) in examined_containers(view, out) {
+    for (host, container, netns) in examined_containers(ctx, out) {
         let Some(service) = expected.services.value.iter().find(|it| it.id == container.service) else {
             continue;
         };
@@ -50,7 +50,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     Ok(())
 }
 
-fn returns(answer: &Answer, addr: &IpAddr) -> bool {
+fn returns(answer: &DnsAnswer, addr: &IpAddr) -> bool {
     answer.result.as_ref().is_ok_and(|addrs| addrs.contains(addr))
 }
 
@@ -76,9 +76,9 @@ fn resolvable<'a>(
 
 fn report(
     host: &Host,
-    (container, netns): (&Container, &Seen<Netns>),
+    (container, netns): (&Container, &Sourced<Netns>),
     service: &Service,
-    answer: &Answer,
+    answer: &DnsAnswer,
     absent: &[&(&Task, Vec<IpAddr>)],
     all: usize,
     out: &mut Findings<'_>,

@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::container::{Container, ResolvConf};
 use model::remedy::shell_quote;
-use model::{Evidence, Findings, Judged, Remedy, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
 use std::collections::BTreeSet;
 
 check! {
@@ -31,7 +31,7 @@ check! {
 
 const FILE: &str = "/etc/resolv.conf";
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
     let networks = host.networks.get()?;
     let mut reported = BTreeSet::new();
@@ -59,7 +59,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         finding.on_nodes([host.name.clone()]).remedy(match ndots {
             Some(option) => correct_ndots(host, container, option),
-            None => remove_file(container, conf, view),
+            None => remove_file(container, conf, ctx),
         });
     }
     Ok(())
@@ -79,9 +79,9 @@ fn correct_ndots(host: &Host, container: &Container, option: &str) -> Remedy {
     remedy!("dns/correct-ndots", host, file = FILE, service, option)
 }
 
-fn remove_file(container: &Container, conf: &ResolvConf, view: &View<'_>) -> Remedy {
+fn remove_file(container: &Container, conf: &ResolvConf, ctx: &CheckContext<'_>) -> Remedy {
     let service = &container.service_name;
-    let services = view.snapshot.services.get().ok();
+    let services = ctx.snapshot.services.get().ok();
     let spec = services.and_then(|all| all.iter().find(|it| it.id == container.service));
     let mounted = spec.is_some_and(|spec| spec.mounts.iter().any(|mount| mount.target == FILE));
     let remove = match spec.and_then(|spec| spec.configs.iter().find(|config| config.path == FILE)) {

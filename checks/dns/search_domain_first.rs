@@ -1,6 +1,6 @@
 use facts::Host;
 use facts::container::ResolvConf;
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// Containers look for service names in the search domain of the node first.
@@ -27,7 +27,7 @@ check! {
 
 const EMBEDDED: &str = "127.0.0.11";
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
     let networks = host.networks.get()?;
     for container in containers.value.iter().filter(|it| super::resolves_services(it, networks)) {

@@ -1,6 +1,6 @@
 use facts::Host;
 use model::remedy::shell_quote;
-use model::{Evidence, Findings, Judged, Severity, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject, Target};
 use std::collections::BTreeSet;
 
 check! {
@@ -26,7 +26,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
     let mut reported = BTreeSet::new();
     for container in &containers.value {

@@ -1,9 +1,9 @@
 use facts::container::{Container, Netns};
 use facts::service::{Service, Task};
-use facts::{Host, Seen, TaskState};
+use facts::{Host, Sourced, TaskState};
 use model::links::gossip::service_discovery::{Expected, examined_containers, is_live};
 use model::phrase::joined;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -29,10 +29,10 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let expected = Expected::of(view)?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let expected = Expected::of(ctx)?;
     let mut reported = BTreeSet::new();
-    for (host, container, netns) in examined_containers(view, out) {
+    for (host, container, netns) in examined_containers(ctx, out) {
         let Some((service, stale)) = stale_addresses(host, container, netns, &expected) else { continue };
         if !stale.is_empty() && reported.insert((&host.name, &service.name)) {
             report(host, container, netns, service, &stale, out);
@@ -68,7 +68,7 @@ fn stale_addresses<'a>(
 fn report(
     host: &Host,
     container: &Container,
-    netns: &Seen<Netns>,
+    netns: &Sourced<Netns>,
     service: &Service,
     stale: &[IpAddr],
     out: &mut Findings<'_>,

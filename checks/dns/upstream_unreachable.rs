@@ -1,12 +1,12 @@
-use catalogue::{Found, Kind, sign};
+use catalogue::{ErrorMatch, Kind, match_signature};
 use facts::container::{Container, NameServer, Netns};
 use facts::log::{Line, Log, Program};
 use facts::network::Network;
-use facts::{Host, Seen, SignedDuration, Timestamp};
+use facts::{Host, SignedDuration, Sourced, Timestamp};
 use model::freshness;
 use model::phrase::joined;
 use model::remedy::shell_quote;
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -57,10 +57,10 @@ struct Failures<'a> {
     error: String,
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let resolv_conf = host.resolv_conf.get();
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let lasts = |it: &Failures<'_>| it.count >= FAILURES && it.last.age(now) <= MAX_FAILURE_AGE.as_secs();
     let silent: Vec<_> = failures(log, now).into_iter().filter(|(_, it)| lasts(it)).collect();
     let Some((_, example)) = silent.first() else {
@@ -101,7 +101,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// No DNS server of the node answers from inside any container, although no program has asked for an external name yet, or an old
 /// engine does not log it.
-fn unanswered_probes(host: &Host, out: &mut Findings<'_>) -> Judged {
+fn unanswered_probes(host: &Host, out: &mut Findings<'_>) -> CheckResult {
     let mut seen = Vec::new();
     for container in host.containers.get()?.iter().filter(|container| container.pid != 0) {
         seen.extend(out.known(container, container.netns.get()).map(|netns| (container, netns)));
@@ -132,10 +132,11 @@ fn unanswered_probes(host: &Host, out: &mut Findings<'_>) -> Judged {
 }
 
 /// The embedded DNS server drops questions of a container while too many of them wait for the upstream servers.
-fn drops_questions(host: &Host, log: &Seen<Log>, now: Timestamp, out: &mut Findings<'_>) -> Judged {
+fn drops_questions(host: &Host, log: &Sourced<Log>, now: Timestamp, out: &mut Findings<'_>) -> CheckResult {
     let engine = log.within(now, freshness::RECENT.as_secs()).filter(|line| line.program == Program::Engine);
-    let dropped: Vec<(&Line, Found)> =
-        engine.filter_map(|line| Some((line, sign(Kind::QueriesDropped, &line.message)?))).collect();
+    let dropped: Vec<(&Line, ErrorMatch)> = engine
+        .filter_map(|line| Some((line, match_signature(Kind::QueriesDropped, &line.message)?)))
+        .collect();
     let Some((last, waiting)) = dropped.last().filter(|(last, _)| last.age(now) <= MAX_FAILURE_AGE.as_secs())
     else {
         return Ok(());
@@ -175,7 +176,7 @@ fn drops_questions(host: &Host, log: &Seen<Log>, now: Timestamp, out: &mut Findi
 }
 
 /// The address of the container whose queries are dropped.
-fn client_of(dropped: &Found) -> Option<IpAddr> {
+fn client_of(dropped: &ErrorMatch) -> Option<IpAddr> {
     Some(dropped.value("client")?.parse::<std::net::SocketAddr>().ok()?.ip())
 }
 
@@ -193,11 +194,11 @@ fn internal_network<'a>(host: &'a Host, failures: &Failures<'_>) -> Option<&'a N
 /// Names outside the swarm do not resolve in containers that have no way out, and that is intended.
 fn without_egress(
     host: &Host,
-    log: &Seen<Log>,
+    log: &Sourced<Log>,
     failures: &Failures<'_>,
     network: &Network,
     out: &mut Findings<'_>,
-) -> Judged {
+) -> CheckResult {
     let summary = format!(
         "containers on the internal network {} cannot resolve external names such as {} because they can reach no DNS server",
         network.name, failures.name
@@ -210,7 +211,12 @@ fn without_egress(
 }
 
 /// The embedded DNS server has itself as an upstream server: engines before 26.1 forward each question without end.
-fn asks_itself(host: &Host, log: &Seen<Log>, failures: &Failures<'_>, out: &mut Findings<'_>) -> Judged {
+fn asks_itself(
+    host: &Host,
+    log: &Sourced<Log>,
+    failures: &Failures<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let containers = host.containers.get()?;
     let configured = containers.iter().filter(|container| container.dns.contains(&EMBEDDED));
     let services: BTreeSet<&str> = configured.map(|container| container.service_name.as_str()).collect();
@@ -249,7 +255,7 @@ fn remedy(host: &Host, servers: &[IpAddr], fallback: bool) -> Remedy {
 }
 
 /// The failed questions for external names, by server.
-fn failures(log: &Seen<Log>, now: Timestamp) -> BTreeMap<IpAddr, Failures<'_>> {
+fn failures(log: &Sourced<Log>, now: Timestamp) -> BTreeMap<IpAddr, Failures<'_>> {
     let mut servers: BTreeMap<IpAddr, Failures<'_>> = BTreeMap::new();
     for line in log.within(now, freshness::RECENT.as_secs()).filter(|line| line.program == Program::Engine) {
         let counts = |(server, name): &(IpAddr, String)| *server == EMBEDDED || is_external(name);
@@ -264,7 +270,7 @@ fn failures(log: &Seen<Log>, now: Timestamp) -> BTreeMap<IpAddr, Failures<'_>> {
 /// `[resolver] failed to query external DNS server` has the server and the question in fields; engines before 26.0
 /// have them in the message.
 fn question(line: &Line) -> Option<(IpAddr, String)> {
-    let older = sign(Kind::UpstreamFailed, &line.message);
+    let older = match_signature(Kind::UpstreamFailed, &line.message);
     let (server, name) = if line.message == "[resolver] failed to query external DNS server" {
         let server = line.fields.get("dns-server")?;
         let server = server.split_once(':').map_or(server.as_str(), |(_, addr)| addr);
@@ -291,7 +297,7 @@ fn reason(error: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
-    use super::{Kind, client_of, is_external, reason, sign};
+    use super::{Kind, client_of, is_external, match_signature, reason};
 
     #[test]
     fn names_that_may_be_services_are_not_external() {
@@ -312,7 +318,7 @@ mod tests {
             ),
             ("[resolver] more than 1024 concurrent queries", "1024", None),
         ] {
-            let waiting = sign(Kind::QueriesDropped, message).unwrap();
+            let waiting = match_signature(Kind::QueriesDropped, message).unwrap();
             assert_eq!(
                 (waiting.value("limit").unwrap(), client_of(&waiting).map(|client| client.to_string())),
                 (limit, client.map(str::to_owned))

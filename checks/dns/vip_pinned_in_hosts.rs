@@ -1,11 +1,12 @@
-use facts::container::{Answer, Container, HostsFile, HostsLine};
+use facts::container::{Container, DnsAnswer, HostsFile, HostsLine};
 use facts::service::Service;
-use facts::{Host, Seen};
+use facts::{Host, Sourced};
 use model::apps::configured_hosts::contains_host;
 use model::phrase::joined;
 use model::remedies::host_entry::remove_entry;
 use model::{
-    Confidence, Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, Target, View,
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, ServiceChange, Severity, Step,
+    Subject, Target,
 };
 use std::net::IpAddr;
 
@@ -33,27 +34,32 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
     // A container with the host's network has the node's hosts file and does not resolve service names.
     let host_network = |container: &&Container| container.attachments.iter().any(|it| it.name == "host");
     for container in containers.value.iter().filter(|it| !host_network(it)) {
         let subject = Subject::Service(container.service_name.clone());
         let Some(hosts) = out.known(container, container.hosts.get()) else { continue };
-        other_services(container, hosts, view, out);
-        if let Err(gap) = own_names(container, hosts, view, out) {
+        other_services(container, hosts, ctx, out);
+        if let Err(gap) = own_names(container, hosts, ctx, out) {
             out.inconclusive(subject, gap);
         }
     }
-    tasks_elsewhere(host, containers, view, out);
+    tasks_elsewhere(host, containers, ctx, out);
     Ok(())
 }
 
 /// Names of other services. Only `extra_hosts` or a mount puts them into the file. A worker has no list of services.
-fn other_services(container: &Container, hosts: &Seen<HostsFile>, view: &View<'_>, out: &mut Findings<'_>) {
-    let services = match view.snapshot.services.get() {
+fn other_services(
+    container: &Container,
+    hosts: &Sourced<HostsFile>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) {
+    let services = match ctx.snapshot.services.get() {
         Ok(services) => services,
-        Err(gap) if !gap.why.leaves_open() => return other_services_by_dns(container, hosts, view, out),
+        Err(gap) if !gap.why.is_inconclusive() => return other_services_by_dns(container, hosts, ctx, out),
         Err(gap) => return out.inconclusive(container, gap),
     };
     for service in services.iter().filter(|s| s.name != container.service_name && !s.vips.is_empty()) {
@@ -82,7 +88,7 @@ fn other_services(container: &Container, hosts: &Seen<HostsFile>, view: &View<'_
             &container.service_name,
             name,
             line.addr,
-            view,
+            ctx,
         ));
     }
 }
@@ -90,8 +96,8 @@ fn other_services(container: &Container, hosts: &Seen<HostsFile>, view: &View<'_
 /// The same without a list of services: a name with a `tasks.NAME` answer is a service.
 fn other_services_by_dns(
     container: &Container,
-    hosts: &Seen<HostsFile>,
-    view: &View<'_>,
+    hosts: &Sourced<HostsFile>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
     let Ok(netns) = container.netns.get() else { return };
@@ -120,7 +126,7 @@ fn other_services_by_dns(
             &container.service_name,
             name,
             line.addr,
-            view,
+            ctx,
         ));
     }
 }
@@ -128,12 +134,11 @@ fn other_services_by_dns(
 /// The names of the task itself. The engine writes them into the file with the task's own address.
 fn own_names(
     container: &Container,
-    hosts: &Seen<HostsFile>,
-    view: &View<'_>,
+    hosts: &Sourced<HostsFile>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
-) -> Judged {
-    let service =
-        view.snapshot.services.get().ok().and_then(|s| s.iter().find(|s| s.id == container.service));
+) -> CheckResult {
+    let service = ctx.snapshot.services.get().ok().and_then(|s| s.iter().find(|s| s.id == container.service));
     let netns = container.netns.get();
     let mut names = vec![&container.service_name];
     // The hostname may be an alias of the service, and then resolves to the VIP as well. One that the engine made of the
@@ -176,15 +181,15 @@ fn own_names(
         finding.remedy(if is_hostname {
             unique_hostname(&container.service_name, service, deliberate)
         } else {
-            remove_entry(&container.service_name, name, line.addr, view)
+            remove_entry(&container.service_name, name, line.addr, ctx)
         });
     }
     Ok(())
 }
 
 /// Services without a task on this node. The manager knows their hostname, and so the content of their hosts files.
-fn tasks_elsewhere(host: &Host, containers: &[Container], view: &View<'_>, out: &mut Findings<'_>) {
-    let Ok(services) = view.snapshot.services.get() else { return };
+fn tasks_elsewhere(host: &Host, containers: &[Container], ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+    let Ok(services) = ctx.snapshot.services.get() else { return };
     let networks = host.networks.get();
     let networks = networks.as_ref().map(|networks| networks.as_slice()).unwrap_or_default();
     // No name resolves to an address on the ingress network.
@@ -252,7 +257,7 @@ fn disagreement(container: &Container, name: &str, line: &HostsLine, vips: &[IpA
     )
 }
 
-fn dns_answer(answer: &Answer) -> String {
+fn dns_answer(answer: &DnsAnswer) -> String {
     match &answer.result {
         Ok(addrs) => format!("DNS {}: {}", answer.name, joined(addrs)),
         Err(error) => format!("DNS {}: {error}", answer.name),

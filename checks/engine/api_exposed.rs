@@ -1,7 +1,7 @@
 use facts::engine::Process;
 use facts::host::{Listener, Owner, Protocol};
-use facts::{Gap, Host, Why};
-use model::{Evidence, Findings, Judged, View};
+use facts::{Gap, GapReason, Host};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 use std::net::SocketAddr;
 
 check! {
@@ -25,13 +25,13 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let engine = host.engine.get()?;
     let Some(process) = engine.running() else { return Ok(()) };
     if process.args.is_empty() {
         return Err(Gap {
             source: engine.source.clone(),
-            why: Why::Denied { what: "dockerd's arguments".into() },
+            why: GapReason::Denied { what: "dockerd's arguments".into() },
         });
     }
     let listeners = host.listeners.get()?;

@@ -1,9 +1,9 @@
 use catalogue::engine_version::EngineVersion;
 use catalogue::programs::{ApiClient, PROGRAMS};
 use facts::service::Service;
-use facts::{Host, Seen, Why};
+use facts::{GapReason, Host, Sourced};
 use model::remedy::shell_quote;
-use model::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Remedy, Step, Target};
 
 check! {
     /// A service uses the Docker API in a version that the engine no longer accepts.
@@ -32,12 +32,12 @@ check! {
 /// An API version, such as 1.44.
 type Api = (u16, u16);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let version = host.version.get()?;
     let Some(minimum) = api(&version.min_api) else { return Ok(()) };
-    let services = match view.snapshot.services.get() {
+    let services = match ctx.snapshot.services.get() {
         Ok(services) => services,
-        Err(gap) if matches!(gap.why, Why::NotApplicable { .. }) => return Ok(()),
+        Err(gap) if matches!(gap.why, GapReason::NotApplicable { .. }) => return Ok(()),
         Err(gap) => return Err(gap),
     };
     for service in services.iter().filter(|service| uses_engine(service)) {
@@ -69,7 +69,7 @@ fn raise_version(host: &Host, service: &Service, (major, minor): Api) -> Remedy 
 
 fn report(
     host: &Host,
-    services: &Seen<Vec<Service>>,
+    services: &Sourced<Vec<Service>>,
     service: &Service,
     client: &ApiClient,
     requests: Api,

@@ -2,10 +2,10 @@ use super::exit_cause::containerd_cause;
 use super::exit_reason::containerd_exit;
 use catalogue::{Kind, shows};
 use facts::log::{Line, Log, Program};
-use facts::{Host, SignedDuration, Why};
+use facts::{GapReason, Host, SignedDuration};
 use model::KnownRemedy as _;
 use model::freshness;
-use model::{Confidence, Evidence, Findings, Judged, Step, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step, Subject};
 
 /// The age up to which a log line counts: an engine that starts its containerd cannot reach it for a moment.
 const MAX_LINE_AGE: SignedDuration = freshness::PERIODIC;
@@ -33,7 +33,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let engine = host.engine.get()?;
     let Some(dockerd) = engine.running() else { return Ok(()) };
     let Some(found) = &engine.containerd else {
@@ -64,14 +64,14 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let log = host.log.get()?;
     let unreachable = |message: &str| shows(Kind::ContainerdUnreached, message);
     let recent =
-        |line: &&Line| line.at.is_some_and(|at| view.snapshot.taken.duration_since(at) < MAX_LINE_AGE);
+        |line: &&Line| line.at.is_some_and(|at| ctx.snapshot.taken.duration_since(at) < MAX_LINE_AGE);
     let line = facts::join_progress::since_start(log)
         .iter()
         .rev()
         .filter(recent)
         .find(|line| unreachable(&line.message) || unreachable(line.error()));
     if let Some(exit) = containerd_exit(log).filter(|exit| line.is_some() || recent(exit))
-        && let Some(cause) = containerd_cause(&log.lines, exit, host, view)
+        && let Some(cause) = containerd_cause(&log.lines, exit, host, ctx)
     {
         let summary =
             format!("dockerd (pid {}) cannot start containers because {}", dockerd.pid, cause.cause());
@@ -86,7 +86,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     // dockerd logs no error while it waits for a containerd that was stopped in order.
     let logged = line.or_else(|| stop_by_systemd(log)).map(|line| Evidence::log(log, line));
-    let hangs = host.info.get().err().filter(|gap| matches!(gap.why, Why::TimedOut { .. }));
+    let hangs = host.info.get().err().filter(|gap| matches!(gap.why, GapReason::TimedOut { .. }));
     let is_confirmed = hangs.is_some() && logged.is_some();
     if logged.is_none() && (hangs.is_none() || dockerd.flag("containerd").is_none()) {
         return Ok(());

@@ -11,7 +11,7 @@ use model::engine::copied_log::is_copy;
 use model::engine::regressions::fixed_panic;
 use model::freshness;
 use model::members::state_files::is_exhaustion;
-use model::{Condition, Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Condition, Confidence, Evidence, Findings};
 
 check! {
     /// dockerd crashed or was killed, and was started again.
@@ -40,7 +40,7 @@ check! {
 /// The time within which systemd logs the end of a process that crashed.
 const MAX_EXIT_LINE_DELAY: SignedDuration = SignedDuration::from_secs(30);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     // While it is down, `engine/unreachable` reports why.
     match host.engine.get() {
@@ -49,7 +49,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         Err(_) if exit_reason(log).is_some() => return Ok(()),
         _ => {}
     }
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let recent = |line: &&Line| line.at.is_some_and(|at| now.duration_since(at) <= freshness::DAMAGE);
     // Only what the service manager saw to end unexpectedly counts: whoever stops and starts an engine by hand knows it.
     let is_unexpected =
@@ -65,7 +65,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let reason = log.lines.iter().rev().filter(beside).find(is_reason);
     let Some(reason) = reason else { return Ok(()) };
     let oom = is_oom_kill(reason);
-    let exhausted = exit_cause(reason.program, &reason.message, host, view).filter(|_| is_exhaustion(reason));
+    let exhausted = exit_cause(reason.program, &reason.message, host, ctx).filter(|_| is_exhaustion(reason));
     let at = log
         .date_of(last)
         .map(|at| at.strftime(", last at %Y-%m-%d %H:%M:%S UTC").to_string())

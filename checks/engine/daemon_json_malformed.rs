@@ -1,6 +1,6 @@
 use facts::engine::DaemonJson;
-use facts::{Host, Why};
-use model::{Evidence, Findings, Judged, Step, View};
+use facts::{GapReason, Host};
+use model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// `daemon.json` is not valid JSON.
@@ -24,11 +24,11 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let seen = match host.daemon_json.get() {
         Ok(seen) => seen,
         // A directory, a device, a loop of links: dockerd cannot read it either.
-        Err(gap) if matches!(gap.why, Why::Malformed { .. }) => {
+        Err(gap) if matches!(gap.why, GapReason::Malformed { .. }) => {
             let summary = format!("dockerd cannot read {}: {}", gap.source.origin, gap.why);
             out.report(host, summary, Evidence::gap(&gap))
                 .remedy(remedy!("engine/replace-daemon-json", host));

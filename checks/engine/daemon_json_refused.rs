@@ -1,11 +1,11 @@
 use super::directives::{DIRECTIVES, closest, directive, equally_close, flattened, known};
 use super::exit_reason::{exit_message, is_outdated};
 use catalogue::engine_version::EngineVersion;
-use catalogue::{Kind, shows, sign};
+use catalogue::{Kind, match_signature, shows};
 use facts::engine::{DaemonJson, Process};
 use facts::log::Line;
-use facts::{Host, Seen};
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Step, View};
+use facts::{Host, Sourced};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step};
 
 check! {
     /// `daemon.json` is valid JSON and contains options that dockerd rejects.
@@ -70,7 +70,7 @@ impl Refusal {
     }
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let seen = host.daemon_json.get()?;
     let Some(file) = &seen.value else { return Ok(()) };
     let Ok(config) = &file.parsed else { return Ok(()) };
@@ -136,7 +136,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .split_once(&format!("{}: ", file.path))
             .map_or(line.message.as_str(), |(_, message)| message)
             .trim_start_matches("failed to start daemon: ");
-        let advice = sign(Kind::AlsoFlag, message)
+        let advice = match_signature(Kind::AlsoFlag, message)
             .map_or("correct what the message of dockerd names", |it| &it.row.remedy);
         let summary = format!("dockerd exited because of {}: {message}", file.path);
         out.report(host, summary, Evidence::log(log, line)).remedy(remedy(
@@ -277,7 +277,7 @@ fn flag_of(process: &Process, flag: &str) -> Option<String> {
     None
 }
 
-fn quote(seen: &Seen<Option<DaemonJson>>, file: &DaemonJson, key: &str, line: Option<u32>) -> Evidence {
+fn quote(seen: &Sourced<Option<DaemonJson>>, file: &DaemonJson, key: &str, line: Option<u32>) -> Evidence {
     match line {
         Some(line) => Evidence::line(seen, line, file.text.line(line).unwrap_or_default().trim()),
         None => Evidence::value(seen, format!("\"{key}\"")),

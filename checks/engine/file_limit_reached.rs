@@ -1,9 +1,9 @@
 use facts::engine::{EngineProcess, Process};
 use facts::join_progress::since_start;
 use facts::log::{Line, Program};
-use facts::{Host, Seen};
+use facts::{Host, Sourced};
 use model::freshness;
-use model::{Evidence, Findings, Judged, Severity, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 check! {
     /// dockerd reached its limit of open files or processes, or is close to it.
@@ -26,12 +26,12 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let engine = host.engine.get()?;
     let Some(process) = engine.running() else { return Ok(()) };
     let log = host.log.get()?;
     let recent =
-        |line: &&Line| line.at.is_some_and(|at| view.snapshot.taken.duration_since(at) < freshness::RECENT);
+        |line: &&Line| line.at.is_some_and(|at| ctx.snapshot.taken.duration_since(at) < freshness::RECENT);
     let contains = |line: &Line, words: &str| line.message.contains(words) || line.error().contains(words);
     let of_engine = |line: &&Line| line.program == Program::Engine;
     let lines = || since_start(log).iter().rev().filter(of_engine).filter(recent);
@@ -41,7 +41,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     // dockerd tries again each second while it lacks a file.
     let has_room =
         process.open_files.zip(process.max_open_files).is_some_and(|(open, limit)| open < limit / 100);
-    let is_over = |line: &Line| has_room && line.age(view.snapshot.taken) > 20;
+    let is_over = |line: &Line| has_room && line.age(ctx.snapshot.taken) > 20;
     if let Some(line) = lines().find(|line| contains(line, files)).filter(|line| !is_over(line)) {
         let most = process.max_open_files.map(|limit| format!(" (limit {limit})")).unwrap_or_default();
         let summary = format!("dockerd (pid {pid}) reached its open-file limit{most}: {}", line.message);
@@ -69,10 +69,10 @@ const CLOSE: u64 = 90;
 /// It has not reached the limit, and may soon.
 fn nearly_reached(
     host: &Host,
-    engine: &Seen<EngineProcess>,
+    engine: &Sourced<EngineProcess>,
     process: &Process,
     out: &mut Findings<'_>,
-) -> Judged {
+) -> CheckResult {
     let Some((open, limit)) = process.open_files.zip(process.max_open_files) else { return Ok(()) };
     if limit == 0 || open.saturating_mul(100) < limit.saturating_mul(CLOSE) {
         return Ok(());

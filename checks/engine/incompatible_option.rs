@@ -2,11 +2,16 @@
 
 use facts::engine::DaemonJson;
 use facts::swarm::LocalState;
-use facts::{Gap, Host, Seen};
+use facts::{Gap, Host, Sourced};
 use model::{Evidence, Remedy, Step};
 
 /// The line of daemon.json that sets an option to this value.
-pub(super) fn quote(seen: &Seen<Option<DaemonJson>>, file: &DaemonJson, key: &str, value: &str) -> Evidence {
+pub(super) fn quote(
+    seen: &Sourced<Option<DaemonJson>>,
+    file: &DaemonJson,
+    key: &str,
+    value: &str,
+) -> Evidence {
     match file.text.line_of_key(key) {
         Some(line) => Evidence::line(seen, line, file.text.line(line).unwrap_or_default().trim()),
         None => Evidence::value(seen, format!("{key}: {value}")),

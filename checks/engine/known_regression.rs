@@ -1,7 +1,7 @@
 use facts::{Host, Snapshot};
 use model::engine::regression_scope::{Concern, report_concerns};
 use model::engine::regressions::{Condition, REGRESSIONS};
-use model::{Finding, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Finding, Findings, Subject};
 
 check! {
     /// This version of the engine has a known regression that breaks this swarm.
@@ -24,8 +24,8 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    report_concerns(Condition::is_certain, host, view.snapshot, out)
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    report_concerns(Condition::is_certain, host, ctx.snapshot, out)
 }
 
 /// The checks for known regressions, if one can explain the findings of this check: naming it needs their facts.

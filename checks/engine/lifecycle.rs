@@ -2,7 +2,7 @@
 
 use facts::engine::{EngineProcess, Process, ServiceManager};
 use facts::log::{Line, Log, Program};
-use facts::{Seen, SignedDuration, Timestamp};
+use facts::{SignedDuration, Sourced, Timestamp};
 use model::engine_history::idle_since_boot;
 
 /// How long a start may take without a line in the log, before the engine counts as hung.
@@ -26,7 +26,7 @@ pub(super) enum Phase<'a> {
 }
 
 /// The phase of a dockerd at a time.
-pub(super) fn phase<'a>(process: &Process, log: Option<&'a Seen<Log>>, now: Timestamp) -> Phase<'a> {
+pub(super) fn phase<'a>(process: &Process, log: Option<&'a Sourced<Log>>, now: Timestamp) -> Phase<'a> {
     // A stopped process neither starts nor stops.
     if matches!(process.state, 'T' | 't') {
         return Phase::Running;
@@ -99,9 +99,9 @@ pub(super) fn unfinished_start<'a>(
 mod tests {
     use super::*;
     use facts::log::Level;
-    use facts::{Need, Source};
+    use facts::{FactGroup, Source};
 
-    fn log(lines: &[(&str, &str)]) -> Seen<Log> {
+    fn log(lines: &[(&str, &str)]) -> Sourced<Log> {
         let line = |(at, message): &(&str, &str)| Line {
             file: "messages".into(),
             number: 1,
@@ -115,8 +115,8 @@ mod tests {
             repeated: 1,
             truncated: false,
         };
-        let source = Source { need: Need::EngineLog, artifact: "log".into(), origin: "messages".into() };
-        Seen { value: Log { lines: lines.iter().map(line).collect(), ..Log::default() }, source }
+        let source = Source { need: FactGroup::EngineLog, artifact: "log".into(), origin: "messages".into() };
+        Sourced { value: Log { lines: lines.iter().map(line).collect(), ..Log::default() }, source }
     }
 
     fn dockerd(started: &str) -> Process {

@@ -3,7 +3,7 @@ use super::incompatible_option::{change, loaded, member, quote};
 use catalogue::engine_version::EngineVersion;
 use facts::log::{Line, Log};
 use facts::{Gap, Host};
-use model::{Evidence, Findings, Judged, Remedy, Severity, Step, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step};
 
 check! {
     /// Live restore is on, and this engine is in a swarm.
@@ -29,7 +29,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get();
     let file = in_file(host);
     // The settings that turn it on.
@@ -64,7 +64,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         // does not run has no running configuration.
         file?;
         let memory = info.as_ref().err().filter(|_| running);
-        let gap = process.as_ref().err().or(memory).filter(|gap| gap.why.leaves_open());
+        let gap = process.as_ref().err().or(memory).filter(|gap| gap.why.is_inconclusive());
         return gap.map_or(Ok(()), |gap| Err(gap.clone()));
     }
     // Only root reads the state of the swarm, and only a member fails to start with this error.

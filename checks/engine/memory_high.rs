@@ -1,6 +1,6 @@
 use facts::Host;
 use model::phrase::minute;
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// dockerd uses a large part of the memory of the node.
@@ -29,7 +29,7 @@ const LEAST: u64 = 2 << 30;
 /// The share of the memory of the host from which on it is reported, in percent.
 const SHARE: u64 = 20;
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let engine = host.engine.get()?;
     let memory = host.memory.get()?;
     let Some((process, used)) = engine.running().and_then(|it| Some((it, it.memory_bytes?))) else {

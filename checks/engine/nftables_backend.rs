@@ -4,7 +4,7 @@ use catalogue::engine_version::EngineVersion;
 use facts::engine::Process;
 use facts::swarm::LocalState;
 use facts::{Gap, Host};
-use model::{Evidence, Findings, Judged, Remedy, Severity, Step, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step};
 
 check! {
     /// The engine uses the firewall backend nftables, and this engine is in a swarm.
@@ -35,7 +35,7 @@ const MESSAGE: &str = "--firewall-backend=nftables is incompatible with swarm mo
 /// The feature that allows nftables in a swarm.
 const FEATURE: &str = "swarm-nftables";
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get();
     let engine = host.engine.get();
     let process = engine.as_ref().ok().and_then(|engine| engine.process.as_ref());

@@ -1,7 +1,7 @@
 use facts::Host;
 use model::engine_history::idle_since_boot;
 use model::phrase::minute;
-use model::{Confidence, Evidence, Findings, Judged, Role, Severity, Step, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Role, Severity, Step};
 
 check! {
     /// The systemd unit of the engine is not enabled on a member of a swarm.
@@ -25,7 +25,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let engine = host.engine.get()?;
     let Some(service) = engine.service.as_ref().filter(|service| service.disabled) else { return Ok(()) };
     if host.swarm_state.get()?.value.is_none() {

@@ -1,8 +1,8 @@
 use facts::engine::{EngineProcess, Process};
 use facts::log::{Line, Log, Program};
-use facts::{Host, Seen, SignedDuration, Timestamp};
+use facts::{Host, SignedDuration, Sourced, Timestamp};
 use model::freshness;
-use model::{Evidence, Findings, Judged, Severity, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 check! {
     /// Two engines run on this host, or a second one tries to start.
@@ -39,10 +39,10 @@ struct SecondEngine {
     is_serving: bool,
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let engine = host.engine.get()?;
     let Some(running) = engine.running() else { return Ok(()) };
-    let now = view.snapshot.taken;
+    let now = ctx.snapshot.taken;
     let mut second = find_running(host, engine, running, now);
     if second.is_none() {
         second = find_in_log(host.log.get()?, running, now);
@@ -60,7 +60,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 /// Looks for another process on the default socket, or for a snap that answers in place of the dockerd in the pid file.
 fn find_running(
     host: &Host,
-    engine: &Seen<EngineProcess>,
+    engine: &Sourced<EngineProcess>,
     running: &Process,
     now: Timestamp,
 ) -> Option<SecondEngine> {
@@ -106,7 +106,7 @@ fn serves_default_socket(process: &Process, now: Timestamp) -> bool {
 }
 
 /// Looks for another dockerd that has logged while this one was running.
-fn find_in_log(log: &Seen<Log>, running: &Process, now: Timestamp) -> Option<SecondEngine> {
+fn find_in_log(log: &Sourced<Log>, running: &Process, now: Timestamp) -> Option<SecondEngine> {
     let mut lines = Vec::new();
     for line in &log.lines {
         if line.program == Program::Engine
@@ -159,6 +159,6 @@ fn line_of_other_engine<'a>(lines: &[&'a Line], running: &Process) -> Option<&'a
     None
 }
 
-fn command_line(engine: &Seen<EngineProcess>, process: &Process) -> Evidence {
+fn command_line(engine: &Sourced<EngineProcess>, process: &Process) -> Evidence {
     Evidence::value(engine, format!("dockerd pid {}: {}", process.pid, process.args.join(" ")))
 }

@@ -1,9 +1,9 @@
-use catalogue::{Kind, shows, sign};
+use catalogue::{Kind, match_signature, shows};
 use facts::Host;
 use facts::log::{Line, Program};
 use model::freshness;
 use model::phrase::counted;
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// AppArmor does not let the engine send signals to containers.
@@ -28,9 +28,9 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let recent = |line: &&Line| line.at.is_some_and(|at| now.duration_since(at) <= freshness::EVENT);
     let of = |program| log.lines.iter().filter(move |line| line.program == program).filter(recent);
     let denials: Vec<&Line> =
@@ -39,7 +39,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         |line: &&Line| line.error().contains("permission denied") && shows(Kind::StopFailed, &line.message);
     let refused: Vec<&Line> = of(Program::Engine).filter(is_refused).collect();
     let Some(last) = denials.last().or(refused.last()) else { return Ok(()) };
-    let denial = sign(Kind::SignalDenied, &last.message);
+    let denial = match_signature(Kind::SignalDenied, &last.message);
     let peer = denial.as_ref().and_then(|it| it.value("peer"));
     let times = counted(if denials.is_empty() { refused.len() } else { denials.len() }, "signal");
     let by = peer.map(|peer| format!(" from the profile {peer}")).unwrap_or_default();

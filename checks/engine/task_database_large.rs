@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::host::Disk;
 use facts::swarm::LocalState;
-use model::{Confidence, Evidence, Findings, Judged, Severity, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity};
 
 check! {
     /// The file in which the node stores its tasks, `swarm/worker/tasks.db`, has grown to hundreds of MiB.
@@ -28,7 +28,7 @@ check! {
 /// The size in MiB at which engines on 32-bit nodes have failed (moby#39039).
 const LARGE: u64 = 500;
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let disk = host.disk.get()?;
     let Some(size @ LARGE..) = disk.task_database_bytes.map(|bytes| bytes >> 20) else { return Ok(()) };
     let path = format!("{}/{}", disk.path, Disk::TASK_DATABASE);

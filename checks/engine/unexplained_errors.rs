@@ -3,11 +3,11 @@ use super::known_errors::{Known, known};
 use catalogue::{Kind, shows};
 use facts::link::{Attempt, Outcome, Probe};
 use facts::log::{Level, Line, Log, Program};
-use facts::{Host, Need, Seen, SignedDuration, Timestamp};
+use facts::{FactGroup, Host, SignedDuration, Sourced, Timestamp};
 use model::conditions::Layer;
 use model::freshness;
 use model::phrase::{counted, second};
-use model::{Condition, Evidence, Finding, Findings, Judged, Severity, Subject, View};
+use model::{CheckContext, CheckResult, Condition, Evidence, Finding, Findings, Severity, Subject};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -68,7 +68,7 @@ impl Group<'_> {
     }
 }
 
-fn run(host: &Host, view: &View<'_>, found: &[Finding], out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, found: &[Finding], out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let explained = quoted_shapes(found);
     let of_tasks = quoted_task_errors(found);
@@ -78,13 +78,13 @@ fn run(host: &Host, view: &View<'_>, found: &[Finding], out: &mut Findings<'_>) 
     // Where the tasks are known, `service/crash-loop` judges programs that exit. A worker knows none of them, and an application
     // with a wrong setting exits.
     let is_of_app = |one: &Finding| one.check.starts_with("apps/") && one.severity == Severity::Error;
-    let exits_are_judged = view.snapshot.tasks.get().is_ok() || found.iter().any(is_of_app);
+    let exits_are_judged = ctx.snapshot.tasks.get().is_ok() || found.iter().any(is_of_app);
     let is_exit = |line: &Line| line.is_task_failure() && shows(Kind::ProgramEnded, line.error());
     for line in lines.map(|(_, line)| line).filter(|line| is_error(line)) {
         if (exits_are_judged && is_exit(line)) || is_of_quoted_task(line, &of_tasks) {
             continue;
         }
-        let known = known(line, view.errors);
+        let known = known(line, ctx.errors);
         if matches!(known, Some(Known::Routine | Known::Refusal | Known::JudgedBy(_))) {
             continue;
         }
@@ -104,10 +104,10 @@ fn run(host: &Host, view: &View<'_>, found: &[Finding], out: &mut Findings<'_>) 
         group.count += line.repeated;
         group.fatal |= matches!(line.level, Level::Fatal | Level::Panic);
     }
-    count_recent(log, view, &mut groups);
-    let end = log.now(view.snapshot.taken);
+    count_recent(log, ctx, &mut groups);
+    let end = log.now(ctx.snapshot.taken);
     groups.retain(|_, group| {
-        let routine = known(group.last, view.errors) == Some(Known::RoutineUnlessRepeated);
+        let routine = known(group.last, ctx.errors) == Some(Known::RoutineUnlessRepeated);
         let passing =
             routine || is_of_connection(group.last) || is_of_task(group.last) || group.recent < OFTEN;
         if passing
@@ -121,8 +121,8 @@ fn run(host: &Host, view: &View<'_>, found: &[Finding], out: &mut Findings<'_>) 
     let (connections, others): (Vec<_>, Vec<_>) =
         groups.into_iter().map(|(_, group)| group).partition(|group| is_of_connection(group.last));
     // A service without tasks is no reason for a connection that fails.
-    report(host, view, log, connections, Layer::Data, out);
-    report(host, view, log, others, Layer::Task, out);
+    report(host, ctx, log, connections, Layer::Data, out);
+    report(host, ctx, log, others, Layer::Task, out);
     super::unjudged_lines::report(host, log, found, out);
     Log::gap_since(log, None)
 }
@@ -178,7 +178,7 @@ fn failed_starts(log: &Log) -> Vec<std::ops::RangeInclusive<usize>> {
     failed
 }
 
-fn count_recent(log: &Log, view: &View<'_>, groups: &mut BTreeMap<String, Group<'_>>) {
+fn count_recent(log: &Log, ctx: &CheckContext<'_>, groups: &mut BTreeMap<String, Group<'_>>) {
     if groups.is_empty() {
         return;
     }
@@ -193,7 +193,7 @@ fn count_recent(log: &Log, view: &View<'_>, groups: &mut BTreeMap<String, Group<
                     .zip(group.span)
                     .is_some_and(|(at, (_, last))| at.duration_since(last) > MAX_GAP_WITHIN_FAILURE);
                 if paused
-                    && (is_of_task(line) || known(line, view.errors) == Some(Known::RoutineUnlessRepeated))
+                    && (is_of_task(line) || known(line, ctx.errors) == Some(Known::RoutineUnlessRepeated))
                 {
                     (group.recent, group.span) = (0, None);
                 }
@@ -207,8 +207,8 @@ fn count_recent(log: &Log, view: &View<'_>, groups: &mut BTreeMap<String, Group<
 /// Reports the groups, if there are any. What is broken up to the `highest` layer may be their cause.
 fn report(
     host: &Host,
-    view: &View<'_>,
-    log: &Seen<Log>,
+    ctx: &CheckContext<'_>,
+    log: &Sourced<Log>,
     mut groups: Vec<Group<'_>>,
     highest: Layer,
     out: &mut Findings<'_>,
@@ -223,7 +223,7 @@ fn report(
     let count = counted(lines, "line");
     let summary = format!("dockerd logged {kinds} that no check explains ({count}): {}", worst.last.text());
     let present = groups.iter().any(|group| {
-        let age = group.last.at.map(|at| view.snapshot.taken.duration_since(at));
+        let age = group.last.at.map(|at| ctx.snapshot.taken.duration_since(at));
         let recent = age.is_some_and(|age| age <= freshness::RECENT);
         recent && (group.fatal || group.lasts())
     });
@@ -241,7 +241,7 @@ fn report(
     let of_elsewhere = |line: &&Line| is_of_connection(line) || is_of_task(line);
     for line in groups.iter().map(|group| group.last).filter(of_elsewhere) {
         finding.also_affects(match line.dialled() {
-            Some((addr, _)) => Subject::Node(view.name_of(addr.ip())),
+            Some((addr, _)) => Subject::Node(ctx.name_of(addr.ip())),
             // The line does not say which node it is about.
             None => Subject::Cluster,
         });
@@ -263,7 +263,7 @@ fn times(group: &Group<'_>) -> String {
 /// The shapes of what findings quote from the list of tasks.
 fn quoted_task_errors(found: &[Finding]) -> Vec<String> {
     let shape = |evidence: &Evidence| match evidence {
-        Evidence::Value { source, shown } if source.need == Need::Tasks => Some(shape_of_text(shown)),
+        Evidence::Value { source, shown } if source.need == FactGroup::Tasks => Some(shape_of_text(shown)),
         _ => None,
     };
     found.iter().flat_map(Finding::evidence).filter_map(shape).collect()

@@ -1,6 +1,6 @@
 use facts::Host;
 use facts::engine::{UnitMistake, UnitMistakeKind};
-use model::{Evidence, Findings, Judged, Step, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// systemd refuses the unit of the engine, because it does not have exactly one `ExecStart=` command.
@@ -24,7 +24,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let engine = host.engine.get()?;
     let Some(UnitMistake { kind, file, line }) = &engine.unit_mistake else { return Ok(()) };
     let unit = host.engine_service().name;

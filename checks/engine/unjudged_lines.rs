@@ -5,13 +5,13 @@ use super::{Known, known_line};
 use crate::built_in;
 use catalogue::KnownErrors;
 use facts::log::{Level, Log, Program};
-use facts::{Host, Need, Seen};
+use facts::{FactGroup, Host, Sourced};
 use model::freshness;
 use model::{Confidence, Evidence, Finding, Findings, Severity, Target};
 use std::collections::BTreeMap;
 
 /// Reports the last line for each such check.
-pub(super) fn report(host: &Host, log: &Seen<Log>, found: &[Finding], out: &mut Findings<'_>) {
+pub(super) fn report(host: &Host, log: &Sourced<Log>, found: &[Finding], out: &mut Findings<'_>) {
     let Some(end) = log.ends else { return };
     let errors =
         log.lines.iter().filter(|line| line.program == Program::Engine && line.level >= Level::Error);
@@ -26,7 +26,7 @@ pub(super) fn report(host: &Host, log: &Seen<Log>, found: &[Finding], out: &mut 
         let Some(meta) = built_in().map(|it| &it.meta).find(|meta| meta.id == check) else { continue };
         let evidence = Evidence::log(log, line);
         // A check that only shows a failure has other checks that read the log for it.
-        let is_left = !meta.needs.contains(&Need::EngineLog) && !meta.role.explains.is_empty();
+        let is_left = !meta.needs.contains(&FactGroup::EngineLog) && !meta.role.explains.is_empty();
         if !is_left || found.iter().any(|other| other.check == check || other.evidence().contains(&evidence))
         {
             continue;

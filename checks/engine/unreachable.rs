@@ -5,10 +5,10 @@ mod not_running;
 
 use super::lifecycle::{Phase, phase, unfinished_start, waits_for_boot};
 use denied::{BAD_CERTIFICATE, certificate_rejected, denied};
-use facts::{Gap, Host, Why};
+use facts::{Gap, GapReason, Host};
 use hung::{hung, no_endpoint, stuck_start};
 use model::engine::copied_log::is_copy;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 use not_running::{ended, last_start_failed, not_installed, not_running};
 
 check! {
@@ -38,22 +38,22 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let Err(gap) = host.ping.get() else { return Ok(()) };
     if is_copy(host, &gap) {
-        return ended(host, &gap, view, out);
+        return ended(host, &gap, ctx, out);
     }
     let engine = host.engine.get();
     let process = engine.as_ref().ok().and_then(|engine| engine.running());
     if let Some(process) = process
-        && matches!(gap.why, Why::TimedOut { .. } | Why::Unreachable { .. })
+        && matches!(gap.why, GapReason::TimedOut { .. } | GapReason::Unreachable { .. })
     {
         let pid = process.pid;
-        let why = match phase(process, host.log.get().ok(), view.snapshot.taken) {
-            Phase::Starting(age, _) => Some(Why::Starting {
+        let why = match phase(process, host.log.get().ok(), ctx.snapshot.taken) {
+            Phase::Starting(age, _) => Some(GapReason::Starting {
                 what: format!("dockerd (pid {pid}) started {} s ago and is still starting", age.as_secs()),
             }),
-            Phase::Stopping(age, _) => Some(Why::Undecidable {
+            Phase::Stopping(age, _) => Some(GapReason::Undecidable {
                 what: format!(
                     "dockerd (pid {pid}) received a stop signal {} s ago and is stopping",
                     age.as_secs()
@@ -66,7 +66,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
     }
     if let (Ok(engine), Ok(log)) = (&engine, host.log.get())
-        && let Some(uptime) = waits_for_boot(engine, log, view.snapshot.taken)
+        && let Some(uptime) = waits_for_boot(engine, log, ctx.snapshot.taken)
     {
         let (node, seconds) = (&host.name, uptime.as_secs());
         return Err(
@@ -74,16 +74,18 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         );
     }
     match &gap.why {
-        Why::NotAsked { .. } | Why::NotApplicable { .. } | Why::Starting { .. } => return Err(gap),
-        // A dockerd that failed leaves its socket behind.
-        Why::Denied { .. } if engine.is_ok() && process.is_none() && last_start_failed(host) => {
-            not_running(host, &gap, engine.as_ref().ok().copied(), view, out);
+        GapReason::NotAsked { .. } | GapReason::NotApplicable { .. } | GapReason::Starting { .. } => {
+            return Err(gap);
         }
-        Why::Denied { .. } => denied(host, &gap, engine.as_ref().ok().copied(), out),
-        Why::TimedOut { after_ms } => {
+        // A dockerd that failed leaves its socket behind.
+        GapReason::Denied { .. } if engine.is_ok() && process.is_none() && last_start_failed(host) => {
+            not_running(host, &gap, engine.as_ref().ok().copied(), ctx, out);
+        }
+        GapReason::Denied { .. } => denied(host, &gap, engine.as_ref().ok().copied(), out),
+        GapReason::TimedOut { after_ms } => {
             let engine = engine.as_ref().ok().copied();
             let start = process.zip(host.log.get().ok()).and_then(|(process, log)| {
-                let (since, last) = unfinished_start(process, log, view.snapshot.taken)?;
+                let (since, last) = unfinished_start(process, log, ctx.snapshot.taken)?;
                 Some((process, since, log, last))
             });
             match start {
@@ -93,20 +95,20 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 None => hung(host, &gap, *after_ms, engine, out),
             }
         }
-        Why::Unreachable { what } if what.contains(BAD_CERTIFICATE) => {
+        GapReason::Unreachable { what } if what.contains(BAD_CERTIFICATE) => {
             certificate_rejected(host, &gap, what, engine.as_ref().ok().copied(), out);
         }
-        Why::Unreachable { .. } => match &engine {
+        GapReason::Unreachable { .. } => match &engine {
             Ok(engine) if process.is_some() => no_endpoint(host, &gap, engine, out),
             Ok(engine) if engine.program.is_none() && engine.socket.is_none() => {
                 not_installed(host, &gap, engine, out)
             }
-            Ok(engine) => not_running(host, &gap, Some(*engine), view, out),
+            Ok(engine) => not_running(host, &gap, Some(*engine), ctx, out),
             // A container that does not see the processes of its host cannot tell a dead engine from a missing socket.
-            Err(Gap { why: Why::Unreachable { .. }, .. }) => return Err(gap),
-            Err(_) => not_running(host, &gap, None, view, out),
+            Err(Gap { why: GapReason::Unreachable { .. }, .. }) => return Err(gap),
+            Err(_) => not_running(host, &gap, None, ctx, out),
         },
-        Why::Refused { .. } | Why::Undecidable { .. } | Why::Malformed { .. } => {
+        GapReason::Refused { .. } | GapReason::Undecidable { .. } | GapReason::Malformed { .. } => {
             let summary = format!("the endpoint of the engine returns an invalid answer: {}", gap.why);
             out.report(host, summary, Evidence::gap(&gap));
         }

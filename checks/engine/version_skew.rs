@@ -1,8 +1,8 @@
 use catalogue::engine_version::EngineVersion;
 use catalogue::programs::PROGRAMS;
-use facts::Seen;
+use facts::Sourced;
 use facts::swarm::Node;
-use model::{Confidence, Evidence, Findings, Judged, Severity, Subject, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject, Target};
 
 check! {
     /// The engine versions of the nodes are far apart.
@@ -31,8 +31,8 @@ const MANAGERS: usize = 3;
 /// The distance in releases from which on any nodes are too far apart.
 const NODES: usize = 4;
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let nodes = view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let nodes = ctx.snapshot.nodes.get()?;
     let known: Vec<(&Node, EngineVersion)> =
         nodes.iter().filter_map(|node| Some((node, EngineVersion::parse(&node.engine)?))).collect();
     let managers: Vec<_> = known.iter().filter(|(node, _)| node.manager.is_some()).copied().collect();
@@ -70,7 +70,7 @@ fn older_leader<'a>(managers: &[Versions<'a>]) -> Option<(Versions<'a>, Versions
 fn report_older_leader(
     (leader, old): Versions<'_>,
     (newer, new): Versions<'_>,
-    nodes: &Seen<Vec<Node>>,
+    nodes: &Sourced<Vec<Node>>,
     out: &mut Findings<'_>,
 ) {
     let summary = format!(

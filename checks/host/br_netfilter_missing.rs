@@ -2,7 +2,7 @@ use super::kernel_log::contains;
 use facts::Host;
 use facts::join_progress::since_start;
 use facts::swarm::LocalState;
-use model::{Evidence, Findings, Judged, Severity, Step, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Step};
 
 check! {
     /// Bridged packets do not pass the iptables rules: `br_netfilter` is not loaded, or `bridge-nf-call-iptables` is 0.
@@ -32,7 +32,7 @@ const KEY: &str = "net.bridge.bridge-nf-call-iptables";
 /// The end of the engine's error when the module is not loaded.
 const REFUSED: &str = "ensure that br_netfilter kernel module is loaded";
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let modules = host.modules.get();
     let log = host.log.get()?;
     let info = host.info.get();

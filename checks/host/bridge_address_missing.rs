@@ -3,7 +3,7 @@ use facts::host::Address;
 use facts::swarm::LocalState;
 use model::networks::gateway_bridge::GATEWAY;
 use model::remedies::unmanage::unmanage;
-use model::{Evidence, Findings, Judged, Severity, Step, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Step};
 
 check! {
     /// A bridge of the engine has lost its gateway address, or systemd-networkd manages it.
@@ -29,7 +29,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let interfaces = host.interfaces.get()?;
     if host.info.get()?.swarm.state != LocalState::Active {

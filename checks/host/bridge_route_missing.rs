@@ -1,6 +1,6 @@
 use facts::Host;
 use model::networks::gateway_bridge::{GATEWAY, ensure_set_up, working};
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The node has no route to the subnet of docker_gwbridge.
@@ -23,7 +23,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let Some((_, own)) = working(host)?.filter(|(bridge, _)| bridge.running) else { return Ok(()) };
     let routes = host.routes.get()?;
     if routes.iter().any(|route| route.network.is_ipv4() && route.interface.as_deref() == Some(GATEWAY)) {
@@ -32,7 +32,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let networks = host.networks.get()?;
     let Some(network) = networks.iter().find(|network| network.name == GATEWAY) else { return Ok(()) };
     let Some(subnet) = network.subnets.iter().find(|subnet| !subnet.contains(':')) else { return Ok(()) };
-    ensure_set_up(network, networks, view)?;
+    ensure_set_up(network, networks, ctx)?;
     let summary = format!(
         "outgoing task traffic and published ports fail because {} has no route to {subnet} on {GATEWAY}",
         host.name

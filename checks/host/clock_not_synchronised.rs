@@ -1,6 +1,6 @@
 use super::packages::PackageManager;
 use facts::Host;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The system clock of this node is not synchronised.
@@ -25,7 +25,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let clock = host.clock.get()?;
     if clock.synchronised {
         return Ok(());
@@ -40,7 +40,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         None => "the system clock is not synchronised: no time service is running".to_owned(),
     };
     let shown = format!("adjtimex: STA_UNSYNC is set, maximum error {} ms", clock.max_error_us / 1000);
-    let packages = PackageManager::of(os);
+    let packages = PackageManager::new(os);
     let unit = if packages == PackageManager::Apt { "chrony" } else { "chronyd" };
     let remedy = match (&clock.service, packages.install(&["chrony"])) {
         (Some(service), _) if service == "chronyd" => remedy!("host/check-chrony", host),

@@ -1,7 +1,7 @@
 use super::kernel_log::recent_kernel;
 use facts::{Gap, Host};
 use model::freshness;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The connection tracking table of the kernel (conntrack) is full, and packets of new connections are dropped.
@@ -29,10 +29,10 @@ check! {
 const FULL_PERCENT: u64 = 98;
 const MIN_RECOMMENDED_LIMIT: u64 = 262_144;
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut problem = full_table(host);
     if problem.is_none() {
-        problem = logged_drop(host, view)?;
+        problem = logged_drop(host, ctx)?;
     }
     let Some((summary, evidence)) = problem else {
         // A quiet log alone does not show that the table has room.
@@ -85,9 +85,9 @@ fn full_table(host: &Host) -> Option<(String, Evidence)> {
 }
 
 /// Describes a recent overflow that the kernel has logged.
-fn logged_drop(host: &Host, view: &View<'_>) -> Result<Option<(String, Evidence)>, Gap> {
+fn logged_drop(host: &Host, ctx: &CheckContext<'_>) -> Result<Option<(String, Evidence)>, Gap> {
     let log = host.log.get()?;
-    let mut lines = recent_kernel(log, view, freshness::RECENT);
+    let mut lines = recent_kernel(log, ctx, freshness::RECENT);
     let Some(line) = lines.find(|line| line.message.contains("table full, dropping packet")) else {
         return Ok(None);
     };

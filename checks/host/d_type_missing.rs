@@ -1,5 +1,5 @@
 use facts::Host;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The file system of the engine's data root has no `d_type` support.
@@ -22,7 +22,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     let Some(warning) = info.warnings.iter().find(|warning| warning.contains("without d_type support"))
     else {

@@ -1,6 +1,6 @@
 use facts::Host;
 use facts::swarm::LocalState;
-use model::{Evidence, Findings, Judged, Severity, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 check! {
     /// The data root of the engine is on a network file system or in memory.
@@ -27,7 +27,7 @@ const NETWORK: [&str; 9] =
     ["nfs", "nfs4", "cifs", "smb3", "9p", "fuse.glusterfs", "fuse.sshfs", "ceph", "afs"];
 const MEMORY: [&str; 2] = ["tmpfs", "ramfs"];
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let disk = host.disk.get()?;
     let Some(kind) = disk.file_system.as_deref() else { return Ok(()) };
     let network = NETWORK.contains(&kind);

@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::host::Route;
 use model::remedies::unmanage::unmanage;
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// The default route of the node leads into the veth interface of a container.
@@ -24,7 +24,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let (routes, interfaces) = (host.routes.get()?, host.interfaces.get()?);
     let defaults = || routes.iter().filter(|route| route.prefix == 0 && route.network.is_ipv4());
     let lowest = defaults().map(|route| route.metric).min();

@@ -4,7 +4,7 @@ use facts::Host;
 use facts::log::Line;
 use model::freshness;
 use model::phrase::counted;
-use model::{Condition, Confidence, Evidence, Findings, Judged, Remedy, Severity, View};
+use model::{CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Remedy, Severity};
 
 check! {
     /// The kernel reports disk errors, or processes that wait for a disk for minutes.
@@ -32,11 +32,11 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let failed = |line: &&Line| shows(Kind::DiskError, &line.message);
-    let errors: Vec<_> = recent_kernel(log, view, freshness::DAMAGE).filter(failed).collect();
-    let hung: Vec<_> = recent_kernel(log, view, freshness::DAMAGE)
+    let errors: Vec<_> = recent_kernel(log, ctx, freshness::DAMAGE).filter(failed).collect();
+    let hung: Vec<_> = recent_kernel(log, ctx, freshness::DAMAGE)
         .filter(|line| line.message.contains("blocked for more than"))
         .collect();
     let device = |line: &Line| -> Option<String> {

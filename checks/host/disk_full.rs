@@ -4,7 +4,7 @@ use facts::log::{Level, Line, Log, Program};
 use facts::{Gap, Host};
 use model::freshness;
 use model::remedy::shell_quote;
-use model::{Condition, Evidence, Findings, Judged, Remedy, Severity, Target, Thresholds, View};
+use model::{CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, Severity, Target, Thresholds};
 use std::collections::BTreeSet;
 
 check! {
@@ -37,13 +37,13 @@ const CONTAINERD_ROOT: &str = "/var/lib/containerd";
 /// The size of a new segment of the raft log, in bytes.
 const SEGMENT: u64 = 64 << 20;
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let disk = match host.disk.get() {
         Ok(disk) => disk,
-        Err(gap) => return by_log(host, gap, view, out),
+        Err(gap) => return by_log(host, gap, ctx, out),
     };
-    others(host, view, out);
-    let Some((severity, state)) = problem(disk, view.thresholds) else { return Ok(()) };
+    others(host, ctx, out);
+    let Some((severity, state)) = problem(disk, ctx.thresholds) else { return Ok(()) };
     let shown = format!(
         "{}: {} of {} free, {} of {} inodes free{}",
         disk.path,
@@ -139,9 +139,9 @@ fn remedy(host: &Host, folder: &str, read_only: bool) -> Remedy {
 const OFTEN: u32 = 2;
 
 /// A file system that is not visible, as that of a host whose log was copied: what the running engine could not write there.
-fn by_log(host: &Host, gap: Gap, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn by_log(host: &Host, gap: Gap, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let is_present = |line: &&Line| line.at.is_none_or(|at| now.duration_since(at) <= freshness::RECENT);
     // The error with which dockerd exits is judged by `engine/unreachable`; it has another level.
     let by_engine = |line: &&Line| line.program == Program::Engine && line.level == Level::Error;
@@ -176,10 +176,10 @@ fn own_file(line: &Line) -> Option<(&str, bool)> {
 }
 
 /// The other file systems that the engine and the host write to. Nothing is judged of what is not visible.
-fn others(host: &Host, view: &View<'_>, out: &mut Findings<'_>) {
+fn others(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
     let Ok(disks) = host.other_disks.get() else { return };
     for disk in disks.iter() {
-        let Some((severity, state)) = problem(disk, view.thresholds) else { continue };
+        let Some((severity, state)) = problem(disk, ctx.thresholds) else { continue };
         let (use_of, severity) = match disk.path.as_str() {
             CONTAINERD_ROOT => ("containerd cannot store images and containers", severity),
             "/run" => ("the engine cannot start containers", severity),

@@ -5,7 +5,7 @@ use facts::Host;
 use facts::host::Address;
 use facts::swarm::LocalState;
 use model::networks::gateway_bridge::GATEWAY;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The iptables rules of the engine are missing.
@@ -40,7 +40,7 @@ const JUMPS: [(&str, &str, &[&str]); 3] = [
     ("nat", "PREROUTING", &["DOCKER"]),
 ];
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // An engine that does not answer may not have created its rules yet.
     let info = host.info.get()?;
     if info.swarm.state == LocalState::Inactive {

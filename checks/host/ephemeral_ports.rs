@@ -19,7 +19,7 @@ pub(super) struct EphemeralPorts<'a> {
 
 impl<'a> EphemeralPorts<'a> {
     /// `None` if the range was not collected or is malformed.
-    pub(super) fn of(sysctls: &'a Sysctls) -> Option<Self> {
+    pub(super) fn find(sysctls: &'a Sysctls) -> Option<Self> {
         let mut ends = sysctls.value(RANGE)?.split_whitespace().map(str::parse);
         let (start, end) = (ends.next()?.ok()?, ends.next()?.ok()?);
         Some(Self { start, end, reserved: sysctls.value(RESERVED).unwrap_or_default() })

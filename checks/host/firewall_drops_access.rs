@@ -3,7 +3,7 @@ use super::firewall::required_flow::inbound_flows;
 use facts::host::{Listener, Protocol};
 use facts::swarm::LocalState;
 use facts::{Gap, Host};
-use model::{Findings, Judged, Severity, View};
+use model::{CheckContext, CheckResult, Findings, Severity};
 
 check! {
     /// This node listens for remote Docker clients or SSH, and its own firewall blocks the other nodes.
@@ -31,14 +31,14 @@ check! {
 const API: [u16; 2] = [2375, 2376];
 const SSH: [u16; 1] = [22];
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // Without a swarm there are no other nodes that could connect.
     if host.info.get()?.swarm.state != LocalState::Active {
         return Ok(());
     }
     for (ports, severity) in [(API.as_slice(), Severity::Warning), (SSH.as_slice(), Severity::Info)] {
         let open = listening(host, ports)?;
-        report_blocked(host, view, &inbound_flows(view.snapshot, host, &open)?, severity, out)?;
+        report_blocked(host, ctx, &inbound_flows(ctx.snapshot, host, &open)?, severity, out)?;
     }
     Ok(())
 }

@@ -4,7 +4,7 @@ use super::firewall::logged::report_logged;
 use super::firewall::required_flow::{joining_flows, required_flows};
 use facts::Host;
 use facts::swarm::LocalState;
-use model::{Confidence, Findings, Judged, Severity, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Findings, Severity, Subject};
 
 check! {
     /// The firewall of this node drops, rejects or redirects traffic that the nodes of the swarm exchange.
@@ -35,30 +35,30 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let outside = host.info.get().is_ok_and(|info| info.swarm.state == LocalState::Inactive);
     // Where the rules cannot be read, the packets that the firewall logged show what it blocks.
     if host.firewall.get().is_err()
         && !outside
-        && host.log.get().is_ok_and(|log| report_logged(host, log, view, out))
+        && host.log.get().is_ok_and(|log| report_logged(host, log, ctx, out))
     {
         return Ok(());
     }
     if !outside {
-        report_dropped_arp(host, view, out)?;
+        report_dropped_arp(host, ctx, out)?;
     }
-    report_blocked(host, view, &required_flows(view.snapshot, host)?, Severity::Error, out)?;
-    let joining = joining_flows(view.snapshot, host)?;
+    report_blocked(host, ctx, &required_flows(ctx.snapshot, host)?, Severity::Error, out)?;
+    let joining = joining_flows(ctx.snapshot, host)?;
     if joining.is_empty() {
         return Ok(());
     }
     // A swarm without services is being set up; one with services may be meant to have one node.
-    let is_in_use = view.snapshot.services.get().is_ok_and(|services| !services.is_empty());
+    let is_in_use = ctx.snapshot.services.get().is_ok_and(|services| !services.is_empty());
     let before = out.found.len();
     // No node is known, so a rule that depends on its address leaves nothing open.
     drop(report_blocked(
         host,
-        view,
+        ctx,
         &joining,
         if is_in_use { Severity::Info } else { Severity::Warning },
         out,

@@ -4,12 +4,13 @@ use super::firewall::remedy::{iptables_delete, iptables_insert, nft_chain, nft_i
 use super::firewall::rule_owner::{BanProgram, RuleOwner, render};
 use facts::firewall::{Direction, Flow, Location, Outcome, Ruleset, evaluate, evaluate_on_bridge};
 use facts::host::Protocol;
-use facts::{Host, Seen};
+use facts::{Host, Sourced};
 use model::networks::gateway_bridge::{GATEWAY, working};
 use model::phrase::joined;
 use model::remedy::shell_quote;
 use model::{
-    Effect, Evidence, Findings, FirewallChange, Judged, Remedy, Severity, Step, Subject, Target, View,
+    CheckContext, CheckResult, Effect, Evidence, Findings, FirewallChange, Remedy, Severity, Step, Subject,
+    Target,
 };
 use std::collections::BTreeSet;
 
@@ -39,7 +40,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let Some(forwarding) = Forwarding::of(host)? else { return Ok(()) };
     let firewall = host.firewall.get()?;
     for packet in &forwarding.outward() {
@@ -96,16 +97,16 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
     }
     let tasks = single_tasks(host, &forwarding, firewall, out);
-    inward(host, view, &forwarding, firewall, out).and(tasks)
+    inward(host, ctx, &forwarding, firewall, out).and(tasks)
 }
 
 /// Rules that block the address of a task on the bridge. Only a certain drop counts.
 fn single_tasks(
     host: &Host,
     forwarding: &Forwarding,
-    firewall: &Seen<Ruleset>,
+    firewall: &Sourced<Ruleset>,
     out: &mut Findings<'_>,
-) -> Judged {
+) -> CheckResult {
     let Some((_, subnet)) = working(host)? else { return Ok(()) };
     if !forwarding.may_differ(&firewall.value, subnet) {
         return Ok(());
@@ -143,14 +144,14 @@ fn single_tasks(
 /// Packets to published ports.
 fn inward(
     host: &Host,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     forwarding: &Forwarding,
-    firewall: &Seen<Ruleset>,
+    firewall: &Sourced<Ruleset>,
     out: &mut Findings<'_>,
-) -> Judged {
+) -> CheckResult {
     let mut blocked: Vec<(Block<'_>, Vec<Published<'_>>)> = Vec::new();
     let mut undetermined = None;
-    for port in published_ports(host, view)? {
+    for port in published_ports(host, ctx)? {
         match port.blocked(host, forwarding, firewall) {
             Ok(Some(block)) => match blocked.iter_mut().find(|(other, _)| other.is_like(&block)) {
                 Some((other, ports)) => {

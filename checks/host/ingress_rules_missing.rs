@@ -8,7 +8,7 @@ use facts::host::Protocol;
 use facts::swarm::LocalState;
 use model::engine::ipvs_family::unknown_family;
 use model::phrase::joined;
-use model::{Confidence, Effect, Evidence, Findings, Judged, Remedy, Step, View};
+use model::{CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Remedy, Step};
 use std::collections::BTreeSet;
 
 check! {
@@ -36,7 +36,7 @@ check! {
 
 const CHAIN: &str = "DOCKER-INGRESS";
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     if info.swarm.state != LocalState::Active {
         return Ok(());
@@ -117,7 +117,7 @@ fn redirects(rules: &Ruleset, port: u16) -> bool {
 }
 
 /// Whether a rule of Docker drops what DOCKER-INGRESS accepts.
-fn order(host: &Host, ports: &BTreeSet<u16>, out: &mut Findings<'_>) -> Judged {
+fn order(host: &Host, ports: &BTreeSet<u16>, out: &mut Findings<'_>) -> CheckResult {
     let Some(forwarding) = Forwarding::of(host)? else { return Ok(()) };
     let firewall = host.firewall.get()?;
     let accepts = |rule: &Rule| {

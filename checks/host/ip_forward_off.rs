@@ -1,7 +1,7 @@
 use facts::host::{Interface, Sysctls};
 use facts::swarm::LocalState;
-use facts::{Gap, Host, Why};
-use model::{Evidence, Findings, Judged, Step, View};
+use facts::{Gap, GapReason, Host};
+use model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// IPv4 forwarding is disabled in the kernel.
@@ -27,7 +27,7 @@ check! {
 
 const KEY: &str = "net.ipv4.ip_forward";
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let sysctls = host.sysctls.get()?;
     let off = match sysctls.value(KEY) {
         Some("0") => {
@@ -36,7 +36,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         Some(_) => interfaces_off(host, sysctls),
         None => {
             let what = format!("{KEY} was not collected");
-            return Err(Gap { source: sysctls.source.clone(), why: Why::Malformed { line: 0, what } });
+            return Err(Gap { source: sysctls.source.clone(), why: GapReason::Malformed { line: 0, what } });
         }
     };
     if off.is_empty() {
@@ -47,7 +47,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         Ok(info) => info.swarm.state != LocalState::Inactive,
         Err(_) if host.swarm_state.get()?.is_none() => false,
         // It is off after a boot, until dockerd has started.
-        Err(gap) if has_yet_to_start(host, view) => return Err(gap),
+        Err(gap) if has_yet_to_start(host, ctx) => return Err(gap),
         Err(_) => true,
     };
     if !member {
@@ -62,8 +62,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// Whether dockerd does not run, or is so young that it may still wait for containerd.
-fn has_yet_to_start(host: &Host, view: &View<'_>) -> bool {
-    let is_young = |started| view.snapshot.taken.duration_since(started) < model::freshness::RETRIED;
+fn has_yet_to_start(host: &Host, ctx: &CheckContext<'_>) -> bool {
+    let is_young = |started| ctx.snapshot.taken.duration_since(started) < model::freshness::RETRIED;
     host.engine
         .peek()
         .is_some_and(|engine| engine.running().is_none_or(|dockerd| dockerd.started.is_some_and(is_young)))

@@ -4,7 +4,7 @@ use catalogue::{Kind, shows};
 use facts::Host;
 use facts::join_progress::since_start;
 use facts::log::{Level, Line};
-use model::{Evidence, Findings, Judged, Step, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// The kernel has no IPsec support, or iptables cannot match VXLAN packets, so encrypted overlay networks do not work.
@@ -31,7 +31,7 @@ check! {
 
 const REJECTED: &str = "tasks on encrypted networks are rejected";
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get();
     let listed = networks.as_ref().map(|networks| networks.value.as_slice()).unwrap_or_default();
     let encrypted: Vec<_> =

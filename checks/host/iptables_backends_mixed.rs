@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::firewall::{Chain, Family, Table};
 use facts::swarm::LocalState;
-use model::{Evidence, Findings, Judged, Severity, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 check! {
     /// The rules of Docker are in both iptables backends, legacy and nft.
@@ -24,7 +24,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let firewall = host.firewall.get()?;
     let of_docker = |chain: &&Chain| chain.name.starts_with("DOCKER") && !chain.rules.is_empty();
     let chains = |legacy: bool| -> Vec<String> {

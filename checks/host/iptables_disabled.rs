@@ -3,7 +3,7 @@ use facts::Host;
 use facts::firewall::{Expr, Ruleset};
 use facts::swarm::LocalState;
 use model::networks::gateway_bridge::GATEWAY;
-use model::{Evidence, Findings, Judged, Step, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// The engine of a swarm node is configured not to manage firewall rules (`"iptables": false`).
@@ -27,7 +27,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     if info.swarm.state == LocalState::Inactive {
         return Ok(());

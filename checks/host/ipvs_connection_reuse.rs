@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::swarm::LocalState;
 use model::remedy::shell_quote;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// New connections through VIPs and published ports may wait for one second: IPVS checks connections whose source port is
@@ -29,7 +29,7 @@ check! {
 /// The first kernel that does not drop the packet.
 const FIXED: (u32, u32) = (5, 9);
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let os = host.os.get()?;
     if version(&os.kernel).is_none_or(|it| it >= FIXED) {
         return Ok(());

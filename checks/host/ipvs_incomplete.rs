@@ -5,7 +5,7 @@ use facts::Host;
 use facts::join_progress::since_start;
 use facts::log::{Level, Line};
 use model::engine::ipvs_family::unknown_family;
-use model::{Evidence, Findings, Judged, Step, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// The kernel has IPVS but not all parts of it that the engine needs.
@@ -33,7 +33,7 @@ check! {
 /// Connection tracking of IPVS is a setting of the kernel's build, and no module.
 const CONNTRACK: &str = "/proc/sys/net/ipv4/vs/conntrack: no such file";
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let lines = since_start(log);
     // Without IPVS none of its parts works; that is host/ipvs-missing.

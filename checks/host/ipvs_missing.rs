@@ -1,8 +1,8 @@
 use super::packages::missing_module_steps;
 use facts::host::{Module, ModuleState, Modules};
-use facts::{Gap, Host, Seen, Why};
+use facts::{Gap, GapReason, Host, Sourced};
 use model::engine::ipvs_family::unknown_family;
-use model::{Evidence, Findings, Judged, Remedy, Severity, Step, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step};
 
 check! {
     /// The kernel has no IPVS (module `ip_vs`).
@@ -28,13 +28,15 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let modules = match host.modules.get() {
         Ok(modules) => modules,
         Err(gap) => return by_the_log(host, gap, out),
     };
-    let gap =
-        |what: &str| Gap { source: modules.source.clone(), why: Why::Unreachable { what: what.to_owned() } };
+    let gap = |what: &str| Gap {
+        source: modules.source.clone(),
+        why: GapReason::Unreachable { what: what.to_owned() },
+    };
     let Some(module) = modules.0.get("ip_vs") else {
         return Err(gap("the state of ip_vs was not collected"));
     };
@@ -63,7 +65,7 @@ fn load_before_dockerd(host: &Host) -> Remedy {
 }
 
 /// Where the modules of the kernel are unknown, as for a copied log, the engine's answer decides.
-fn by_the_log(host: &Host, gap: Gap, out: &mut Findings<'_>) -> Judged {
+fn by_the_log(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let Some(line) = unknown_family(log) else { return Err(gap) };
     let summary = "service VIPs and published ports do not work on this node because dockerd found no IPVS in the kernel (module ip_vs)";
@@ -72,7 +74,12 @@ fn by_the_log(host: &Host, gap: Gap, out: &mut Findings<'_>) -> Judged {
 }
 
 /// A module that was not needed yet is not a problem. One that the engine failed to load is.
-fn not_loaded(host: &Host, modules: &Seen<Modules>, module: &Module, out: &mut Findings<'_>) -> Judged {
+fn not_loaded(
+    host: &Host,
+    modules: &Sourced<Modules>,
+    module: &Module,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let log = host.log.get()?;
     let Some(line) = unknown_family(log) else { return Ok(()) };
     let summary = "service VIPs and published ports do not work on this node because module ip_vs is installed but dockerd failed to load it";

@@ -3,15 +3,15 @@
 use catalogue::{Kind, shows};
 use facts::SignedDuration;
 use facts::log::{Line, Log, Program, has_part};
-use model::View;
+use model::CheckContext;
 
 /// The lines of the kernel in the last minutes of the log, the newest first.
 pub(super) fn recent_kernel<'a>(
     log: &'a Log,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     max_age: SignedDuration,
 ) -> impl Iterator<Item = &'a Line> {
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let is_recent = move |line: &&Line| {
         line.program == Program::Kernel && line.at.is_some_and(|at| now.duration_since(at) < max_age)
     };

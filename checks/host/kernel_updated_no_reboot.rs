@@ -4,7 +4,7 @@ use facts::Host;
 use facts::host::ModuleState;
 use facts::join_progress::since_start;
 use facts::swarm::LocalState;
-use model::{Evidence, Findings, Judged, Severity, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Target};
 
 check! {
     /// The kernel package was updated and the host was not rebooted: the modules of the running kernel are gone.
@@ -33,7 +33,7 @@ check! {
 /// The modules that a swarm node loads on first use. IPsec modules are needed for encrypted networks only.
 const ON_DEMAND: [&str; 6] = ["br_netfilter", "ip_vs", "ip_vs_rr", "overlay", "veth", "vxlan"];
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let os = host.os.get()?;
     if os.kernel_replaced != Some(true) {
         return Ok(());
@@ -64,6 +64,6 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if let Some(line) = since_start(log).iter().rfind(|line| says(line, Kind::ModuleNeeded)) {
         finding.with(Evidence::log(log, line)).severity(Severity::Error);
     }
-    finding.remedy(remedy!("host/drain-and-reboot", host, other_site = Target::manager(view.manager())));
+    finding.remedy(remedy!("host/drain-and-reboot", host, other_site = Target::manager(ctx.manager())));
     Ok(())
 }

@@ -1,5 +1,5 @@
 use facts::Host;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The loopback interface of the node is down.
@@ -22,7 +22,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let interfaces = host.interfaces.get()?;
     // A namespace in which nothing is up is that of a sandbox, and not that of a node.
     if interfaces.iter().any(|one| one.name == "lo" && !one.up) && interfaces.iter().any(|one| one.up) {

@@ -1,6 +1,6 @@
 use facts::Host;
 use model::phrase::joined;
-use model::{Evidence, Findings, Judged, Step, Subject, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Step, Subject};
 use std::collections::BTreeMap;
 
 check! {
@@ -29,7 +29,7 @@ const REQUIRED: u64 = 262_144;
 /// What both programs log when they exit for it.
 const LOGGED: &str = "vm.max_map_count";
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let sysctls = host.sysctls.get()?;
     let Some(value) = sysctls.value(KEY).and_then(|value| value.trim().parse::<u64>().ok()) else {
         return Ok(());

@@ -1,7 +1,7 @@
 use facts::TaskState;
 use facts::service::{Service, Task};
 use model::phrase::join_names;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// A node runs tasks without the memory limits of their services, because its kernel cannot enforce them.
@@ -23,17 +23,17 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    for host in &view.snapshot.hosts {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    for host in &ctx.snapshot.hosts {
         let Some(info) = out.known(host, host.info.get()).filter(|info| info.ignores_memory_limits) else {
             continue;
         };
-        let services = view.snapshot.services.get()?;
-        view.snapshot.tasks.get()?;
+        let services = ctx.snapshot.services.get()?;
+        ctx.snapshot.tasks.get()?;
         let runs_here =
             |task: &Task| task.state == TaskState::Running && task.node.as_ref() == Some(&info.swarm.node_id);
         let is_affected =
-            |service: &&Service| service.limits.memory_bytes > 0 && view.tasks_of(service).any(runs_here);
+            |service: &&Service| service.limits.memory_bytes > 0 && ctx.tasks_of(service).any(runs_here);
         let names: Vec<&str> =
             services.iter().filter(is_affected).map(|service| service.name.as_str()).collect();
         if names.is_empty() {

@@ -1,7 +1,7 @@
 use super::kernel_log::{contains, recent_kernel};
 use catalogue::{Kind, shows};
 use facts::{Host, SignedDuration};
-use model::{Evidence, Findings, Judged, Severity, Step, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Step};
 
 check! {
     /// The neighbour (ARP) table of the kernel is full.
@@ -31,7 +31,7 @@ const MAX_LINE_AGE: SignedDuration = SignedDuration::from_mins(30);
 /// The limits that the engine sets.
 const LIMITS: [(&str, u64); 3] = [("gc_thresh1", 8192), ("gc_thresh2", 49152), ("gc_thresh3", 65536)];
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let sysctls = host.sysctls.get();
     let value = |name: &str| {
         let value = sysctls.as_ref().ok()?.value(&format!("net.ipv4.neigh.default.{name}"))?;
@@ -44,10 +44,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         table.zip(limit).filter(|(table, limit)| table.entries.saturating_mul(10) >= limit.saturating_mul(9));
     let log = host.log.get();
     let overflow = log.as_ref().ok().and_then(|log| {
-        recent_kernel(log, view, MAX_LINE_AGE).find(|line| shows(Kind::NeighboursFull, &line.message))
+        recent_kernel(log, ctx, MAX_LINE_AGE).find(|line| shows(Kind::NeighboursFull, &line.message))
     });
     let refused = log.as_ref().ok().and_then(|log| {
-        let now = log.now(view.snapshot.taken);
+        let now = log.now(ctx.snapshot.taken);
         log.lines.iter().rev().find(|line| {
             line.at.is_some_and(|at| now.duration_since(at) < MAX_LINE_AGE)
                 && contains(line, "could not add neighbor entry")

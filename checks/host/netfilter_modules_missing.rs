@@ -3,7 +3,7 @@ use super::packages::missing_module_steps;
 use catalogue::Kind;
 use facts::Host;
 use facts::log::{Line, Program};
-use model::{Evidence, Findings, Judged, Step, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// dockerd cannot create its firewall rules because the kernel lacks a netfilter module.
@@ -34,7 +34,7 @@ const BACKENDS: [(Kind, &str, &str); 2] = [
     (Kind::NoNftables, "nf_tables", "/usr/sbin/iptables-legacy"),
 ];
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let engine = host.engine.get()?;
     // An engine that has started since has its rules.

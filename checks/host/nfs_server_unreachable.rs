@@ -1,7 +1,7 @@
 use super::kernel_log::recent_kernel;
 use facts::log::Line;
 use facts::{Host, SignedDuration};
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 use std::collections::BTreeMap;
 
 check! {
@@ -30,11 +30,11 @@ check! {
 /// How long a kernel log line counts as current.
 const MAX_LINE_AGE: SignedDuration = SignedDuration::from_hours(2);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     // The newest line of a server decides.
     let mut last: BTreeMap<&str, (&Line, bool)> = BTreeMap::new();
-    for line in recent_kernel(log, view, MAX_LINE_AGE) {
+    for line in recent_kernel(log, ctx, MAX_LINE_AGE) {
         if let Some((server, answers)) = state(&line.message) {
             last.entry(server).or_insert((line, answers));
         }

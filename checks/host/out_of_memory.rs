@@ -3,7 +3,7 @@ use facts::Host;
 use facts::log::Line;
 use model::freshness;
 use model::phrase::joined;
-use model::{Evidence, Findings, Judged, Remedy, Severity, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity};
 use std::collections::BTreeMap;
 
 check! {
@@ -40,7 +40,7 @@ struct Killed<'a> {
 
 impl<'a> Killed<'a> {
     /// `Out of memory: Killed process 12 (java) total-vm:...`, `Kill process` before Linux 5.1.
-    fn of(line: &'a Line) -> Option<Self> {
+    fn find(line: &'a Line) -> Option<Self> {
         let message = line.message.as_str();
         let rest = message.split_once("Killed process ").or_else(|| message.split_once("Kill process "))?.1;
         let (pid, rest) = rest.split_once(" (")?;
@@ -56,15 +56,15 @@ impl<'a> Killed<'a> {
 
 /// The remedy, if the line says that a program of the engine was killed at its own limit. Tasks do not count towards that limit.
 pub(crate) fn raise_unit_limit(line: &Line, host: &Host) -> Option<Remedy> {
-    let killed = Killed::of(line).filter(|killed| killed.is_engine() && killed.by_limit)?;
+    let killed = Killed::find(line).filter(|killed| killed.is_engine() && killed.by_limit)?;
     let unit = if killed.name == "containerd" { "containerd.service" } else { "docker.service" };
     Some(remedy!("host/raise-unit-memory", host, unit))
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let kills: Vec<(&Line, Killed<'_>)> = recent_kernel(log, view, freshness::EVENT)
-        .filter_map(|line| Some((line, Killed::of(line)?)))
+    let kills: Vec<(&Line, Killed<'_>)> = recent_kernel(log, ctx, freshness::EVENT)
+        .filter_map(|line| Some((line, Killed::find(line)?)))
         .collect();
     for (engine, by_limit) in [(true, false), (false, false), (false, true)] {
         let of_kind =
@@ -94,7 +94,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let finding = out.report(host, summary, Evidence::log(log, first));
         finding.with_all(lines.iter().skip(1).take(3).map(|(line, _)| Evidence::log(log, line)));
         // If the engine stays down, `engine/unreachable` is the error.
-        let mut of_this_boot = recent_kernel(log, view, freshness::RECENT)
+        let mut of_this_boot = recent_kernel(log, ctx, freshness::RECENT)
             .take_while(|line| !line.message.contains("Linux version "));
         if engine && of_this_boot.any(|line| line == **first) {
             finding.severity(Severity::Error);

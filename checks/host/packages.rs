@@ -15,7 +15,7 @@ pub(super) enum PackageManager {
 }
 
 impl PackageManager {
-    pub(super) fn of(os: &OsRelease) -> Self {
+    pub(super) fn new(os: &OsRelease) -> Self {
         let families = || std::iter::once(os.id.as_str()).chain(os.id_like.iter().map(String::as_str));
         let is = |names: &[&str]| families().any(|family| names.contains(&family));
         if is(&["debian", "ubuntu"]) {
@@ -59,7 +59,7 @@ pub(super) fn kernel_modules(os: &OsRelease) -> KernelModules {
     if os.in_container || foreign || release.is_empty() {
         return none;
     }
-    let packages = PackageManager::of(os);
+    let packages = PackageManager::new(os);
     let ubuntu = std::iter::once(&os.id).chain(&os.id_like).any(|family| family == "ubuntu");
     let (wanted, reboot): (Vec<String>, bool) = match packages {
         PackageManager::Apt if ubuntu && release.ends_with("-raspi") => {

@@ -1,7 +1,7 @@
 use super::firewall::required_flow::{FlowKind, RequiredFlow, required_flows};
 use facts::Host;
 use facts::host::{PolicyRule, Protocol};
-use model::{Evidence, Findings, Flow, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Flow};
 
 check! {
     /// A policy routing rule (`ip rule`) rejects the packets to a port of the swarm.
@@ -23,10 +23,10 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let rules = host.policy_rules.get()?;
     for rule in rules.iter().filter(|rule| rule.is_by_flow() && !rule.kind.leads()) {
-        let mut flows = required_flows(view.snapshot, host)?;
+        let mut flows = required_flows(ctx.snapshot, host)?;
         flows.retain(|flow| flow.kind == FlowKind::OutboundRequest && applies(rule, flow));
         let Some(first) = flows.first() else { continue };
         let (priority, kind) = (rule.priority, rule.kind.as_str());
@@ -38,7 +38,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let finding = out.report(host, summary, Evidence::value(rules, shown));
         for flow in &flows {
             finding.about(Flow { protocol: flow.port.protocol, port: flow.port.number });
-            finding.between([view.name_of_peer(&flow.peer)]);
+            finding.between([ctx.name_of_peer(&flow.peer)]);
         }
         finding.remedy(remedy!("host/delete-policy-rule", host, priority, kind));
     }

@@ -2,7 +2,7 @@ use super::ephemeral_ports::{DEFAULT_START, EphemeralPorts, RANGE, RESERVED};
 use facts::Host;
 use facts::swarm::LocalState;
 use model::phrase::joined;
-use model::{Evidence, Findings, Judged, Severity, Step, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Step};
 use std::collections::BTreeMap;
 
 check! {
@@ -26,9 +26,9 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let sysctls = host.sysctls.get()?;
-    let Some(ephemeral) = EphemeralPorts::of(sysctls).filter(|ports| ports.start < DEFAULT_START) else {
+    let Some(ephemeral) = EphemeralPorts::find(sysctls).filter(|ports| ports.start < DEFAULT_START) else {
         return Ok(());
     };
     let EphemeralPorts { start, end, reserved } = ephemeral;

@@ -2,7 +2,7 @@ use facts::host::Route;
 use facts::swarm::LocalState;
 use facts::{Host, peers_of};
 use model::phrase::joined;
-use model::{Confidence, Evidence, Findings, Judged, Step, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step};
 use std::collections::BTreeSet;
 
 check! {
@@ -30,7 +30,7 @@ check! {
 
 const STRICT: &str = "1";
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let sysctls = host.sysctls.get()?;
     let interfaces = host.interfaces.get()?;
     let routes = host.routes.get()?;
@@ -52,11 +52,11 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let Some(drops) = stats.reverse_path_drops.filter(|drops| *drops > 0) else { return Ok(()) };
     let mut affected = BTreeSet::new();
     let mut leaves = None;
-    for peer in peers_of(view.snapshot) {
+    for peer in peers_of(ctx.snapshot) {
         let best = Route::to(peer.addr, routes);
         let Some(device) = best.and_then(|route| route.interface.as_deref()) else { continue };
         if device != arrival.name {
-            affected.insert(view.name_of_peer(&peer).to_string());
+            affected.insert(ctx.name_of_peer(&peer).to_string());
             leaves.get_or_insert(device);
         }
     }

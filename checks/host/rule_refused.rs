@@ -5,7 +5,7 @@ use facts::join_progress::since_start;
 use facts::log::{Line, Program};
 use facts::{Host, SignedDuration};
 use model::freshness;
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Step, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step};
 use std::collections::BTreeMap;
 
 check! {
@@ -58,7 +58,7 @@ struct Refused {
 }
 
 impl Refused {
-    fn of(line: &Line) -> Option<Self> {
+    fn find(line: &Line) -> Option<Self> {
         let text = contains(line, "-j ").then(|| line.text())?;
         if line.program != Program::Engine || shows(Kind::RuleElsewhere, &text) {
             return None;
@@ -88,14 +88,14 @@ fn value_of<'a>(text: &'a str, option: &str) -> Option<&'a str> {
     words.nth(1).map(|word| word.trim_end_matches([']', ',', ':']))
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     // The rules on the host show which of them exist now: `host/ingress-rules-missing` reads them.
     let host_rules_known = host.firewall.get().is_ok();
     let mut found: BTreeMap<Effect, (Refused, &Line)> = BTreeMap::new();
     for line in since_start(log).iter().filter(|line| line.age(now) <= MAX_LINE_AGE.as_secs()) {
-        let Some(refused) = Refused::of(line) else { continue };
+        let Some(refused) = Refused::find(line) else { continue };
         if !(host_rules_known && matches!(refused.effect, Effect::Port(_))) {
             found.insert(refused.effect.clone(), (refused, line));
         }
@@ -149,7 +149,7 @@ mod tests {
         let written = "2026-11-22T22:00:00Z".parse().unwrap();
         let text = format!("time=\"2026-11-22T21:00:00Z\" level=error msg={message:?}\n");
         let log = read("docker.log", &text, &Reading { written, offset_seconds: 0, since: None });
-        let refused = Refused::of(log.lines.first()?)?;
+        let refused = Refused::find(log.lines.first()?)?;
         Some((refused.effect, refused.reason))
     }
 

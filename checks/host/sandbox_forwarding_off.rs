@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::swarm::LocalState;
 use model::remedy::shell_quote;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// IPv4 forwarding is disabled in a load balancer namespace of the engine (`ingress_sbox` or `lb_*`).
@@ -26,7 +26,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let modules = host.modules.get()?;
     let info = host.info.get()?;
 

@@ -3,7 +3,7 @@ use catalogue::{Kind, shows};
 use facts::Host;
 use facts::log::Line;
 use model::freshness;
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// Processors of this node stand still for many seconds at a time.
@@ -27,10 +27,10 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let stuck = |line: &&Line| shows(Kind::CpuStuck, &line.message);
-    let lines: Vec<&Line> = recent_kernel(log, view, freshness::EVENT).filter(stuck).collect();
+    let lines: Vec<&Line> = recent_kernel(log, ctx, freshness::EVENT).filter(stuck).collect();
     let [last, others @ ..] = lines.as_slice() else { return Ok(()) };
     if log.shows_less(lines.len(), 2) {
         return Ok(());

@@ -4,7 +4,7 @@ use facts::errno::EADDRNOTAVAIL;
 use facts::link::Outcome;
 use facts::swarm::GOSSIP_PORT;
 use model::links::reachability::{Reach, by_peer, note_untested};
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The kernel has no free source port for a connection to another node.
@@ -32,14 +32,14 @@ check! {
 /// With fewer usable ports than this, the settings are the cause and not a program. The default range has 28232.
 const FEW_PORTS: usize = 4096;
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let probes = host.probes.get()?;
     let Some(reach) = by_peer(probes).into_iter().find(lacks_port) else {
         note_untested(host, probes, |_| Some(GOSSIP_PORT), out);
         return Ok(());
     };
     let sysctls = host.sysctls.get().ok();
-    let ports = sysctls.and_then(|sysctls| EphemeralPorts::of(sysctls));
+    let ports = sysctls.and_then(|sysctls| EphemeralPorts::find(sysctls));
     let (cause, remedy) = match ports {
         Some(ports) if ports.size() < FEW_PORTS => {
             (format!("{RANGE} has only {} ports", ports.size()), remedy!("host/restore-port-range", host))

@@ -2,7 +2,7 @@ use super::kernel_log::recent_kernel;
 use facts::log::Line;
 use facts::{Host, SignedDuration};
 use model::freshness;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The kernel cannot remove the network interface of an ended container, and lets the engine wait.
@@ -27,14 +27,14 @@ check! {
 
 const MIN_WAIT: SignedDuration = SignedDuration::from_secs(60);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let waits = |line: &&Line| line.message.contains("unregister_netdevice: waiting for ");
-    let lines: Vec<&Line> = recent_kernel(log, view, freshness::EVENT).filter(waits).collect();
+    let lines: Vec<&Line> = recent_kernel(log, ctx, freshness::EVENT).filter(waits).collect();
     let (Some(last), Some(first)) = (lines.first(), lines.last()) else { return Ok(()) };
     let Some((until, since)) = last.at.zip(first.at) else { return Ok(()) };
     let lasts = until.duration_since(since);
-    if log.now(view.snapshot.taken).duration_since(until) > freshness::CONTINUOUS
+    if log.now(ctx.snapshot.taken).duration_since(until) > freshness::CONTINUOUS
         || log.shows_less(lasts, MIN_WAIT)
     {
         return Ok(());

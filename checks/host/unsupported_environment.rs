@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::link::{Attempt, Outcome, Probe};
 use facts::swarm::{LocalState, Node};
-use model::{Confidence, Evidence, Findings, Judged, Severity, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 
 check! {
     /// The engine of this swarm node runs in an environment that does not support overlay networks, or only in part.
@@ -34,10 +34,10 @@ check! {
 }
 
 /// Members whose engine runs in Docker Desktop, as a manager lists them.
-fn desktop_members(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let (nodes, probes) = (view.snapshot.nodes.get()?, host.probes.get()?);
-    let first = view.snapshot.hosts.first().is_some_and(|first| first.name == host.name);
-    let examined = |node: &Node| view.snapshot.hosts.iter().any(|host| host.name == node.name);
+fn desktop_members(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let (nodes, probes) = (ctx.snapshot.nodes.get()?, host.probes.get()?);
+    let first = ctx.snapshot.hosts.first().is_some_and(|first| first.name == host.name);
+    let examined = |node: &Node| ctx.snapshot.hosts.iter().any(|host| host.name == node.name);
     let open =
         |probe: &Probe| matches!(probe.attempt, Attempt::Connect { .. }) && probe.outcome == Outcome::Open;
     let answers =
@@ -62,7 +62,7 @@ fn desktop_members(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judg
 }
 
 /// Podman at the socket of the engine, which is in no swarm.
-fn podman(host: &Host, out: &mut Findings<'_>) -> Judged {
+fn podman(host: &Host, out: &mut Findings<'_>) -> CheckResult {
     let version = host.version.get()?;
     if !version.program.starts_with("Podman") {
         return Ok(());
@@ -76,14 +76,14 @@ fn podman(host: &Host, out: &mut Findings<'_>) -> Judged {
     Ok(())
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     if info.swarm.state != LocalState::Active {
         return podman(host, out);
     }
     // A worker has no node list.
-    if let Err(gap) = desktop_members(host, view, out)
-        && gap.why.leaves_open()
+    if let Err(gap) = desktop_members(host, ctx, out)
+        && gap.why.is_inconclusive()
     {
         out.inconclusive(Subject::Cluster, gap);
     }

@@ -3,8 +3,8 @@ use super::packages::missing_module_steps;
 use facts::host::ModuleState;
 use facts::join_progress::since_start;
 use facts::swarm::LocalState;
-use facts::{Gap, Host, Why};
-use model::{Evidence, Findings, Judged, Severity, View};
+use facts::{Gap, GapReason, Host};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 check! {
     /// The kernel has no VXLAN support (module `vxlan`).
@@ -31,7 +31,7 @@ check! {
 /// The engine's text when the kernel refuses a VXLAN interface.
 const UNSUPPORTED: &str = "error creating vxlan interface: operation not supported";
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // A copied log comes without the modules, and what the kernel refused is in it.
     let modules = host.modules.get();
     let module = modules.as_ref().ok().and_then(|modules| modules.0.get("vxlan"));
@@ -50,7 +50,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             (_, Err(gap)) => Err(gap.clone()),
             (Some(module), _) => {
                 let what = format!("cannot determine whether vxlan is installed: {}", module.source);
-                Err(Gap { source: modules.source.clone(), why: Why::Unreachable { what } })
+                Err(Gap { source: modules.source.clone(), why: GapReason::Unreachable { what } })
             }
             (None, _) => Ok(()),
         };

@@ -2,7 +2,7 @@ use facts::Host;
 use facts::swarm::LocalState;
 use model::phrase::joined;
 use model::remedies::leave_swarm::leave_first;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// This host is already in a swarm, or is joining one.
@@ -26,7 +26,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let join = host.join.get()?;
     let info = host.info.get()?;
     let swarm = &info.swarm;

@@ -2,7 +2,7 @@ use facts::join::RootCa;
 use facts::swarm::Certificate;
 use facts::{Host, Timestamp};
 use model::phrase::minute;
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// The certificates of the manager are not valid by the clock of this host.
@@ -27,14 +27,14 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let join = host.join.get()?;
     let answer = super::tls_answer(join)?;
     let root = match &answer.root_ca {
         RootCa::Returned { certificate, .. } => certificate.as_ref(),
         RootCa::Unavailable { .. } => None,
     };
-    let now = view.snapshot.taken;
+    let now = ctx.snapshot.taken;
     let of = [("root CA", root), ("manager", answer.certificate.as_ref())];
     let invalid = of.into_iter().filter_map(|(name, one)| Some((name, one?, problem(one?, now)?)));
     let invalid: Vec<(&str, &Certificate, String)> = invalid.collect();

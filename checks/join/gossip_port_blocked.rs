@@ -2,7 +2,7 @@ use facts::Host;
 use facts::link::Outcome;
 use facts::swarm::GOSSIP_PORT;
 use model::links::reachability::{describe_outcome, tested};
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The manager accepts the join, and its gossip port is not reachable.
@@ -25,7 +25,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let join = host.join.get()?;
     let manager = super::manager(join)?;
     tested(join, (manager.addr.ip(), GOSSIP_PORT).into(), &manager.gossip)?;

@@ -1,12 +1,12 @@
 use facts::Host;
-use facts::join::{Found, Manager};
+use facts::join::{Manager, Resolution};
 use facts::link::Outcome;
 use facts::swarm::MANAGER_PORT;
 use model::links::reachability::{describe_outcome, tested};
 use model::members::join_failure::desktop_manager;
 use model::remedies::join_token::name_a_manager;
 use model::remedies::retry_join::retry_join;
-use model::{Evidence, Findings, Judged, Remedy, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Target};
 
 check! {
     /// The manager to join is not reachable.
@@ -31,11 +31,11 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let join = host.join.get()?;
     let manager = match &join.found {
-        Found::Resolved(manager) => manager,
-        Found::Unresolved { what } => {
+        Resolution::Resolved(manager) => manager,
+        Resolution::Unresolved { what } => {
             let summary = format!("the manager's hostname {} cannot be resolved", join.target);
             let shown = format!("looking up {}: {what}", join.target);
             out.report(super::link(host, join), summary, Evidence::value(join, shown))

@@ -11,9 +11,9 @@ mod root_ca_unavailable;
 mod token_malformed;
 mod token_of_another_swarm;
 
-use facts::join::{Found, Greeting, Join, Manager, TlsAnswer};
+use facts::join::{Join, Manager, Resolution, TlsAnswer, TlsHandshake};
 use facts::link::Outcome;
-use facts::{Gap, Host, NodeName, Seen};
+use facts::{Gap, Host, NodeName, Sourced};
 use model::links::open_port::{Direction, open_port};
 use model::{BuiltIn, Remedy, Subject};
 
@@ -32,23 +32,23 @@ pub const CHECKS: &[&BuiltIn] = &[
 ];
 
 /// The manager, where its hostname resolves.
-fn manager(seen: &Seen<Join>) -> Result<&Manager, Gap> {
+fn manager(seen: &Sourced<Join>) -> Result<&Manager, Gap> {
     match &seen.found {
-        Found::Resolved(manager) => Ok(manager),
-        Found::Unresolved { .. } => Err(not_applicable(seen, "its hostname cannot be resolved")),
+        Resolution::Resolved(manager) => Ok(manager),
+        Resolution::Unresolved { .. } => Err(not_applicable(seen, "its hostname cannot be resolved")),
     }
 }
 
 /// The TLS answer of the manager.
-fn tls_answer(seen: &Seen<Join>) -> Result<&TlsAnswer, Gap> {
+fn tls_answer(seen: &Sourced<Join>) -> Result<&TlsAnswer, Gap> {
     match &manager(seen)?.greeting {
-        Some(Greeting::Tls(answer)) => Ok(answer),
+        Some(TlsHandshake::Tls(answer)) => Ok(answer),
         _ => Err(not_applicable(seen, "no manager answers there")),
     }
 }
 
 /// A question that another finding has answered.
-fn not_applicable(seen: &Seen<Join>, reason: &str) -> Gap {
+fn not_applicable(seen: &Sourced<Join>, reason: &str) -> Gap {
     let reason = format!("{}: {reason}", seen.target);
     seen.not_applicable(reason)
 }

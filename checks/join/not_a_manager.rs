@@ -1,8 +1,8 @@
 use facts::Host;
-use facts::join::Greeting;
+use facts::join::TlsHandshake;
 use facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
 use model::remedies::join_token::name_a_manager;
-use model::{Evidence, Findings, Judged, Remedy, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Remedy};
 use std::net::{IpAddr, SocketAddr};
 
 check! {
@@ -27,7 +27,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let join = host.join.get()?;
     let manager = super::manager(join)?;
     let endpoint = manager.addr;
@@ -37,13 +37,13 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
             format!("given port: {GOSSIP_PORT}"),
         ),
         None => return Ok(()),
-        Some(Greeting::NoTls { what }) => (
+        Some(TlsHandshake::NoTls { what }) => (
             format!(
                 "{endpoint} is not a manager because it accepts connections but completes no TLS handshake"
             ),
             format!("TLS: {what}"),
         ),
-        Some(Greeting::Tls(answer)) => match &answer.certificate {
+        Some(TlsHandshake::Tls(answer)) => match &answer.certificate {
             None => (
                 format!("{endpoint} uses TLS with a certificate that cannot be parsed"),
                 "no certificate that can be parsed".to_owned(),

@@ -1,5 +1,5 @@
 use facts::Host;
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 /// The first engine version that requires TLS ALPN of a manager.
 const REQUIRES_ALPN: u32 = 28;
@@ -26,7 +26,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let join = host.join.get()?;
     if super::tls_answer(join)?.protocol.is_some() {
         return Ok(());

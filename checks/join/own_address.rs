@@ -1,5 +1,5 @@
 use facts::Host;
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// The address of the manager to join is an address of this host.
@@ -23,7 +23,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let join = host.join.get()?;
     let addr = super::manager(join)?.addr.ip();
     let interfaces = host.interfaces.get()?;

@@ -1,6 +1,6 @@
 use facts::Host;
 use facts::join::RootCa;
-use model::{Confidence, Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Target};
 
 check! {
     /// The manager does not return the root CA of its swarm.
@@ -23,7 +23,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let join = host.join.get()?;
     let RootCa::Unavailable { what } = &super::tls_answer(join)?.root_ca else { return Ok(()) };
     let address = super::manager(join)?.addr.ip().to_string();

@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::join::{Flaw, Token};
 use model::remedies::join_token::print_token;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The join token is malformed.
@@ -24,7 +24,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let join = host.join.get()?;
     let Some(Token::Malformed { flaw }) = &join.token else { return Ok(()) };
     let (summary, shown) = match flaw {

@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::join::{RootCa, Token};
 use model::remedies::join_token::print_token;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The join token belongs to another swarm than the manager, or is older than the present root CA.
@@ -26,7 +26,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let join = host.join.get()?;
     let Some(token) = &join.token else { return Err(super::not_applicable(join, "no token was given")) };
     let Token::Valid { root_ca: expected, .. } = token else { return Ok(()) };

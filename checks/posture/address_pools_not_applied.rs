@@ -1,4 +1,4 @@
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// daemon.json sets `default-address-pools`, and the swarm has the default pool.
@@ -20,9 +20,9 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let cluster = view.snapshot.cluster.get()?;
-    for host in &view.snapshot.hosts {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let cluster = ctx.snapshot.cluster.get()?;
+    for host in &ctx.snapshot.hosts {
         let file = host.daemon_json.get()?;
         let pools = file.value.as_ref().and_then(|file| file.key("default-address-pools"));
         let Some(pools) = pools.filter(|_| cluster.address_pools == ["10.0.0.0/8"]) else { continue };

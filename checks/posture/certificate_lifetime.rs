@@ -1,4 +1,4 @@
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// Node certificates are valid for less than a day or more than a year.
@@ -23,8 +23,8 @@ check! {
 /// A day in seconds.
 const DAY: u64 = 86_400;
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let cluster = view.snapshot.cluster.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let cluster = ctx.snapshot.cluster.get()?;
     let Some(seconds) = cluster.certificate_seconds else { return Ok(()) };
     if !(DAY..=400 * DAY).contains(&seconds) {
         let summary = format!("node certificates are valid for {} h", seconds / 3600);

@@ -1,6 +1,6 @@
 use model::apps::workload::base_name;
 use model::remedies::host_mode::publish_in_host_mode;
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// A reverse proxy publishes its port through the routing mesh.
@@ -23,8 +23,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
     for service in services
         .iter()
         .filter(|service| is_proxy(&service.image) && service.ports.iter().any(|port| port.ingress))

@@ -1,4 +1,4 @@
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// A service mounts the socket of the engine.
@@ -21,8 +21,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
     for (service, socket) in services.iter().filter_map(|service| Some((service, socket(service)?))) {
         let summary = format!("{} mounts the Docker socket", service.name);
         let shown = format!("mount {socket}");

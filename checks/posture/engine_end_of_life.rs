@@ -1,6 +1,6 @@
 use catalogue::engine_version::EngineVersion;
 use facts::Timestamp;
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// Nodes run an engine release that is not maintained any more.
@@ -21,14 +21,14 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let nodes = view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let nodes = ctx.snapshot.nodes.get()?;
     let old: Vec<String> = nodes
         .iter()
         .filter(|node| {
             !node.engine.contains("dfsg")
                 && EngineVersion::parse(&node.engine)
-                    .is_some_and(|version| is_old(version, view.snapshot.taken))
+                    .is_some_and(|version| is_old(version, ctx.snapshot.taken))
         })
         .map(|node| format!("{}: {}", node.name, node.engine))
         .collect();

@@ -1,4 +1,4 @@
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The swarm asks an external CA for node certificates, by plain HTTP or without the root certificate of its server.
@@ -19,8 +19,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let cluster = view.snapshot.cluster.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let cluster = ctx.snapshot.cluster.get()?;
     for ca in cluster.external_cas.iter().filter(|ca| !ca.pinned || !ca.url.starts_with("https://")) {
         let why =
             if ca.url.starts_with("https://") { "without its root certificate" } else { "over plain HTTP" };

@@ -1,4 +1,4 @@
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// The image of a service has no digest.
@@ -21,8 +21,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
     for service in services
         .iter()
         .filter(|service| !service.image.is_empty() && !service.image.contains("@sha256:") && !service.job)

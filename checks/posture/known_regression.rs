@@ -1,6 +1,6 @@
 use facts::Host;
 use model::engine::regression_scope::report_concerns;
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// This version of the engine or of the kernel has a known regression that can hit this swarm.
@@ -22,6 +22,6 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    report_concerns(|condition| !condition.is_certain(), host, view.snapshot, out)
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    report_concerns(|condition| !condition.is_certain(), host, ctx.snapshot, out)
 }

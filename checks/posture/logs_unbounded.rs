@@ -1,6 +1,6 @@
 use facts::Host;
 use facts::swarm::LocalState;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The log driver is json-file without `max-size`.
@@ -22,7 +22,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     if host.info.get()?.swarm.state != LocalState::Active {
         return Ok(());
     }

@@ -1,7 +1,7 @@
 use facts::TaskState;
 use facts::service::Service;
 use model::placement::has_to_run;
-use model::{Evidence, Findings, Judged, Target, View, shell_quote};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target, shell_quote};
 
 check! {
     /// Managers run tasks of replicated services although there are workers.
@@ -23,14 +23,14 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let nodes = view.snapshot.nodes.get()?;
-    let services = view.snapshot.services.get()?;
-    let tasks = view.snapshot.tasks.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let nodes = ctx.snapshot.nodes.get()?;
+    let services = ctx.snapshot.services.get()?;
+    let tasks = ctx.snapshot.tasks.get()?;
     let workers = nodes.iter().filter(|node| node.manager.is_none()).count();
     for node in nodes.iter().filter(|node| node.manager.is_some() && workers > 0) {
         let here = |service| {
-            let mut own = view.tasks_of(service).filter(|task| task.state == TaskState::Running);
+            let mut own = ctx.tasks_of(service).filter(|task| task.state == TaskState::Running);
             own.any(|task| task.node.as_ref() == Some(&node.id))
         };
         let run: Vec<_> =

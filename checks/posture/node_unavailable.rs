@@ -1,6 +1,6 @@
 use facts::Availability;
 use facts::swarm::NodeState;
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// A worker is Ready, and its availability is drain or pause.
@@ -21,8 +21,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let nodes = view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let nodes = ctx.snapshot.nodes.get()?;
     let left = |node: &&facts::swarm::Node| {
         node.state == NodeState::Ready && node.availability != Availability::Active && node.manager.is_none()
     };

@@ -1,4 +1,4 @@
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// A service has all capabilities, or SYS_ADMIN, or mounts the root directory of the node.
@@ -19,8 +19,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
     for (service, right) in services.iter().filter_map(|service| Some((service, right(service)?))) {
         let summary = format!("{} has {right}", service.name);
         out.report(service, summary, Evidence::value(services, right)).remedy(remedy!(

@@ -1,5 +1,5 @@
 use model::links::local_addresses::is_public;
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// Nodes advertise addresses of the Internet.
@@ -22,8 +22,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let nodes = view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let nodes = ctx.snapshot.nodes.get()?;
     let public: Vec<String> = nodes
         .iter()
         .filter_map(|node| Some((node, node.addr.filter(|addr| is_public(*addr))?)))

@@ -1,4 +1,4 @@
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The election or heartbeat tick of raft is not the default.
@@ -20,8 +20,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let cluster = view.snapshot.cluster.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let cluster = ctx.snapshot.cluster.get()?;
     if let Some((election, heartbeat)) =
         cluster.raft_ticks.filter(|ticks| *ticks != (10, 1) && *ticks != (3, 1))
     {

@@ -1,4 +1,4 @@
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// A variable of a service has the name of a secret and a value.
@@ -20,8 +20,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
     for (service, variable) in services.iter().filter_map(|service| Some((service, variable(service)?))) {
         let summary = format!("{} has the variable {variable} in its environment", service.name);
         let shown = format!("Env: {variable}");

@@ -1,4 +1,4 @@
-use model::{Evidence, Findings, Judged, Subject, Target, View, shell_quote};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target, shell_quote};
 
 check! {
     /// The swarm has several nodes and one manager.
@@ -21,8 +21,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let nodes = view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let nodes = ctx.snapshot.nodes.get()?;
     let mut managers = nodes.iter().filter(|node| node.manager.is_some());
     let (Some(manager), None) = (managers.next(), managers.next()) else { return Ok(()) };
     if nodes.len() < 2 {

@@ -1,5 +1,5 @@
 use model::apps::workload::is_stateful;
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// A service with a volume starts the new task of an update before the old one stops.
@@ -20,8 +20,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
     for service in services.iter().filter(|service| {
         service.update_config.start_first && is_stateful(&service.image) && !service.mounts.is_empty()
     }) {

@@ -1,5 +1,5 @@
 use model::apps::workload::is_stateful;
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// A program that keeps data is killed when it does not stop within 10 seconds.
@@ -22,8 +22,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
     for service in services.iter().filter(|service| is_stateful(&service.image)) {
         let grace = service.stop_seconds();
         if grace > 10 {

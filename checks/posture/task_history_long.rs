@@ -1,4 +1,4 @@
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The managers store more than 20 old tasks for each slot.
@@ -20,8 +20,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let cluster = view.snapshot.cluster.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let cluster = ctx.snapshot.cluster.get()?;
     if let Some(limit) = cluster.task_history.filter(|limit| *limit > 20) {
         let summary = format!("the managers store {limit} old tasks for each slot");
         let shown = format!("Orchestration.TaskHistoryRetentionLimit: {limit}");

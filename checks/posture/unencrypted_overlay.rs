@@ -1,7 +1,7 @@
 use facts::network::Network;
 use model::links::local_addresses::is_public;
 use model::remedies::remove_network::create_again_in_use;
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// An overlay network is not encrypted while the nodes have public addresses.
@@ -22,11 +22,11 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let nodes = view.snapshot.nodes.get()?;
-    let services = view.snapshot.services.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let nodes = ctx.snapshot.nodes.get()?;
+    let services = ctx.snapshot.services.get()?;
     let public = nodes.iter().find(|node| node.addr.is_some_and(is_public));
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         let networks = host.networks.get()?;
         let Some(public) = public else { continue };
         for network in networks.iter().filter(|it| it.driver == "overlay" && !it.ingress && !it.encrypted) {
@@ -47,7 +47,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .with(Evidence::value(services, format!("services on it: {}", users.join(", "))))
             .remedy(
                 remedy!("posture/encrypt-overlay", Target::AnyManager)
-                    .running(create_again_in_use(&[Network { encrypted: true, ..network.clone() }], view)),
+                    .running(create_again_in_use(&[Network { encrypted: true, ..network.clone() }], ctx)),
             );
         }
     }

@@ -1,10 +1,10 @@
-use catalogue::Place;
+use catalogue::ErrorSource;
 use facts::Host;
 use facts::log::{Program, split_at_part};
 use model::KnownRemedy as _;
 use model::freshness;
 use model::members::refused_requests::{is_no_older, refused_requests};
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 use std::collections::BTreeSet;
 
 check! {
@@ -30,9 +30,9 @@ check! {
 /// What the docker command writes before the answer of the engine.
 const ANSWER: &str = "Error response from daemon: ";
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let answers = log.lines.iter().filter(|line| line.program == Program::Engine).filter_map(|line| {
         let (_, reason) = split_at_part(&line.message, ANSWER)?;
         Some((line, line.at?, reason))
@@ -40,7 +40,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let refused = refused_requests(log).map(|refused| (refused.line, refused.at, refused.reason));
     let mut seen = BTreeSet::new();
     for (line, at, reason) in refused.chain(answers) {
-        let Some(error) = view.errors.find(Place::Deployment, reason) else { continue };
+        let Some(error) = ctx.errors.find(ErrorSource::Deployment, reason) else { continue };
         if !is_no_older(at, now, freshness::EVENT) || !seen.insert(&error.row.id) {
             continue;
         }

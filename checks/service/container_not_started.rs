@@ -1,5 +1,5 @@
 use super::start_error::start_step;
-use catalogue::{Found, Kind, Place, first_sign};
+use catalogue::{ErrorMatch, ErrorSource, Kind, first_sign};
 use facts::log::Line;
 use facts::service::Service;
 use facts::{Host, SignedDuration};
@@ -7,7 +7,7 @@ use model::freshness;
 use model::phrase::because;
 use model::tasks::missing_image::is_missing_image;
 use model::tasks::present::got_to_its_image;
-use model::{Effect, Evidence, Findings, Judged, Step, Subject, Target, View};
+use model::{CheckContext, CheckResult, Effect, Evidence, Findings, Step, Subject, Target};
 use std::collections::{BTreeMap, BTreeSet};
 
 check! {
@@ -45,15 +45,15 @@ struct Failure {
     /// The state, as it follows "node2 cannot start web: ".
     state: String,
     step: Step,
-    known: Option<Found>,
+    known: Option<ErrorMatch>,
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    if view.snapshot.tasks.get().is_ok() {
+    if ctx.snapshot.tasks.get().is_ok() {
         return Ok(());
     }
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let age = |line: &Line| line.at.map(|at| now.duration_since(at));
     // An image that cannot be pulled and is on the node is used as it is.
     let recent = || {
@@ -67,7 +67,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     };
     let mut by_state: BTreeMap<String, (Failure, u32, &Line)> = BTreeMap::new();
     for line in recent().filter(|line| !starts(line)) {
-        let Some(failure) = failure(line, host, view) else { continue };
+        let Some(failure) = failure(line, host, ctx) else { continue };
         let (_, count, last) = by_state.entry(failure.state.clone()).or_insert((failure, 0, line));
         *count += line.repeated;
         *last = line;
@@ -116,14 +116,14 @@ fn tasks_without_image<'a>(lines: impl Iterator<Item = &'a Line>) -> BTreeSet<Op
 }
 
 /// The failure that the line reports, if it is one to start the container of a task.
-fn failure(line: &Line, host: &Host, view: &View<'_>) -> Option<Failure> {
+fn failure(line: &Line, host: &Host, ctx: &CheckContext<'_>) -> Option<Failure> {
     let error = line.error();
     let node = || Target::from(&host.name);
     match line.message.as_str() {
         // The agent cancels a start when the task is updated or removed, or the engine stops. Engine 29 logs that as a failure.
         "fatal task error" if catalogue::shows(catalogue::Kind::StartCancelled, error) => None,
         "pulling image failed" => {
-            let known = view.errors.find(Place::Pull, error);
+            let known = ctx.errors.find(ErrorSource::Pull, error);
             let (why, text) = match &known {
                 Some(known) => (known.cause(), known.remedy()),
                 None => (error.to_owned(), "fix what the error names".to_owned()),
@@ -132,7 +132,7 @@ fn failure(line: &Line, host: &Host, view: &View<'_>) -> Option<Failure> {
             Some(Failure { state: format!("its image cannot be pulled: {why}"), step, known })
         }
         "fatal task error" if !is_end_of_program(error) => {
-            let known = view.errors.find(Place::TaskStart, error)?;
+            let known = ctx.errors.find(ErrorSource::TaskStart, error)?;
             let service =
                 Service { name: service_of(line, host), image: "IMAGE".into(), ..Service::default() };
             Some(Failure {

@@ -1,6 +1,6 @@
 use facts::Host;
 use model::remedy::shell_quote;
-use model::{Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// The container of a task is paused, or a signal has stopped its program.
@@ -23,7 +23,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
     for container in containers.iter().filter(|container| container.pid != 0) {
         let (name, service) = (&container.name, &container.service_name);

@@ -6,12 +6,12 @@ use model::phrase::{because, join_names};
 use model::remedies::restart_policy::without_limit;
 use model::remedies::roll_back::or_roll_back;
 use model::tasks::ending::{EndedBy, ended_by};
+use model::tasks::exit_output::{Explained, is_killed, unhealthy};
 use model::tasks::health_output::{Cause, health_output};
-use model::tasks::last_words::{Explained, is_killed, unhealthy};
 use model::tasks::task_slots::{Slot, never_started, nodes_of, seconds_since, slots};
 use model::{
-    Condition, Confidence, Evidence, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject,
-    Target, View,
+    CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Remedy, ServiceChange, Severity,
+    Step, Subject, Target,
 };
 
 check! {
@@ -44,23 +44,23 @@ const MAX_CRASH_LIFETIME: SignedDuration = SignedDuration::from_secs(90);
 /// exits with an error.
 const MAX_EXPLAINED_CRASH_LIFETIME: SignedDuration = SignedDuration::from_mins(10);
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
-    let tasks = view.snapshot.tasks.get()?;
-    view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
+    let tasks = ctx.snapshot.tasks.get()?;
+    ctx.snapshot.nodes.get()?;
     for service in services.iter() {
-        let slots = slots(service, view);
-        let is_down = is_down_for_good(service, &slots, view);
+        let slots = slots(service, ctx);
+        let is_down = is_down_for_good(service, &slots, ctx);
         let looping: Vec<Vec<&Task>> =
-            slots.iter().filter_map(|slot| deaths(service, slot, is_down, view)).collect();
+            slots.iter().filter_map(|slot| deaths(service, slot, is_down, ctx)).collect();
         let Some(worst) = looping.iter().max_by_key(|deaths| deaths.len()) else { continue };
         let (Some(last), Some(first)) = (worst.first(), worst.last()) else { continue };
         let is_given_up = service.has_restart_limit() && slots.iter().all(|slot| slot.current().is_none());
         let is_steady =
-            |slot: &Slot<'_>| slot.running().is_some_and(|it| view.age_of(it.since) > MAX_CRASH_LIFETIME);
-        let is_from_outside = |task: &Task| is_killed(task) && !is_explained(service, task, view);
+            |slot: &Slot<'_>| slot.running().is_some_and(|it| ctx.age_of(it.since) > MAX_CRASH_LIFETIME);
+        let is_from_outside = |task: &Task| is_killed(task) && !is_explained(service, task, ctx);
         let outlasts_kills = worst.iter().all(|task| is_from_outside(task)) && slots.iter().all(is_steady);
-        let span = seconds_since(first.created, view) - seconds_since(last.since, view);
+        let span = seconds_since(first.created, ctx) - seconds_since(last.since, ctx);
         let times = match worst.len() {
             1 => "once".to_owned(),
             many => format!("{} in {span} s", model::phrase::times(many)),
@@ -69,20 +69,20 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             1 => String::new(),
             many => format!(" in each of {many} slots"),
         };
-        let nodes = nodes_of(looping.iter().flatten().copied(), view);
+        let nodes = nodes_of(looping.iter().flatten().copied(), ctx);
         // The node that was examined may run another slot.
         let all: Vec<&Task> = worst.iter().chain(looping.iter().flatten()).copied().collect();
-        let crashed = container(&all, view);
+        let crashed = container(&all, ctx);
         // A program that exits with 0 on SIGTERM leaves a task without an error.
         let stopped =
             last.state == TaskState::Complete && crashed.is_some_and(|(_, exited)| !exited.health.is_empty());
-        let health = (unhealthy(last) || stopped).then(|| health_output(worst, crashed, view)).flatten();
+        let health = (unhealthy(last) || stopped).then(|| health_output(worst, crashed, ctx)).flatten();
         let failing = health.as_ref().and_then(|health| Cause::of(&health.text));
         // A program that waits for a name does not listen yet.
         let waits = |cause: &Explained<'_>| {
             matches!(failing, Some(Cause::Refused(_))) && cause.error.is(Kind::Unresolved)
         };
-        let exit = Exit::of(service, &all, waits, view);
+        let exit = Exit::new(service, &all, waits, ctx);
         let late = exit.needed.as_ref().filter(|it| is_given_up && it.came_after(last));
         let late =
             late.map(|it| format!("it needs {}, which started only after the last attempt", it.service.name));
@@ -94,7 +94,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let why = why.as_deref().or(of_code).map(because).unwrap_or_default();
         let summary = format!("{what}{why} ({how} {times}{slots}){quoted}{}", exit.since());
         let shown = |task: &Task| {
-            let life = seconds_since(task.created, view) - seconds_since(task.since, view);
+            let life = seconds_since(task.created, ctx) - seconds_since(task.since, ctx);
             let error = if task.error.is_empty() { "exit code 0" } else { &task.error };
             format!("task {}: {} {life} s after it was created: {error}", task.id, task.state)
         };
@@ -121,13 +121,13 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             // Its output is on another node.
             finding.with(Evidence::value(services, format!("its health check: {}", command.join(" "))));
         }
-        exit.show(finding, view);
+        exit.show(finding, ctx);
         // The program worked until its check was changed, so no fault of what it connects to is the reason.
         if unhealthy(last) && exit.began_with(&Changed::HealthCheck) {
             finding.role.shows = &[Condition::Healthy];
         }
         let node = Target::manager(nodes.first().cloned());
-        let is_examined = view.snapshot.hosts.iter().any(|host| nodes.contains(&host.name));
+        let is_examined = ctx.snapshot.hosts.iter().any(|host| nodes.contains(&host.name));
         finding.on_nodes(nodes);
         let mut remedy = match failing.filter(|_| exit.cause.is_none()) {
             _ if late.is_some() => without_limit(service),
@@ -135,18 +135,18 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 finding.known_error(failing.error());
                 failing.remedy(&service.name, &service.health_test)
             }
-            None => exit.remedy(node, view).unwrap_or_else(|| remedy(service, last, is_examined)),
+            None => exit.remedy(node, ctx).unwrap_or_else(|| remedy(service, last, is_examined)),
         };
         if is_given_up && late.is_none() {
             remedy.steps.push(step!("service/start-given-up", Target::AnyManager, service = service.name));
         }
-        finding.remedy(or_roll_back(remedy, service, view));
+        finding.remedy(or_roll_back(remedy, service, ctx));
     }
     Ok(())
 }
 
 /// Whether no task runs, and a single exit in a slot already shows that restarts will not help.
-fn is_down_for_good<'a>(service: &'a Service, slots: &[Slot<'a>], view: &View<'a>) -> bool {
+fn is_down_for_good<'a>(service: &'a Service, slots: &[Slot<'a>], ctx: &CheckContext<'a>) -> bool {
     if slots.iter().any(|slot| slot.running().is_some()) {
         return false;
     }
@@ -154,31 +154,36 @@ fn is_down_for_good<'a>(service: &'a Service, slots: &[Slot<'a>], view: &View<'a
     let is_restarting = slots.iter().any(|slot| slot.current().is_some());
     // Tasks that fail their health check side by side say as much as one that fails it twice.
     last.iter().filter(|task| unhealthy(task)).count() > 1
-        || is_restarting && Exit::of(service, &last, |_| false, view).will_repeat()
+        || is_restarting && Exit::new(service, &last, |_| false, ctx).will_repeat()
 }
 
 /// The exits in a row that make a loop, the newest first.
-fn deaths<'a>(service: &Service, slot: &Slot<'a>, is_down: bool, view: &View<'_>) -> Option<Vec<&'a Task>> {
-    let life = |task: &Task| seconds_since(task.created, view) - seconds_since(task.since, view);
+fn deaths<'a>(
+    service: &Service,
+    slot: &Slot<'a>,
+    is_down: bool,
+    ctx: &CheckContext<'_>,
+) -> Option<Vec<&'a Task>> {
+    let life = |task: &Task| seconds_since(task.created, ctx) - seconds_since(task.since, ctx);
     let young = |task: &&Task| {
         let failed = task.exit_code.is_some_and(|code| code != 0);
-        let most = if failed || is_explained(service, task, view) {
+        let most = if failed || is_explained(service, task, ctx) {
             MAX_EXPLAINED_CRASH_LIFETIME.as_secs()
         } else {
             MAX_CRASH_LIFETIME.as_secs()
         };
-        exited(service, task) && life(task) <= most && ended_by(task, service, view) != EndedBy::Shutdown
+        exited(service, task) && life(task) <= most && ended_by(task, service, ctx) != EndedBy::Shutdown
     };
     // Between two exits a container may fail to start at all, for example when memory is short.
     let deaths: Vec<&Task> = slot.ended().filter(|task| !never_started(task)).take_while(young).collect();
-    if !slot.refused(view).is_empty() {
+    if !slot.refused(ctx).is_empty() {
         return None;
     }
     // Two kills from outside are no loop, if the next task runs.
     let fails =
         |task: &&Task| task.state == TaskState::Failed && (slot.running().is_none() || !is_killed(task));
     let fails_again = deaths.iter().all(fails);
-    let enough = if fails_again || deaths.first().is_some_and(|task| is_explained(service, task, view)) {
+    let enough = if fails_again || deaths.first().is_some_and(|task| is_explained(service, task, ctx)) {
         2
     } else {
         3
@@ -189,13 +194,13 @@ fn deaths<'a>(service: &Service, slot: &Slot<'a>, is_down: bool, view: &View<'_>
     let longest = deaths.iter().map(|task| life(task)).max().unwrap_or(0);
     // A task that outlived all before it has recovered.
     let recovered =
-        slot.running().is_some_and(|task| seconds_since(task.since, view) > longest + longest / 2 + 10);
+        slot.running().is_some_and(|task| seconds_since(task.since, ctx) > longest + longest / 2 + 10);
     (!recovered).then_some(deaths)
 }
 
 /// Whether a failed health check or the memory limit ended the task.
-fn is_explained(service: &Service, task: &Task, view: &View<'_>) -> bool {
-    matches!(ended_by(task, service, view), EndedBy::HealthCheck | EndedBy::MemoryLimit)
+fn is_explained(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool {
+    matches!(ended_by(task, service, ctx), EndedBy::HealthCheck | EndedBy::MemoryLimit)
 }
 
 /// Whether the program itself exited, and is meant to run.

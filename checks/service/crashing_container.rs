@@ -6,8 +6,8 @@ use model::KnownRemedy as _;
 use model::engine_history::engine_starts;
 use model::freshness;
 use model::phrase::because;
-use model::tasks::last_words::{exited, explained, last_lines, last_words};
-use model::{Condition, Confidence, Evidence, Finding, Findings, Judged, Subject, Target, View};
+use model::tasks::exit_output::{exit_output, exited, explained, last_lines};
+use model::{CheckContext, CheckResult, Condition, Confidence, Evidence, Finding, Findings, Subject, Target};
 use std::collections::BTreeMap;
 
 check! {
@@ -39,12 +39,12 @@ const MAX_LAST_EXIT_AGE: SignedDuration = freshness::RETRIED;
 /// An engine logs the tasks that ended with it as failures, within this time after its next start.
 const LOST_TASKS_REPORTED: SignedDuration = SignedDuration::from_secs(15);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    if view.snapshot.tasks.get().is_ok() {
+    if ctx.snapshot.tasks.get().is_ok() {
         return Ok(());
     }
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let age = |line: &Line| line.at.map(|at| now.duration_since(at));
     let mut by_service: BTreeMap<&str, (u32, &Line)> = BTreeMap::new();
     let recent = |line: &&Line| {
@@ -64,15 +64,15 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if count < MIN_EXITS || age(last).is_none_or(|age| age.as_secs() > MAX_LAST_EXIT_AGE.as_secs()) {
             continue;
         }
-        let container = exited(view, |exited| exited.service.as_str() == id);
+        let container = exited(ctx, |exited| exited.service.as_str() == id);
         let killed = shows(Kind::Unhealthy, last.error()) || last.error().contains("(137)");
         let cause = container
             .filter(|_| !killed)
-            .and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, view.errors));
+            .and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, ctx.errors));
         let service = name_of(id, host, container.map(|(_, exited)| exited.name.as_str()));
         let quoted = container
             .filter(|_| !killed && cause.is_none())
-            .map(|(_, exited)| last_words(exited))
+            .map(|(_, exited)| exit_output(exited))
             .unwrap_or_default();
         let why = cause.as_ref().map(|cause| because(&cause.error.cause())).unwrap_or_default();
         let how = last.error().trim_start_matches("task: ");

@@ -1,6 +1,6 @@
 use facts::Host;
 use facts::connection::AnonymousVolume;
-use model::{Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// A task writes its data to an anonymous volume, although its service asks for a mount.
@@ -26,7 +26,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let clients = host.clients.get()?;
     super::unread_files::of_node(clients, out);
     for client in clients.iter().filter(|client| !client.service.is_empty()) {

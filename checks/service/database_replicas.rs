@@ -1,5 +1,5 @@
 use model::apps::single_server::is_single_server;
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// A database has several tasks that share nothing.
@@ -21,8 +21,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
     for service in services.iter() {
         let Some(replicas) = service.replicas.filter(|replicas| *replicas > 1) else { continue };
         let env = service.env.iter().flat_map(|(name, value)| [name.as_str(), value.as_str()]);

@@ -2,9 +2,9 @@ use facts::SignedDuration;
 use facts::app::Program;
 use facts::connection::{Origin, Proxy, sockets};
 use facts::service::Service;
-use model::paths::listening::Deaf;
-use model::paths::{Fault, Trace, callers, is_internal, report};
-use model::{Findings, Judged, Severity, Subject, View};
+use model::paths::listening::ListenerMismatch;
+use model::paths::{PathFailure, Trace, callers, is_internal, report};
+use model::{CheckContext, CheckResult, Findings, Severity, Subject};
 use std::collections::BTreeMap;
 
 check! {
@@ -41,20 +41,20 @@ const START_GRACE: SignedDuration = SignedDuration::from_secs(30);
 /// The same if the client has logged a failure.
 const START_GRACE_AFTER_FAILURE: SignedDuration = SignedDuration::from_secs(8);
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let callers = callers(view, |subject, gap| out.inconclusive(subject, gap));
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let callers = callers(ctx, |subject, gap| out.inconclusive(subject, gap));
     // A worker has neither list, and judges by service discovery.
-    let lists = [view.snapshot.services.get().map(drop), view.snapshot.tasks.get().map(drop)];
-    if let Some(gap) = lists.into_iter().filter_map(Result::err).find(|gap| gap.why.leaves_open()) {
+    let lists = [ctx.snapshot.services.get().map(drop), ctx.snapshot.tasks.get().map(drop)];
+    if let Some(gap) = lists.into_iter().filter_map(Result::err).find(|gap| gap.why.is_inconclusive()) {
         return Err(gap);
     }
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         let seen =
             host.containers.get().and_then(|all| all.iter().try_for_each(|it| it.netns.get().map(drop)));
         let gaps = [seen, host.networks.get().map(drop), host.apps.get().map(drop)]
             .into_iter()
             .filter_map(Result::err);
-        gaps.filter(|gap| gap.why.leaves_open())
+        gaps.filter(|gap| gap.why.is_inconclusive())
             .for_each(|gap| out.inconclusive(Subject::Node(host.name.clone()), gap));
     }
     let mut reported = BTreeMap::new();
@@ -67,26 +67,29 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             && (it.failure.is_some()
                 || it.is_polled()
                 || it.probe.is_some()
-                || view.services_called(name).next().is_some())
+                || ctx.services_called(name).next().is_some())
     });
     let mut traces: Vec<_> =
-        of_interest.map(|(caller, dependency)| Trace::of(caller, dependency, view)).collect();
+        of_interest.map(|(caller, dependency)| Trace::of(caller, dependency, ctx)).collect();
     traces.sort_by_cached_key(|trace| (!trace.is_tried(), trace.caller.name));
     for trace in &traces {
         let Some((fault, severity)) =
-            trace.fault.as_ref().and_then(|it| Some((it, severity(trace, it, view)?)))
+            trace.fault.as_ref().and_then(|it| Some((it, severity(trace, it, ctx)?)))
         else {
             continue;
         };
         // One finding says that a server is deaf or stopped, however many clients it has.
         let (client, to) = match (fault, &trace.server) {
-            (Fault::Refused(_, Some(Deaf::Elsewhere(_))) | Fault::NoTask, Some(server)) => ("", server.name),
+            (
+                PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_))) | PathFailure::NoTask,
+                Some(server),
+            ) => ("", server.name),
             (_, Some(server)) => (trace.caller.name, server.name),
             (_, None) => (trace.caller.name, trace.dependency.host.as_str()),
         };
         let at = *reported.entry((client, to)).or_insert(out.found.len());
         if at == out.found.len() {
-            super::lost_packet::locate(report(trace, fault, view, out).severity(severity), trace, view);
+            super::lost_packet::locate(report(trace, fault, ctx, out).severity(severity), trace, ctx);
         } else if let Some(first) = out.found.get_mut(at).filter(|_| client.is_empty()) {
             first.also_affects(Subject::Service(trace.caller.name.to_owned()));
         }
@@ -95,7 +98,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// The severity of a fault; `None` where it may be the normal state, or another check has better words for it.
-fn severity(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Option<Severity> {
+fn severity(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) -> Option<Severity> {
     let (caller, tried) = (trace.caller, trace.is_tried());
     let is_route = trace.dependency.origin == Origin::Label;
     // The members of a cluster name each other; the checks of applications know their rules.
@@ -106,20 +109,34 @@ fn severity(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Option
     let program = |service: Option<&Service>| Some(Program::of_service(service?, &Default::default())?.name);
     let is_peer = program(caller.service)
         .is_some_and(|own| program(trace.server.as_ref().and_then(|it| it.service)) == Some(own));
-    if is_peer && matches!(fault, Fault::Refused(_, Some(Deaf::OtherPorts(_) | Deaf::Silent) | None)) {
+    if is_peer
+        && matches!(
+            fault,
+            PathFailure::Refused(_, Some(ListenerMismatch::OtherPorts(_) | ListenerMismatch::Silent) | None)
+        )
+    {
         return None;
     }
     let started = if tried { START_GRACE_AFTER_FAILURE.as_secs() } else { START_GRACE.as_secs() };
     let counts = match fault {
-        Fault::Refused(_, Some(Deaf::Elsewhere(_))) => {
+        PathFailure::Refused(_, Some(ListenerMismatch::Elsewhere(_))) => {
             !is_route || tried || trace.connects().next().is_some()
         }
         // `service/traefik-route` compares the labels with what examined tasks listen on.
-        Fault::Refused(task, _) if is_route && task.netns.is_some() => false,
-        Fault::Refused(_, Some(Deaf::Silent) | None) if caller.exits || !(tried || is_route) => false,
-        Fault::Refused(task, _) | Fault::Unanswered(task) => task.age.map_or(tried, |age| age >= started),
-        Fault::Itself(meant) => tried && (meant.is_some() || !caller.exits && !caller.is_plain()),
-        Fault::NoSuchName(Some(_)) | Fault::DesktopName | Fault::Shadowed(..) | Fault::OfNode(_)
+        PathFailure::Refused(task, _) if is_route && task.netns.is_some() => false,
+        PathFailure::Refused(_, Some(ListenerMismatch::Silent) | None)
+            if caller.exits || !(tried || is_route) =>
+        {
+            false
+        }
+        PathFailure::Refused(task, _) | PathFailure::Unanswered(task) => {
+            task.age.map_or(tried, |age| age >= started)
+        }
+        PathFailure::Itself(meant) => tried && (meant.is_some() || !caller.exits && !caller.is_plain()),
+        PathFailure::NoSuchName(Some(_))
+        | PathFailure::DesktopName
+        | PathFailure::Shadowed(..)
+        | PathFailure::OfNode(_)
             if !is_route =>
         {
             tried && !caller.is_plain()
@@ -127,48 +144,49 @@ fn severity(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Option
         // `service/crash-loop` reads the last lines of a program that exits.
         _ if caller.exits || is_route => false,
         // `dns/no-common-network` reads the settings of services.
-        Fault::NoSharedNetwork if caller.is_plain() => {
+        PathFailure::NoSharedNetwork if caller.is_plain() => {
             tried || trace.server.as_ref().is_some_and(|server| server.name == trace.dependency.host)
         }
-        Fault::NoSharedNetwork => {
+        PathFailure::NoSharedNetwork => {
             tried || matches!(trace.dependency.origin, Origin::File { proxy: Some(_), .. })
         }
-        Fault::NoSuchName(_) | Fault::DesktopName | Fault::Shadowed(..) | Fault::Outside(_) => {
-            tried && !caller.is_plain()
-        }
-        Fault::NoTask
-        | Fault::NoRecord
-        | Fault::Overridden(_)
-        | Fault::Gone(..)
-        | Fault::Vip
-        | Fault::OfNode(_)
-        | Fault::OnlyInHosts(_)
-        | Fault::GaveUp(_) => tried,
+        PathFailure::NoSuchName(_)
+        | PathFailure::DesktopName
+        | PathFailure::Shadowed(..)
+        | PathFailure::Outside(_) => tried && !caller.is_plain(),
+        PathFailure::NoTask
+        | PathFailure::NoRecord
+        | PathFailure::Overridden(_)
+        | PathFailure::Gone(..)
+        | PathFailure::Vip
+        | PathFailure::OfNode(_)
+        | PathFailure::OnlyInHosts(_)
+        | PathFailure::GaveUp(_) => tried,
     };
     let is_certain = match fault {
         _ if may_quote_a_visitor(trace, fault) => false,
-        Fault::Outside(_) => is_internal(trace, view),
-        Fault::Itself(None) => false,
-        Fault::GaveUp(_) => caller.container.is_some_and(|(client, _)| client.silent_since.is_some()),
+        PathFailure::Outside(_) => is_internal(trace, ctx),
+        PathFailure::Itself(None) => false,
+        PathFailure::GaveUp(_) => caller.container.is_some_and(|(client, _)| client.silent_since.is_some()),
         // Only the output of the client shows these.
-        Fault::Unanswered(_) | Fault::Refused(_, None) => trace.connects().next().is_some(),
-        Fault::NoSuchName(None) => trace.dependency.origin != Origin::Output,
+        PathFailure::Unanswered(_) | PathFailure::Refused(_, None) => trace.connects().next().is_some(),
+        PathFailure::NoSuchName(None) => trace.dependency.origin != Origin::Output,
         _ => true,
     };
     // Traefik logs no failure, and a server that listens elsewhere is a second fact.
     let is_silent = matches!(trace.dependency.origin, Origin::File { proxy: Some(Proxy::Traefik), .. });
-    let is_served = is_route || is_silent && matches!(fault, Fault::Refused(_, Some(_)));
+    let is_served = is_route || is_silent && matches!(fault, PathFailure::Refused(_, Some(_)));
     counts.then_some(if is_certain && (tried || is_served) { Severity::Error } else { Severity::Warning })
 }
 
 /// Whether only a stray line names the host, in the output of a program that goes on and takes requests.
-fn may_quote_a_visitor(trace: &Trace<'_, '_>, fault: &Fault<'_>) -> bool {
+fn may_quote_a_visitor(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
     let (caller, dependency) = (trace.caller, trace.dependency);
     let is_stray = dependency.failure.as_ref().is_some_and(|failure| failure.earlier < 2);
     let is_closed = caller.container.is_some_and(|(client, _)| {
         client.unread_inside.is_none() && sockets(&client.listeners).next().is_none()
     });
     // A proxy logs the address that it has cached, and its settings have the name.
-    let is_cached = caller.is_proxy() && matches!(fault, Fault::Gone(..));
+    let is_cached = caller.is_proxy() && matches!(fault, PathFailure::Gone(..));
     dependency.origin == Origin::Output && is_stray && !(caller.exits || is_closed || is_cached)
 }

@@ -5,9 +5,9 @@ use facts::SignedDuration;
 use facts::connection::{Client, Failure};
 use model::apps::workload::is_stateful;
 use model::paths::listening::sockets;
-use model::paths::{Caller, Trace, callers};
-use model::tasks::last_words::{Explained, explained, last_error};
-use model::{Confidence, Findings, Judged, Severity, Subject, Target, View};
+use model::paths::{ClientService, Trace, callers};
+use model::tasks::exit_output::{Explained, explained, last_error};
+use model::{CheckContext, CheckResult, Confidence, Findings, Severity, Subject, Target};
 
 check! {
     /// A task runs, and writes the same known error again and again.
@@ -32,8 +32,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let callers = callers(view, |subject, gap| out.inconclusive(subject, gap));
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let callers = callers(ctx, |subject, gap| out.inconclusive(subject, gap));
     let tasks = callers.iter().filter_map(|it| Some((it, it.read?.0))).filter(|(it, _)| !it.is_plain());
     let mut tasks: Vec<_> =
         tasks.filter(|(_, it)| !it.repeated.is_empty() || !it.errors.is_empty()).collect();
@@ -42,8 +42,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let repeating = || tasks.iter().filter(|(_, client)| !client.repeated.is_empty());
     let mut explained = Vec::new();
     for (caller, client) in &tasks {
-        let Some((cause, is_repeated)) = known_error(caller, client, view) else { continue };
-        let failing: Vec<_> = repeating().filter(|(other, _)| needs(other, caller.name, view)).collect();
+        let Some((cause, is_repeated)) = known_error(caller, client, ctx) else { continue };
+        let failing: Vec<_> = repeating().filter(|(other, _)| needs(other, caller.name, ctx)).collect();
         let lasts = cause.error.is(Kind::PrivateFile);
         if !is_repeated && !lasts && failing.is_empty() {
             continue;
@@ -56,7 +56,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             }
             false => ("runs, but its clients fail", format!("{}: {}", client.name, cause.line)),
         };
-        let found = caller.service.and_then(|service| reason(&cause, service, view));
+        let found = caller.service.and_then(|service| reason(&cause, service, ctx));
         // A server writes the same words about its clients.
         if cause.error.row.ambiguous && found.is_none() {
             continue;
@@ -67,13 +67,13 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let summary = format!("{name} {state}{}", model::phrase::because(&why));
         let finding = out.report(Subject::Service(name.to_owned()), summary, caller.evidence(shown));
         let own = || {
-            cause.remedy(format!("Fix the error that {name} logs"), name, caller.service, caller.node(), view)
+            cause.remedy(format!("Fix the error that {name} logs"), name, caller.service, caller.node(), ctx)
         };
         finding
             .confidence(Confidence::Medium)
             .known_error(&cause.error)
             .remedy(found.map_or_else(own, |it| it.remedy));
-        if let Some(server) = caller.service.and_then(|service| refusing(&cause, service, view)) {
+        if let Some(server) = caller.service.and_then(|service| refusing(&cause, service, ctx)) {
             finding.needs_service(server);
         }
         // Other errors may be about single requests.
@@ -86,20 +86,25 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             explained.push(other.name);
         }
         if is_repeated && !has_reason {
-            super::serving::point(finding, caller, false, view);
+            super::serving::point(finding, caller, false, ctx);
         }
         explained.push(name);
     }
-    let others = repeating().filter(|(it, _)| !explained.contains(&it.name) && !is_database(it, view));
-    others.for_each(|(caller, client)| unknown_error(caller, client, view, out));
+    let others = repeating().filter(|(it, _)| !explained.contains(&it.name) && !is_database(it, ctx));
+    others.for_each(|(caller, client)| unknown_error(caller, client, ctx, out));
     Ok(())
 }
 
 /// An error that is not known is an info, unless the task began with a failed connection to a server that answers now.
-fn unknown_error<'a>(caller: &Caller<'a>, client: &Client, view: &View<'a>, out: &mut Findings<'_>) {
+fn unknown_error<'a>(
+    caller: &ClientService<'a>,
+    client: &Client,
+    ctx: &CheckContext<'a>,
+    out: &mut Findings<'_>,
+) {
     let (name, Some(line)) = (caller.name, last_error(&client.repeated)) else { return };
     let subject = Subject::Service(name.to_owned());
-    let Some((server, failure)) = missed_at_start(caller, view) else {
+    let Some((server, failure)) = missed_at_start(caller, ctx) else {
         out.report(
             subject,
             format!("{name} keeps writing an error: {line}"),
@@ -120,14 +125,17 @@ fn unknown_error<'a>(caller: &Caller<'a>, client: &Client, view: &View<'a>, out:
 }
 
 /// A database that the task did not reach when it started. A program that tried again has written more failures.
-fn missed_at_start<'a, 'c>(caller: &'c Caller<'a>, view: &View<'a>) -> Option<(&'a str, &'c Failure)> {
+fn missed_at_start<'a, 'c>(
+    caller: &'c ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<(&'a str, &'c Failure)> {
     const START_WINDOW: SignedDuration = SignedDuration::from_secs(20);
     let (client, _) = caller.read?;
-    let tasks = view.snapshot.tasks.get().ok()?;
+    let tasks = ctx.snapshot.tasks.get().ok()?;
     let task = tasks.iter().find(|task| task.container.as_ref() == Some(&client.container))?;
     caller.dependencies.iter().find_map(|dependency| {
         let failure = dependency.failure.as_ref().filter(|it| it.earlier < 2)?;
-        let trace = Trace::of(caller, dependency, view);
+        let trace = Trace::of(caller, dependency, ctx);
         let server = trace
             .server
             .filter(|it| trace.fault.is_none() && it.service.is_some_and(|it| is_stateful(&it.image)))?;
@@ -141,9 +149,9 @@ fn repeated(client: &Client) -> String {
 
 /// A known error that the task repeats, else one about its own files or limits that it wrote at any time.
 fn known_error<'a>(
-    caller: &Caller<'_>,
+    caller: &ClientService<'_>,
     client: &'a Client,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
 ) -> Option<(Explained<'a>, bool)> {
     let is_own = |cause: &Explained<'_>| {
         [Kind::OwnResource, Kind::Underscore, Kind::PrivateFile, Kind::ReadOnly, Kind::NoSpace]
@@ -151,19 +159,19 @@ fn known_error<'a>(
             .any(|kind| cause.error.is(kind))
     };
     // A database logs the errors of its clients.
-    let repeated = explained(&client.repeated, Writer::Running, view.errors)
-        .filter(|it| is_own(it) || !is_database(caller, view));
+    let repeated = explained(&client.repeated, Writer::Running, ctx.errors)
+        .filter(|it| is_own(it) || !is_database(caller, ctx));
     let once = || {
         client.errors.iter().find_map(|line| {
-            explained(std::slice::from_ref(line), Writer::Running, view.errors).filter(is_own)
+            explained(std::slice::from_ref(line), Writer::Running, ctx.errors).filter(is_own)
         })
     };
     repeated.map(|it| (it, true)).or_else(|| Some((once()?, false)))
 }
 
 /// Its image may also be used for a client, which listens on no port.
-fn is_database(caller: &Caller<'_>, view: &View<'_>) -> bool {
-    let containers = view.snapshot.hosts.iter().filter_map(|host| host.containers.get().ok());
+fn is_database(caller: &ClientService<'_>, ctx: &CheckContext<'_>) -> bool {
+    let containers = ctx.snapshot.hosts.iter().filter_map(|host| host.containers.get().ok());
     match containers.flat_map(|all| &all.value).find(|it| it.service_name == caller.name) {
         Some(it) => {
             is_stateful(&it.image) && !it.netns.get().is_ok_and(|it| sockets(&it.listeners).next().is_none())
@@ -173,8 +181,8 @@ fn is_database(caller: &Caller<'_>, view: &View<'_>) -> bool {
 }
 
 /// Whether the client connects to this other service, and gets there.
-fn needs<'a>(client: &Caller<'a>, server: &str, view: &View<'a>) -> bool {
-    let mut traces = client.dependencies.iter().map(|it| Trace::of(client, it, view));
+fn needs<'a>(client: &ClientService<'a>, server: &str, ctx: &CheckContext<'a>) -> bool {
+    let mut traces = client.dependencies.iter().map(|it| Trace::of(client, it, ctx));
     client.name != server
         && traces.any(|it| it.fault.is_none() && it.server.is_some_and(|it| it.name == server))
 }

@@ -2,18 +2,18 @@
 
 use super::reasons::{Needed, Reason, correct_file, needed, reason, refusing, with_reason};
 use catalogue::claim::Writer;
-use facts::Seen;
+use facts::Sourced;
 use facts::app::{Apps, Exited};
 use facts::service::{Changed, Service, Task};
 use model::remedies::roll_back::roll_back;
+use model::tasks::exit_output::{Explained, exit_output, exited, explained, is_killed, last_lines};
 use model::tasks::last_update::{SuspectUpdate, changes};
-use model::tasks::last_words::{Explained, exited, explained, is_killed, last_lines, last_words};
-use model::{Finding, Remedy, Target, View};
+use model::{CheckContext, Finding, Remedy, Target};
 
 /// The end of a task. Without its container, which is on a node that was not examined, no cause is known.
 pub(super) struct Exit<'a> {
     service: &'a Service,
-    pub(super) container: Option<(&'a Seen<Apps>, &'a Exited)>,
+    pub(super) container: Option<(&'a Sourced<Apps>, &'a Exited)>,
     is_killed: bool,
     pub(super) cause: Option<Explained<'a>>,
     /// The service that the cause names.
@@ -24,27 +24,19 @@ pub(super) struct Exit<'a> {
 
 impl<'a> Exit<'a> {
     /// `tasks` have ended alike, the newest first. The last lines of a program that was killed count only where `also` accepts them.
-    pub(super) fn of(
+    pub(super) fn new(
         service: &'a Service,
         tasks: &[&Task],
         also: impl Fn(&Explained<'_>) -> bool,
-        view: &View<'a>,
+        ctx: &CheckContext<'a>,
     ) -> Self {
-        let container = container(tasks, view);
+        let container = container(tasks, ctx);
         let is_killed = tasks.first().is_some_and(|task| is_killed(task));
-        let cause = container.and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, view.errors));
+        let cause = container.and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, ctx.errors));
         let cause = cause.filter(|cause| !is_killed || also(cause));
-        let needed = cause.as_ref().and_then(|cause| needed(cause, service, view));
-        let reason = cause.as_ref().and_then(|cause| reason(cause, service, view));
-        Self {
-            service,
-            container,
-            is_killed,
-            cause,
-            needed,
-            reason,
-            update: SuspectUpdate::of(service, view),
-        }
+        let needed = cause.as_ref().and_then(|cause| needed(cause, service, ctx));
+        let reason = cause.as_ref().and_then(|cause| reason(cause, service, ctx));
+        Self { service, container, is_killed, cause, needed, reason, update: SuspectUpdate::of(service, ctx) }
     }
 
     /// The known cause, with its reason.
@@ -61,7 +53,7 @@ impl<'a> Exit<'a> {
 
     /// The known cause, else what the program wrote last, as it follows the exit code.
     pub(super) fn why(&self) -> String {
-        let quoted = || self.container.filter(|_| !self.is_killed).map(|(_, exited)| last_words(exited));
+        let quoted = || self.container.filter(|_| !self.is_killed).map(|(_, exited)| exit_output(exited));
         self.known().map(|known| format!(": {known}")).or_else(quoted).unwrap_or_default()
     }
 
@@ -79,19 +71,19 @@ impl<'a> Exit<'a> {
     }
 
     /// Adds the last lines to the evidence, and names the service whose fault it may be.
-    pub(super) fn show(&self, finding: &mut Finding, view: &View<'a>) {
+    pub(super) fn show(&self, finding: &mut Finding, ctx: &CheckContext<'a>) {
         last_lines(self.container, self.cause.as_ref()).into_iter().fold(&mut *finding, Finding::with);
         finding.known_error(self.cause.as_ref().map(|cause| &cause.error));
         if let Some(needed) = &self.needed {
             finding.needs_service(&needed.service.name).with(needed.evidence());
-        } else if let Some(server) = self.cause.as_ref().and_then(|cause| refusing(cause, self.service, view))
+        } else if let Some(server) = self.cause.as_ref().and_then(|cause| refusing(cause, self.service, ctx))
         {
             finding.needs_service(server);
         }
     }
 
     /// The remedy for the cause, else for the file that the error names, else for the update that came before. `node` ran the task.
-    pub(super) fn remedy(self, node: Target, view: &View<'_>) -> Option<Remedy> {
+    pub(super) fn remedy(self, node: Target, ctx: &CheckContext<'_>) -> Option<Remedy> {
         let Self { service, container, is_killed, cause, needed, reason, update } = self;
         let name = &service.name;
         // The place in a file says more than a row without a command.
@@ -100,7 +92,7 @@ impl<'a> Exit<'a> {
         let way_back = update.as_ref().filter(|it| is_vague && it.is_cause).map(|_| roll_back(service).steps);
         let of_cause = || {
             let remedy =
-                cause?.remedy(format!("Stop {name} from crashing"), name, Some(service), node.clone(), view);
+                cause?.remedy(format!("Stop {name} from crashing"), name, Some(service), node.clone(), ctx);
             Some(remedy.then(way_back.into_iter().flatten()))
         };
         let of_file = || correct_file(&container.filter(|_| !is_killed)?.1.lines, service, &node);
@@ -117,6 +109,9 @@ impl<'a> Exit<'a> {
 }
 
 /// The newest container of these tasks, where its node was examined.
-pub(super) fn container<'a>(tasks: &[&Task], view: &View<'a>) -> Option<(&'a Seen<Apps>, &'a Exited)> {
-    exited(view, |exited| tasks.iter().any(|task| task.id == exited.task))
+pub(super) fn container<'a>(
+    tasks: &[&Task],
+    ctx: &CheckContext<'a>,
+) -> Option<(&'a Sourced<Apps>, &'a Exited)> {
+    exited(ctx, |exited| tasks.iter().any(|task| task.id == exited.task))
 }

@@ -3,12 +3,12 @@ use facts::host::Listener;
 use facts::service::Service;
 use facts::{Host, TaskState};
 use model::conditions::{Condition, Role};
-use model::paths::listening::{self, Deaf, deaf};
+use model::paths::listening::{self, ListenerMismatch, deaf};
+use model::tasks::exit_output::{is_error, unhealthy};
 use model::tasks::health_output::{Cause, command_line};
-use model::tasks::last_words::{is_error, unhealthy};
 use model::{
-    Confidence, Evidence, Finding, Findings, Judged, Remedy, ServiceChange, Severity, Step, Subject, Target,
-    View,
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, ServiceChange, Severity,
+    Step, Subject, Target,
 };
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -49,10 +49,10 @@ struct Failing<'a> {
     evidence: Vec<Evidence>,
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut all = Vec::new();
-    for host in &view.snapshot.hosts {
-        if let Err(gap) = failing_on(host, view, &mut all) {
+    for host in &ctx.snapshot.hosts {
+        if let Err(gap) = failing_on(host, ctx, &mut all) {
             out.inconclusive(Subject::Node(host.name.clone()), gap);
         }
     }
@@ -60,15 +60,15 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     all.sort_by_key(|it| (it.name, it.listeners.is_none()));
     let mut reported = BTreeSet::new();
     for failing in &all {
-        if !reported.contains(failing.name) && judge(failing, view, out) {
+        if !reported.contains(failing.name) && judge(failing, ctx, out) {
             reported.insert(failing.name);
         }
     }
-    let lists = [view.snapshot.services.get().map(drop), view.snapshot.tasks.get().map(drop)];
-    lists.into_iter().find(|list| list.as_ref().is_err_and(|gap| gap.why.leaves_open())).unwrap_or(Ok(()))
+    let lists = [ctx.snapshot.services.get().map(drop), ctx.snapshot.tasks.get().map(drop)];
+    lists.into_iter().find(|list| list.as_ref().is_err_and(|gap| gap.why.is_inconclusive())).unwrap_or(Ok(()))
 }
 
-fn failing_on<'a>(host: &'a Host, view: &View<'a>, all: &mut Vec<Failing<'a>>) -> Judged {
+fn failing_on<'a>(host: &'a Host, ctx: &CheckContext<'a>, all: &mut Vec<Failing<'a>>) -> CheckResult {
     let containers = host.containers.get()?;
     for container in containers.iter().filter(|it| it.pid != 0) {
         let Some((health, output)) =
@@ -79,7 +79,7 @@ fn failing_on<'a>(host: &'a Host, view: &View<'a>, all: &mut Vec<Failing<'a>>) -
         let netns = container.netns.get()?;
         all.push(Failing {
             name: &container.service_name,
-            service: view.service(&container.service),
+            service: ctx.service(&container.service),
             test: &health.test,
             output,
             streak: Some(health.streak),
@@ -98,12 +98,12 @@ fn failing_on<'a>(host: &'a Host, view: &View<'a>, all: &mut Vec<Failing<'a>>) -
     }
     let apps = host.apps.get()?;
     for exited in apps.exited.iter().filter(|it| !it.health.is_empty()) {
-        let Some(service) = view.service(&exited.service) else { continue };
+        let Some(service) = ctx.service(&exited.service) else { continue };
         // Swarm itself says why a task that exits with an error was stopped, and `service/crash-loop` reports that.
-        let is_hidden = view
+        let is_hidden = ctx
             .task(&exited.task)
             .is_some_and(|task| task.state == TaskState::Complete && task.template == service.template);
-        if is_hidden && !service.job && !view.tasks_of(service).any(|task| task.state == TaskState::Running) {
+        if is_hidden && !service.job && !ctx.tasks_of(service).any(|task| task.state == TaskState::Running) {
             let shown = format!("{}: its last health check: {}", exited.name, gist(&exited.health));
             let (name, test, output) = (&service.name, &service.health_test, &exited.health);
             let evidence = vec![Evidence::value(apps, shown)];
@@ -143,39 +143,42 @@ fn local_target<'a>(failing: &Failing<'a>) -> Option<(&'a str, u16)> {
 }
 
 /// Whether something was reported.
-fn judge(failing: &Failing<'_>, view: &View<'_>, out: &mut Findings<'_>) -> bool {
+fn judge(failing: &Failing<'_>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> bool {
     let Failing { name, service, output, streak, listeners, .. } = failing;
     let refused = has_failure(output, Error::Refused);
     let tried: [IpAddr; 2] = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
     let target = local_target(failing);
     let why = target.zip(*listeners).and_then(|((_, port), listeners)| deaf(listeners, &tried, port));
     let killed =
-        service.iter().flat_map(|service| view.tasks_of(service)).filter(|task| unhealthy(task)).count();
+        service.iter().flat_map(|service| ctx.tasks_of(service)).filter(|task| unhealthy(task)).count();
     let lasts = streak.is_none_or(|streak| streak >= 2);
-    let tasks = || service.iter().flat_map(|service| view.tasks_of(service));
+    let tasks = || service.iter().flat_map(|service| ctx.tasks_of(service));
     // One task was stopped for it, the next one fails too, and none serves.
     let is_down = killed > 0 && *streak > Some(0) && tasks().all(|task| task.state != TaskState::Running);
     let (mut sure, mut is_explained) = (true, true);
     let (state, remedy) = match (target, why, Cause::of(output)) {
-        (Some((host, port)), Some(why @ Deaf::Elsewhere(_)), _) => {
+        (Some((host, port)), Some(why @ ListenerMismatch::Elsewhere(_)), _) => {
             let program = listeners.map(|it| listening::owner(it, port)).unwrap_or_default();
             let state = format!("it connects to {host}:{port}, but the program listens {why}");
-            let remedy = listening::listen_everywhere(name, *service, program, port, view);
+            let remedy = listening::listen_everywhere(name, *service, program, port, ctx);
             // A program that listens at one address of its container has it from its hostname.
             let lacks_command = remedy.steps.iter().all(|step| step.commands().is_empty());
-            let is_own = matches!(&why, Deaf::Elsewhere(addrs) if !addrs.iter().any(IpAddr::is_loopback));
+            let is_own =
+                matches!(&why, ListenerMismatch::Elsewhere(addrs) if !addrs.iter().any(IpAddr::is_loopback));
             let expands = !command_line(failing.test).contains('\'');
             (
                 state,
                 if lacks_command && is_own && expands { edited(failing, host, "$HOSTNAME") } else { remedy },
             )
         }
-        (Some((host, port)), Some(Deaf::OtherPorts(ports)), _)
+        (Some((host, port)), Some(ListenerMismatch::OtherPorts(ports)), _)
             if lasts || killed > 0 || *streak > Some(0) =>
         {
             let own = ports.first().copied().unwrap_or(port);
-            let state =
-                format!("it connects to {host}:{port}, but the program listens {}", Deaf::OtherPorts(ports));
+            let state = format!(
+                "it connects to {host}:{port}, but the program listens {}",
+                ListenerMismatch::OtherPorts(ports)
+            );
             let written = if failing.test.join(" ").contains(&format!("{host}:{port}")) {
                 format!("{host}:{port}")
             } else {
@@ -201,7 +204,7 @@ fn judge(failing: &Failing<'_>, view: &View<'_>, out: &mut Findings<'_>) -> bool
                 .filter(|it| ["node", "bun"].contains(it))
                 .unwrap_or_default();
             let state = format!("nothing accepts its connection to {host}:{port}");
-            (state, listening::listen_everywhere(name, *service, program, port, view))
+            (state, listening::listen_everywhere(name, *service, program, port, ctx))
         }
         (_, _, Some(cause @ Cause::Missing(_))) => (cause.state(), cause.remedy(name, failing.test)),
         (_, _, Some(cause @ Cause::Slow(_))) if lasts || killed > 0 => {

@@ -1,5 +1,5 @@
 use model::apps::workload::java_heap;
-use model::{Evidence, Findings, Judged, ServiceChange, Step, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Step, Subject, Target};
 
 check! {
     /// The Java heap of a service is as large as its memory limit.
@@ -21,8 +21,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
     for service in services.iter() {
         let env = service.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let limit = service.limits.memory_bytes;

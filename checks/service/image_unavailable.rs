@@ -1,4 +1,4 @@
-use catalogue::{Found, Place, When};
+use catalogue::{ErrorMatch, ErrorSource, When};
 use facts::service::{Service, Task, name_and_tag};
 use facts::swarm::Node;
 use facts::{NodeName, TaskState};
@@ -7,7 +7,7 @@ use model::phrase::{because, join_names};
 use model::remedies::roll_back::reverts;
 use model::remedy::shell_quote;
 use model::tasks::task_slots::{lacks_image, nodes_of, slots};
-use model::{Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Subject, Target};
 
 check! {
     /// Nodes do not have the image of a service and cannot pull it.
@@ -37,29 +37,29 @@ check! {
 /// What to do where the engine logged no error about the registry.
 const UNKNOWN: &str = "correct the image name, or send the registry login to the nodes with the update";
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
-    let tasks = view.snapshot.tasks.get()?;
-    view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
+    let tasks = ctx.snapshot.tasks.get()?;
+    ctx.snapshot.nodes.get()?;
     for service in services.iter() {
-        let refused: Vec<&Task> = slots(service, view)
+        let refused: Vec<&Task> = slots(service, ctx)
             .iter()
             .flat_map(|slot| {
-                slot.current().filter(|task| is_stalled(task)).into_iter().chain(slot.refused(view))
+                slot.current().filter(|task| is_stalled(task)).into_iter().chain(slot.refused(ctx))
             })
             .filter(|t| lacks_image(t))
             .collect();
         let is_served = refused.is_empty();
-        let refused = if is_served { passed_over(service, view) } else { refused };
+        let refused = if is_served { passed_over(service, ctx) } else { refused };
         let Some(first) = refused.first() else { continue };
-        let nodes = nodes_of(refused.iter().copied(), view);
+        let nodes = nodes_of(refused.iter().copied(), ctx);
         // What the task was created with; the service may have been rolled back since.
         let image = if first.image.is_empty() { &service.image } else { &first.image };
         let short = image.split_once('@').map_or(image.as_str(), |(name, _)| name);
-        let log = pull_errors(&refused, view);
+        let log = pull_errors(&refused, ctx);
         let texts =
             refused.iter().map(|task| task.error.as_str()).chain(log.iter().map(|(_, error)| error.as_str()));
-        let reason = reason(short, &texts.collect::<Vec<_>>(), view);
+        let reason = reason(short, &texts.collect::<Vec<_>>(), ctx);
         let verb = if nodes.len() == 1 { "does" } else { "do" };
         let why = reason.as_ref().map(|reason| because(&reason.cause())).unwrap_or_default();
         let stalled = refused.iter().any(|task| is_stalled(task));
@@ -79,7 +79,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         for (evidence, _) in log {
             finding.with(evidence);
         }
-        let holders = running_elsewhere(service, view);
+        let holders = running_elsewhere(service, ctx);
         if !holders.is_empty() {
             let shown = format!("tasks of {} run from this image on {}", service.name, join_names(&holders));
             finding.with(Evidence::value(tasks, shown));
@@ -88,10 +88,10 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let is_local = !short.contains('/') && *image == service.image && !stalled;
         let is_new = service.previous_image.as_ref().is_none_or(|old| old == image);
         let builder =
-            holders.first().cloned().or_else(|| view.manager().filter(|it| is_new && !nodes.contains(it)));
+            holders.first().cloned().or_else(|| ctx.manager().filter(|it| is_new && !nodes.contains(it)));
         let pushed = own_registry(services).map(|port| push(short, port, service, holders.first()));
         if let Some(remedy) =
-            pushed.or_else(|| Some(copy(short, &builder?, &nodes, view))).filter(|_| is_local)
+            pushed.or_else(|| Some(copy(short, &builder?, &nodes, ctx))).filter(|_| is_local)
         {
             let spread = step!("service/spread-again", Target::AnyManager, service = service.name);
             finding.remedy(remedy.then(is_served.then_some(spread)));
@@ -105,13 +105,13 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             continue;
         }
         let (text, service_name) =
-            (reason.as_ref().map_or_else(|| UNKNOWN.to_owned(), Found::remedy), &service.name);
+            (reason.as_ref().map_or_else(|| UNKNOWN.to_owned(), ErrorMatch::remedy), &service.name);
         let mut remedy = match stalled {
             true => remedy!("service/pull-image-again", node, image = short, service_name, text),
             false => remedy!("service/pull-image", node, image = short, service_name, text),
         };
         let runs = |old: &&String| {
-            view.tasks_of(service).any(|it| it.state == TaskState::Running && it.image == **old)
+            ctx.tasks_of(service).any(|it| it.state == TaskState::Running && it.image == **old)
         };
         if let Some(old) = service
             .previous_image
@@ -137,23 +137,23 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// The recent rejections on nodes that have run no task of the service since. Its replicas crowd on the other nodes.
-fn passed_over<'a>(service: &Service, view: &View<'a>) -> Vec<&'a Task> {
-    let rejected = || view.tasks_of(service).filter(|it| it.template == service.template && lacks_image(it));
+fn passed_over<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
+    let rejected = || ctx.tasks_of(service).filter(|it| it.template == service.template && lacks_image(it));
     let is_last = |task: &&Task| {
-        let mut there = view.tasks_of(service).filter(|it| it.node == task.node && !lacks_image(it));
-        view.age_of(task.since) <= freshness::EVENT
+        let mut there = ctx.tasks_of(service).filter(|it| it.node == task.node && !lacks_image(it));
+        ctx.age_of(task.since) <= freshness::EVENT
             && there.all(|it| it.created < task.created && it.state != TaskState::Running)
     };
     let is_running =
-        view.tasks_of(service).any(|it| it.state == TaskState::Running && it.template == service.template);
+        ctx.tasks_of(service).any(|it| it.state == TaskState::Running && it.template == service.template);
     rejected().filter(is_last).filter(|_| is_running && service.replicas > Some(1)).collect()
 }
 
 /// The reason that says most about the errors of an image.
-fn reason(image: &str, errors: &[&str], view: &View<'_>) -> Option<Found> {
-    let Some(known) = view.errors.find_among(Place::Pull, errors) else {
-        let row = Place::Pull.rows().iter().find(|row| row.when == Some(When::LocalRegistry))?;
-        return is_on_each_node(image).then(|| Found::of(row, ""));
+fn reason(image: &str, errors: &[&str], ctx: &CheckContext<'_>) -> Option<ErrorMatch> {
+    let Some(known) = ctx.errors.find_among(ErrorSource::Pull, errors) else {
+        let row = ErrorSource::Pull.rows().iter().find(|row| row.when == Some(When::LocalRegistry))?;
+        return is_on_each_node(image).then(|| ErrorMatch::of(row, ""));
     };
     Some(
         known
@@ -174,9 +174,9 @@ fn is_on_each_node(image: &str) -> bool {
 }
 
 /// What the engines logged about pulling for these tasks.
-fn pull_errors(refused: &[&Task], view: &View<'_>) -> Vec<(Evidence, String)> {
+fn pull_errors(refused: &[&Task], ctx: &CheckContext<'_>) -> Vec<(Evidence, String)> {
     let mut errors = Vec::new();
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         // Where the log cannot be read, the tasks' own errors still count.
         let Ok(log) = host.log.get() else { continue };
         let of_task = |id: &String| refused.iter().any(|task| id == task.id.as_str());
@@ -196,11 +196,11 @@ fn pull_errors(refused: &[&Task], view: &View<'_>) -> Vec<(Evidence, String)> {
 }
 
 /// The nodes on which tasks of the service run from the same image.
-fn running_elsewhere(service: &Service, view: &View<'_>) -> Vec<NodeName> {
+fn running_elsewhere(service: &Service, ctx: &CheckContext<'_>) -> Vec<NodeName> {
     let runs = |task: &&Task| {
         task.state == TaskState::Running && task.desired == TaskState::Running && task.image == service.image
     };
-    nodes_of(view.tasks_of(service).filter(runs), view)
+    nodes_of(ctx.tasks_of(service).filter(runs), ctx)
 }
 
 /// The port at which each node reaches a registry that runs in the swarm.
@@ -218,8 +218,8 @@ fn push(image: &str, port: u16, service: &Service, holder: Option<&NodeName>) ->
 }
 
 /// Copies an image from the node that has it.
-fn copy(image: &str, from: &NodeName, to: &[NodeName], view: &View<'_>) -> Remedy {
-    let nodes = view.snapshot.nodes.get().into_iter().flat_map(|nodes| &nodes.value);
+fn copy(image: &str, from: &NodeName, to: &[NodeName], ctx: &CheckContext<'_>) -> Remedy {
+    let nodes = ctx.snapshot.nodes.get().into_iter().flat_map(|nodes| &nodes.value);
     let targets = nodes.filter(|node| to.contains(&node.name));
     let load = |node: &Node| {
         let host = node.addr.map_or_else(|| shell_quote(node.name.as_str()), |addr| addr.to_string());

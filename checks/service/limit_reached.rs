@@ -1,7 +1,7 @@
 use super::serving::{describe_gauge, raise, state};
 use facts::usage::Resource;
 use facts::{Gap, Host};
-use model::{Evidence, Findings, Judged, Role, Severity, Subject, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Role, Severity, Subject};
 use std::collections::BTreeSet;
 
 check! {
@@ -25,7 +25,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let all = host.usage.get()?;
     let mut reported = BTreeSet::new();
     for usage in all.iter() {

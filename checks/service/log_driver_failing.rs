@@ -1,7 +1,7 @@
 use facts::log::Line;
 use facts::{Host, SignedDuration};
 use model::freshness;
-use model::{Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 use std::collections::BTreeMap;
 
 check! {
@@ -30,9 +30,9 @@ const MIN_FAILURES: u32 = 3;
 const COUNTING_WINDOW: SignedDuration = freshness::RECENT;
 const MAX_LAST_FAILURE_AGE: SignedDuration = freshness::CONTINUOUS;
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let mut failures: BTreeMap<String, (u32, &Line, String)> = BTreeMap::new();
     for line in &log.lines {
         let recent = line.at.is_some_and(|at| now.duration_since(at).as_mins() <= COUNTING_WINDOW.as_mins());

@@ -1,6 +1,6 @@
 //! Where a probe that was followed ends, and what stands in its way there.
 
-use super::serving::{Lead, overload, starved};
+use super::serving::{Hypothesis, blocking_limit, overload};
 use crate::host::firewall::rule_owner::{removal, render};
 use facts::Host;
 use facts::container::Container;
@@ -8,38 +8,42 @@ use facts::firewall::{Direction, Flow, Link, Outcome, Packet, Ruleset, evaluate,
 use facts::host::Protocol;
 use facts::loss::{Loss, Namespace, Obstacle};
 use model::links::local_addresses::OUTSIDE;
-use model::paths::listening::Deaf;
-use model::paths::{Fault, Trace};
-use model::{Evidence, Finding, Target, View, shell_quote};
+use model::paths::listening::ListenerMismatch;
+use model::paths::{PathFailure, Trace};
+use model::{CheckContext, Evidence, Finding, Target, shell_quote};
 use std::net::SocketAddr;
 
 /// The losses on all examined nodes.
-pub fn losses<'a>(view: &View<'a>) -> impl Iterator<Item = (&'a Host, &'a Loss)> + use<'a> {
-    view.snapshot.hosts.iter().flat_map(|host| host.losses.items().iter().map(move |loss| (host, loss)))
+pub fn losses<'a>(ctx: &CheckContext<'a>) -> impl Iterator<Item = (&'a Host, &'a Loss)> + use<'a> {
+    ctx.snapshot.hosts.iter().flat_map(|host| host.losses.items().iter().map(move |loss| (host, loss)))
 }
 
 /// Adds to the finding for a failed connection where its packets end, or what keeps the server from accepting it.
-pub fn locate(finding: &mut Finding, trace: &Trace<'_, '_>, view: &View<'_>) {
-    if let (Some(Fault::Refused(_, Some(Deaf::Silent))), Some(server)) = (&trace.fault, &trace.server)
-        && let Some(lead) = starved(server.name, view)
+pub fn locate(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) {
+    if let (Some(PathFailure::Refused(_, Some(ListenerMismatch::Silent))), Some(server)) =
+        (&trace.fault, &trace.server)
+        && let Some(lead) = blocking_limit(server.name, ctx)
     {
         finding.summary = format!("{} cannot connect to {}", trace.caller.name, trace.dependency);
         return lead.complete(finding);
     }
-    if !matches!(trace.fault, Some(Fault::Unanswered(_) | Fault::Vip | Fault::Outside(Some(_)))) {
+    if !matches!(
+        trace.fault,
+        Some(PathFailure::Unanswered(_) | PathFailure::Vip | PathFailure::Outside(Some(_)))
+    ) {
         return;
     }
-    if let Some(lead) = at_server(trace, view) {
+    if let Some(lead) = at_server(trace, ctx) {
         finding.summary = format!("{} gets no answer from {}", trace.caller.name, trace.dependency);
         return lead.complete(finding);
     }
     let is_of_other =
         |loss: &Loss| matches!(&loss.origin, Namespace::Task { service, .. } if service != trace.caller.name);
-    let own = losses(view).filter(|(_, loss)| {
+    let own = losses(ctx).filter(|(_, loss)| {
         !is_of_other(loss) && trace.connects().any(|connect| connect.addr == loss.target.ip())
     });
     let Some((lead, host, loss)) =
-        own.map(|(host, loss)| (lead(host, loss, view), host, loss)).max_by_key(|(lead, ..)| lead.is_reason)
+        own.map(|(host, loss)| (lead(host, loss, ctx), host, loss)).max_by_key(|(lead, ..)| lead.is_reason)
     else {
         return;
     };
@@ -50,21 +54,21 @@ pub fn locate(finding: &mut Finding, trace: &Trace<'_, '_>, view: &View<'_>) {
 }
 
 /// A reason that lies with the server, and not with the network on the way.
-fn at_server(trace: &Trace<'_, '_>, view: &View<'_>) -> Option<Lead> {
-    let (Some(server), Some(Fault::Unanswered(task))) =
+fn at_server(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
+    let (Some(server), Some(PathFailure::Unanswered(task))) =
         (trace.server.as_ref().map(|it| it.name), &trace.fault)
     else {
         return None;
     };
-    if let Some(lead) = overload(server, trace.caller.service.map(|client| client.name.as_str()), view) {
+    if let Some(lead) = overload(server, trace.caller.service.map(|client| client.name.as_str()), ctx) {
         return Some(lead);
     }
     // The managers list a task as running until its node has finished stopping it.
-    let host = view.snapshot.hosts.iter().find(|host| Some(&host.name) == task.node.as_ref())?;
+    let host = ctx.snapshot.hosts.iter().find(|host| Some(&host.name) == task.node.as_ref())?;
     let is_unhealthy = |own: &Container| {
         own.service_name == server && own.health.as_ref().is_some_and(|health| health.streak > 0)
     };
-    (task.netns.is_none() && host.containers.items().iter().any(is_unhealthy)).then(|| Lead {
+    (task.netns.is_none() && host.containers.items().iter().any(is_unhealthy)).then(|| Hypothesis {
         clause: format!(" because the task of {server} on {} has failed its health check", host.name),
         remedy: remedy!("paths/ask-about-server", Target::AnyManager, server),
         is_reason: true,
@@ -100,7 +104,7 @@ fn name(namespace: &Namespace, host: &Host) -> String {
 }
 
 /// The place where it ends, with the obstacle if one was found.
-pub fn lead(host: &Host, loss: &Loss, view: &View<'_>) -> Lead {
+pub fn lead(host: &Host, loss: &Loss, ctx: &CheckContext<'_>) -> Hypothesis {
     let place = name(&loss.end, host);
     let enter = match &loss.end {
         Namespace::Node => String::new(),
@@ -109,10 +113,14 @@ pub fn lead(host: &Host, loss: &Loss, view: &View<'_>) -> Lead {
     };
     if let Some((obstacle, command)) = removable(loss) {
         let remedy = remedy!("paths/remove-obstacle", host, place).running([format!("{enter}{command}")]);
-        return Lead { clause: format!("; packets end in {place}, at {obstacle}"), remedy, is_reason: true };
+        return Hypothesis {
+            clause: format!("; packets end in {place}, at {obstacle}"),
+            remedy,
+            is_reason: true,
+        };
     }
     if let (Some(Obstacle::IgnoresArp), Namespace::Task { service, .. }) = (&loss.obstacle, &loss.end) {
-        return Lead {
+        return Hypothesis {
             clause: format!("; {place} receives ARP requests and does not answer them"),
             remedy: remedy!("paths/answer-arp", Target::AnyManager, service),
             is_reason: true,
@@ -128,7 +136,7 @@ pub fn lead(host: &Host, loss: &Loss, view: &View<'_>) -> Lead {
             format!(
                 "packets leave {place} through {} for {}, and none comes back",
                 last.interface,
-                view.name_of(last.tunnel.unwrap_or(last.to))
+                ctx.name_of(last.tunnel.unwrap_or(last.to))
             )
         }
         (_, Some(last)) => format!(
@@ -137,7 +145,7 @@ pub fn lead(host: &Host, loss: &Loss, view: &View<'_>) -> Lead {
             last.interface
         ),
     };
-    Lead {
+    Hypothesis {
         clause: format!("; {clause}"),
         remedy: remedy!("paths/examine-namespace", host, place, shell_enter = enter),
         is_reason: false,
@@ -199,7 +207,7 @@ fn in_task(rules: &Ruleset, loss: &Loss) -> Option<(String, String)> {
 }
 
 /// A NAT rule of the node that takes connections to a published port before the engine's own rule does.
-pub fn diverted(host: &Host, published: SocketAddr) -> Option<Lead> {
+pub fn diverted(host: &Host, published: SocketAddr) -> Option<Hypothesis> {
     let rules = &host.firewall.get().ok()?.value;
     let uplink = host.interfaces.items().iter().find(|interface| interface.holds(published.ip()))?;
     let link = Some(Link { name: uplink.name.clone(), index: uplink.index });
@@ -217,7 +225,7 @@ pub fn diverted(host: &Host, published: SocketAddr) -> Option<Lead> {
         return None;
     };
     let is_of_engine = second.chain.name.starts_with("DOCKER") || second.table.name.starts_with("docker");
-    is_of_engine.then(|| Lead {
+    is_of_engine.then(|| Hypothesis {
         clause: format!(
             "; on {} a NAT rule takes port {} before Docker's own: {}",
             host.name,

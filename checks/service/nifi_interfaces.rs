@@ -5,7 +5,7 @@ use facts::container::{Container, Netns};
 use model::apps::app_member::members;
 use model::remedies::app_address::restart;
 use model::service_edit::edit_config;
-use model::{Effect, Findings, Meta, Remedy, Step, Target, View, shell_quote};
+use model::{CheckContext, Effect, Findings, Meta, Remedy, Step, Target, shell_quote};
 
 /// Makes the web server listen on each interface by name; `None` for another program or port.
 pub(super) fn listen_by_interface(
@@ -13,10 +13,10 @@ pub(super) fn listen_by_interface(
     netns: &Netns,
     port: u16,
     check: &Meta,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
 ) -> Option<Remedy> {
     let name = &container.service_name;
-    let member = members(view, &mut Findings::of(check)).into_iter().find(|member| member.service == name)?;
+    let member = members(ctx, &mut Findings::new(check)).into_iter().find(|member| member.service == name)?;
     let setting = &member.bound().find(|(endpoint, _)| endpoint.port == Some(port))?.1.setting;
     let scheme = setting.name.strip_suffix(".host").filter(|scheme| scheme.starts_with("nifi.web."))?;
     let Origin::File { path, .. } = &setting.origin else { return None };
@@ -32,7 +32,7 @@ pub(super) fn listen_by_interface(
         .filter_map(|mount| Some(format!("{}{}", mount.source, path.strip_prefix(&mount.target)?)))
         .next();
     let config = member.spec.and_then(|spec| spec.configs.iter().find(|config| config.path == *path));
-    let steps = match (on_node.zip(member.host(view)), config) {
+    let steps = match (on_node.zip(member.host(ctx)), config) {
         (Some((file, host)), _) => {
             vec![Step::manual(host.name.clone(), Effect::GrantsAccess, text, [edit(&file)]), restart(name)]
         }

@@ -1,11 +1,11 @@
 use super::reasons::{correct_file, reason, refusing, with_reason};
 use catalogue::claim::Writer;
 use facts::connection::Client;
-use model::paths::{Caller, callers};
+use model::paths::{ClientService, callers};
 use model::remedies::roll_back::or_roll_back;
-use model::tasks::last_words::{explained, last_error};
+use model::tasks::exit_output::{explained, last_error};
 use model::tasks::task_slots::seconds_since;
-use model::{Confidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Findings, Subject, Target};
 
 check! {
     /// The program of a running task wrote an error, opened no port, and has been silent since.
@@ -29,25 +29,25 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let mut callers = callers(view, |subject, gap| out.inconclusive(subject, gap));
-    callers.retain(|it| !it.is_plain() && it.fails_to_listen(view));
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let mut callers = callers(ctx, |subject, gap| out.inconclusive(subject, gap));
+    callers.retain(|it| !it.is_plain() && it.fails_to_listen(ctx));
     callers.sort_by_key(|it| it.name);
     callers.dedup_by_key(|it| it.name);
     for caller in &callers {
         // `service/error-repeated` has a program that tries again.
         let halted = caller.container.filter(|(it, _)| it.silent_since.is_some() && it.repeated.is_empty());
         if let Some((client, _)) = halted {
-            judge(caller, client, view, out);
+            judge(caller, client, ctx, out);
         }
     }
     Ok(())
 }
 
-fn judge<'a>(caller: &Caller<'a>, client: &Client, view: &View<'a>, out: &mut Findings<'_>) {
+fn judge<'a>(caller: &ClientService<'a>, client: &Client, ctx: &CheckContext<'a>, out: &mut Findings<'_>) {
     let (name, service) = (caller.name, caller.service);
-    let cause = explained(&client.errors, Writer::Running, view.errors);
-    let found = cause.as_ref().zip(service).and_then(|(cause, service)| reason(cause, service, view));
+    let cause = explained(&client.errors, Writer::Running, ctx.errors);
+    let found = cause.as_ref().zip(service).and_then(|(cause, service)| reason(cause, service, ctx));
     let clause = found.as_ref().map(|it| it.clause.as_str());
     let why = match (&cause, last_error(&client.errors)) {
         (Some(cause), _) => format!(": {}", with_reason(cause, clause)),
@@ -57,23 +57,23 @@ fn judge<'a>(caller: &Caller<'a>, client: &Client, view: &View<'a>, out: &mut Fi
         }
         (None, _) => return,
     };
-    let silent = seconds_since(client.silent_since, view);
+    let silent = seconds_since(client.silent_since, ctx);
     let shown = format!("{}: no TCP socket, and no output for {silent} s", client.name);
     let summary = format!("{name} is running but has opened no port{why}");
     let finding = out.report(Subject::Service(name.to_owned()), summary, caller.evidence(shown));
     let line = cause.as_ref().map(|it| it.line).or(client.errors.last().map(String::as_str));
     finding.with(caller.evidence(format!("its log: {}", line.unwrap_or_default())));
     finding.confidence(Confidence::Medium).known_error(cause.as_ref().map(|it| &it.error));
-    if let Some(server) = cause.as_ref().zip(service).and_then(|(cause, it)| refusing(cause, it, view)) {
+    if let Some(server) = cause.as_ref().zip(service).and_then(|(cause, it)| refusing(cause, it, ctx)) {
         finding.needs_service(server);
     }
     let of_cause =
-        || Some(cause.as_ref()?.remedy(format!("Let {name} start"), name, service, caller.node(), view));
+        || Some(cause.as_ref()?.remedy(format!("Let {name} start"), name, service, caller.node(), ctx));
     let remedy = found
         .map(|it| it.remedy)
         .or_else(|| correct_file(&client.errors, service?, &caller.node()))
         .or_else(of_cause)
         .unwrap_or_else(|| remedy!("service/read-output", Target::AnyManager, name))
         .then([step!("service/start-halted", Target::AnyManager, service = name)]);
-    finding.remedy(service.into_iter().fold(remedy, |remedy, it| or_roll_back(remedy, it, view)));
+    finding.remedy(service.into_iter().fold(remedy, |remedy, it| or_roll_back(remedy, it, ctx)));
 }

@@ -4,7 +4,7 @@ use model::placement::has_to_run;
 use model::remedies::restart_policy::without_limit;
 use model::tasks::ending::{EndedBy, ended_by};
 use model::tasks::task_slots::{nodes_of, not_replaced, seconds_since, slots};
-use model::{Confidence, Evidence, Findings, Judged, Severity, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 
 check! {
     /// A task ended without an error, and the restart policy of its service starts no other.
@@ -35,36 +35,36 @@ const MIN_SERVER_LIFETIME: SignedDuration = SignedDuration::from_mins(5);
 /// How soon after a change of a service its tasks are created.
 const UPDATE_GRACE: SignedDuration = SignedDuration::from_secs(5);
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
-    let tasks = view.snapshot.tasks.get()?;
-    let nodes = view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
+    let tasks = ctx.snapshot.tasks.get()?;
+    let nodes = ctx.snapshot.nodes.get()?;
     for service in services.iter().filter(|service| !service.job && service.has_restart_limit()) {
-        let is_short = service.replicas.is_none_or(|wanted| (slots(service, view).len() as u64) < wanted);
+        let is_short = service.replicas.is_none_or(|wanted| (slots(service, ctx).len() as u64) < wanted);
         let is_wanted = |task: &&Task| {
             let needs_it = |node| has_to_run(service, node) && task.node.as_ref() == Some(&node.id);
             service.replicas.is_some() || nodes.iter().any(needs_it)
         };
-        if !is_short || view.age_of(service.updated) <= UPDATE_GRACE {
+        if !is_short || ctx.age_of(service.updated) <= UPDATE_GRACE {
             continue;
         }
-        let found = not_replaced(service, view)
+        let found = not_replaced(service, ctx)
             .into_iter()
             .filter(is_wanted)
-            .filter(|task| serves(service, task, view))
+            .filter(|task| serves(service, task, ctx))
             .find_map(|task| Some((task, Reason::of(service, task)?)));
         let Some((task, reason)) = found else { continue };
         let name = &service.name;
         let how = if task.state == TaskState::Complete { "exited with code 0" } else { "was shut down" };
         let policy = reason.describe(service);
         let summary = format!("a task of {name} {how} and is not replaced because {policy}");
-        let ago = seconds_since(task.since, view);
+        let ago = seconds_since(task.since, ctx);
         let last = format!("task {}: {} for {ago} s, and the last one of its slot", task.id, task.state);
         let condition = service.restart;
         let configured =
             format!("{name}: restart condition {condition}, max attempts {}", service.restart_attempts);
         let finding = out.report(Subject::Service(name.clone()), summary, Evidence::value(tasks, last));
-        finding.with(Evidence::value(services, configured)).on_nodes(nodes_of([task], view));
+        finding.with(Evidence::value(services, configured)).on_nodes(nodes_of([task], ctx));
         let may_be_job = service.ports.is_empty() && task.state == TaskState::Complete;
         if may_be_job {
             finding.severity(Severity::Warning).confidence(Confidence::Medium);
@@ -75,8 +75,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// Whether the task was meant to go on.
-fn serves(service: &Service, task: &Task, view: &View<'_>) -> bool {
-    let life = seconds_since(task.created, view) - seconds_since(task.since, view);
+fn serves(service: &Service, task: &Task, ctx: &CheckContext<'_>) -> bool {
+    let life = seconds_since(task.created, ctx) - seconds_since(task.since, ctx);
     let is_checked = service.health_test.len() > 1;
     let by_policy = match service.restart {
         RestartCondition::None => false,
@@ -84,7 +84,7 @@ fn serves(service: &Service, task: &Task, view: &View<'_>) -> bool {
             task.state != TaskState::Complete
                 || life >= MIN_SERVER_LIFETIME.as_secs()
                 || is_checked
-                || ended_by(task, service, view) == EndedBy::Shutdown
+                || ended_by(task, service, ctx) == EndedBy::Shutdown
         }
         RestartCondition::Any => true,
     };

@@ -3,8 +3,8 @@
 use facts::host::{Listener, Owner};
 use facts::service::Service;
 use facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
-use facts::{NodeName, Seen};
-use model::{Evidence, Remedy, Target, View, port_option};
+use facts::{NodeName, Sourced};
+use model::{CheckContext, Evidence, Remedy, Target, port_option};
 
 /// Servers whose systemd unit has the name of their process.
 const UNITS: &[&str] = &["apache2", "caddy", "haproxy", "httpd", "lighttpd", "nginx", "dnsmasq"];
@@ -12,7 +12,7 @@ const UNITS: &[&str] = &["apache2", "caddy", "haproxy", "httpd", "lighttpd", "ng
 /// A process with a socket on the port.
 pub(super) struct Holder<'a> {
     node: &'a NodeName,
-    listeners: &'a Seen<Vec<Listener>>,
+    listeners: &'a Sourced<Vec<Listener>>,
     listener: &'a Listener,
     pid: u32,
     name: &'a str,
@@ -20,8 +20,8 @@ pub(super) struct Holder<'a> {
 
 impl<'a> Holder<'a> {
     /// The holder on the first of these nodes that was examined and shows one.
-    pub(super) fn of(port: u16, nodes: &[NodeName], view: &View<'a>) -> Option<Self> {
-        view.snapshot.hosts.iter().filter(|host| nodes.contains(&host.name)).find_map(|host| {
+    pub(super) fn find(port: u16, nodes: &[NodeName], ctx: &CheckContext<'a>) -> Option<Self> {
+        ctx.snapshot.hosts.iter().filter(|host| nodes.contains(&host.name)).find_map(|host| {
             let listeners = host.listeners.get().ok()?;
             listeners.iter().filter(|it| it.port == port).find_map(|listener| match &listener.owner {
                 // The ports of the swarm itself cannot be freed.

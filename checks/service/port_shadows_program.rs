@@ -3,7 +3,7 @@ use facts::join_progress::since_start;
 use facts::network::{MeshPort, Network};
 use facts::{Gap, Host};
 use model::port_option::{added_at, free_port, in_mesh, replace};
-use model::{Evidence, Findings, Judged, Remedy, Severity, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Subject, Target};
 use std::collections::BTreeMap;
 
 check! {
@@ -28,7 +28,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let Some(ingress) = networks.iter().find(|network| network.ingress) else { return Ok(()) };
     let listeners = match host.listeners.get() {
@@ -76,7 +76,7 @@ fn publish_another_port(port: &MeshPort, ingress: &Network) -> Remedy {
 
 /// Where the sockets cannot be read, as without root, the engine's log names the ports on which it could not listen itself:
 /// `failed to create proxy for port 8080: listen tcp :8080: bind: address already in use`.
-fn by_the_log(host: &Host, ingress: &Network, gap: Gap, out: &mut Findings<'_>) -> Judged {
+fn by_the_log(host: &Host, ingress: &Network, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let mut taken = BTreeMap::new();
     for line in since_start(log) {

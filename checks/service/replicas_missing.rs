@@ -7,7 +7,9 @@ use model::placement::has_to_run;
 use model::remedies::restart_policy::without_limit;
 use model::settling::Settling;
 use model::tasks::task_slots::{Slot, is_on_down_node, nodes_of, seconds_since, slots};
-use model::{Condition, Evidence, Findings, Judged, Remedy, ServiceChange, Step, Subject, Target, View};
+use model::{
+    CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, ServiceChange, Step, Subject, Target,
+};
 use std::time::Duration;
 
 check! {
@@ -37,16 +39,16 @@ check! {
 /// A longer restart delay after a clean exit is taken for a schedule.
 const MAX_RESTART_PAUSE: Duration = Duration::from_secs(30);
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let settling = Settling::new(view);
-    if let Some(gap) = settling.unfinished(view) {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let settling = Settling::new(ctx);
+    if let Some(gap) = settling.unfinished(ctx) {
         out.inconclusive(Subject::Cluster, gap);
     }
-    let services = view.snapshot.services.get()?;
-    let tasks = view.snapshot.tasks.get()?;
-    let nodes = view.snapshot.nodes.get()?;
+    let services = ctx.snapshot.services.get()?;
+    let tasks = ctx.snapshot.tasks.get()?;
+    let nodes = ctx.snapshot.nodes.get()?;
     for service in services.iter() {
-        let slots = slots(service, view);
+        let slots = slots(service, ctx);
         let wanted = match service.replicas {
             _ if service.job => slots.len(),
             Some(wanted) => usize::try_from(wanted).unwrap_or(usize::MAX),
@@ -57,14 +59,14 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .iter()
             .filter(|slot| slot.running().is_some_and(|task| !is_on_down_node(task, nodes)))
             .count();
-        let stuck: Vec<&Task> = slots.iter().filter_map(|slot| stuck(service, slot, view)).collect();
+        let stuck: Vec<&Task> = slots.iter().filter_map(|slot| stuck(service, slot, ctx)).collect();
         let failed =
             || slots.iter().filter(|slot| slot.running().is_none()).find_map(|slot| slot.ended().next());
         if running >= wanted {
             continue;
         }
         let Some(first) = stuck.first() else {
-            if slots.iter().any(|slot| is_coming_up(service, slot, running, &settling, view)) {
+            if slots.iter().any(|slot| is_coming_up(service, slot, running, &settling, ctx)) {
                 out.inconclusive(
                     service,
                     tasks.starting(format!("{} runs {running} of {wanted} tasks so far", service.name)),
@@ -72,10 +74,10 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             }
             continue;
         };
-        let at = nodes_of(stuck.iter().copied(), view);
+        let at = nodes_of(stuck.iter().copied(), ctx);
         let place = if at.is_empty() { String::new() } else { format!(" on {}", join_names(&at)) };
         let unallocated = if first.state == TaskState::New {
-            Unallocated::of(service, first, services, view)
+            Unallocated::find(service, first, services, ctx)
         } else {
             None
         };
@@ -83,7 +85,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             .filter(|_| matches!(first.state, TaskState::Failed | TaskState::Ready))
             .into_iter()
             .collect();
-        let exit = Exit::of(service, &ended, |_| false, view);
+        let exit = Exit::new(service, &ended, |_| false, ctx);
         let why = exit.why();
         let summary = format!(
             "{} runs {running} of {wanted} tasks because {}{why}",
@@ -98,7 +100,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         );
         let shown = |task: &Task| {
             let error = if task.error.is_empty() { &task.message } else { &task.error };
-            format!("task {}: {} for {} s: {error}", task.id, task.state, seconds_since(task.since, view))
+            format!("task {}: {} for {} s: {error}", task.id, task.state, seconds_since(task.since, ctx))
         };
         let subject = Subject::Service(service.name.clone());
         let finding = out.report(subject, summary, Evidence::value(tasks, shown(first)));
@@ -113,9 +115,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if matches!(first.state, TaskState::Assigned | TaskState::Accepted) {
             finding.rests_on(Condition::Session);
         }
-        exit.show(finding, view);
+        exit.show(finding, ctx);
         let general = remedy(service, first, at.first().cloned());
-        let of_cause = exit.remedy(Target::manager(at.first().cloned()), view).filter(|_| !ended.is_empty());
+        let of_cause = exit.remedy(Target::manager(at.first().cloned()), ctx).filter(|_| !ended.is_empty());
         finding.remedy(match (&unallocated, of_cause) {
             (Some(reason), _) => reason.remedy(service),
             (None, Some(of_cause)) => of_cause.then(general.steps),
@@ -131,7 +133,7 @@ fn is_coming_up(
     slot: &Slot<'_>,
     running: usize,
     settling: &Settling,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
 ) -> bool {
     let runs_once = service.job || service.restart == RestartCondition::None && service.ports.is_empty();
     if runs_once || slot.running().is_some() {
@@ -142,32 +144,32 @@ fn is_coming_up(
     if has_finished && service.restart_delay > Some(MAX_RESTART_PAUSE.as_secs()) {
         return false;
     }
-    let nodes = nodes_of(slot.current(), view);
+    let nodes = nodes_of(slot.current(), ctx);
     running == 0 || settling.returns.iter().any(|back| nodes.contains(&back.node))
 }
 
 /// The task that a slot has been waiting for longer than its state should take.
-fn stuck<'a>(service: &Service, slot: &Slot<'a>, view: &View<'_>) -> Option<&'a Task> {
+fn stuck<'a>(service: &Service, slot: &Slot<'a>, ctx: &CheckContext<'_>) -> Option<&'a Task> {
     if slot.running().is_some() {
         return None;
     }
     let Some(task) = slot.current() else {
         // Swarm creates the next task at once, or never.
         let is_given_up = service.restart == RestartCondition::None && !service.ports.is_empty();
-        return slot.ended().next().filter(|task| is_given_up || seconds_since(task.since, view) > 30);
+        return slot.ended().next().filter(|task| is_given_up || seconds_since(task.since, ctx) > 30);
     };
     let limit = match (&task.desired, &task.state) {
         // It waits for the restart delay, which is only long where it was set.
         (TaskState::Ready, _) | (_, TaskState::Ready) => {
             let failed = slot.ended().next().is_some_and(|last| last.state != TaskState::Complete);
-            return (failed && service.restart_delay > Some(60) && seconds_since(task.since, view) > 15)
+            return (failed && service.restart_delay > Some(60) && seconds_since(task.since, ctx) > 15)
                 .then_some(task);
         }
         (_, TaskState::New | TaskState::Pending | TaskState::Assigned | TaskState::Accepted) => 30,
         (_, TaskState::Preparing) => 180,
         _ => 300,
     };
-    (seconds_since(task.since, view) > limit).then_some(task)
+    (seconds_since(task.since, ctx) > limit).then_some(task)
 }
 
 /// In which state the missing tasks are.

@@ -1,9 +1,9 @@
 use super::serving::{Symptom, chain, lead, servers};
 use facts::SignedDuration;
 use facts::connection::access::Requests;
-use model::paths::{Caller, Server, callers};
+use model::paths::{ClientService, Server, callers};
 use model::tasks::task_slots::seconds_since;
-use model::{Findings, Judged, Severity, Subject, View};
+use model::{CheckContext, CheckResult, Findings, Severity, Subject};
 use std::collections::BTreeSet;
 
 check! {
@@ -41,29 +41,29 @@ const GATEWAY_TIMEOUT: u16 = 504;
 struct BadRoute<'a, 'c> {
     requests: &'c Requests,
     /// The service whose access log shows the requests.
-    logger: &'c Caller<'a>,
+    logger: &'c ClientService<'a>,
     /// The services that pass the failure on. The last one is the culprit.
-    chain: Vec<&'c Caller<'a>>,
-    culprit: &'c Caller<'a>,
+    chain: Vec<&'c ClientService<'a>>,
+    culprit: &'c ClientService<'a>,
     /// The culprit and the servers that it connects to.
     servers: Vec<Server<'a>>,
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let callers = callers(view, |subject, gap| out.inconclusive(subject, gap));
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let callers = callers(ctx, |subject, gap| out.inconclusive(subject, gap));
     let mut reported = BTreeSet::new();
     for logger in callers.iter().filter(|caller| !caller.is_plain()) {
         let Some((client, _)) = logger.read else { continue };
         for requests in &client.requests {
-            if !are_mostly_bad(requests, view) {
+            if !are_mostly_bad(requests, ctx) {
                 continue;
             }
-            let Some(route) = follow(requests, logger, &callers, view) else { continue };
-            if route.servers.iter().any(|server| is_being_deployed(server, requests, view)) {
+            let Some(route) = follow(requests, logger, &callers, ctx) else { continue };
+            if route.servers.iter().any(|server| is_being_deployed(server, requests, ctx)) {
                 continue;
             }
             if reported.insert(route.culprit.name) {
-                report(&route, view, out);
+                report(&route, ctx, out);
             }
         }
     }
@@ -79,9 +79,9 @@ fn symptom(requests: &Requests) -> Symptom {
     if have_failed(requests) && requests.status != GATEWAY_TIMEOUT { Symptom::Error } else { Symptom::Delay }
 }
 
-fn are_mostly_bad(requests: &Requests, view: &View<'_>) -> bool {
+fn are_mostly_bad(requests: &Requests, ctx: &CheckContext<'_>) -> bool {
     let bad = if have_failed(requests) { requests.failed } else { requests.slow };
-    if bad < MIN_BAD_REQUESTS || view.age_of(requests.at) > MAX_REQUEST_AGE {
+    if bad < MIN_BAD_REQUESTS || ctx.age_of(requests.at) > MAX_REQUEST_AGE {
         return false;
     }
     let is_ongoing_majority = requests.streak >= 2 && bad * 2 > requests.total;
@@ -91,18 +91,18 @@ fn are_mostly_bad(requests: &Requests, view: &View<'_>) -> bool {
 /// Follows the requests from the service that logged them to the last service that fails.
 fn follow<'a, 'c>(
     requests: &'c Requests,
-    logger: &'c Caller<'a>,
-    callers: &'c [Caller<'a>],
-    view: &View<'a>,
+    logger: &'c ClientService<'a>,
+    callers: &'c [ClientService<'a>],
+    ctx: &CheckContext<'a>,
 ) -> Option<BadRoute<'a, 'c>> {
-    let chain = match backend(requests, logger, callers, view) {
-        Some(backend) => chain(backend, symptom(requests), callers, &|_| false, view),
+    let chain = match backend(requests, logger, callers, ctx) {
+        Some(backend) => chain(backend, symptom(requests), callers, &|_| false, ctx),
         None => vec![logger],
     };
     let culprit = *chain.last()?;
-    let mut servers = servers(culprit, view);
+    let mut servers = servers(culprit, ctx);
     if let Some(service) = culprit.service {
-        servers.push(Server::of(service, &[], view));
+        servers.push(Server::of(service, &[], ctx));
     }
     Some(BadRoute { requests, logger, chain, culprit, servers })
 }
@@ -110,20 +110,20 @@ fn follow<'a, 'c>(
 /// Finds the service that got the requests. Returns `None` if a proxy has several sites and nothing points to one of them.
 fn backend<'a, 'c>(
     requests: &Requests,
-    logger: &'c Caller<'a>,
-    callers: &'c [Caller<'a>],
-    view: &View<'a>,
-) -> Option<&'c Caller<'a>> {
+    logger: &'c ClientService<'a>,
+    callers: &'c [ClientService<'a>],
+    ctx: &CheckContext<'a>,
+) -> Option<&'c ClientService<'a>> {
     if !logger.is_proxy() {
         return Some(logger);
     }
     let as_caller = |server: Server<'_>| callers.iter().find(|caller| caller.name == server.name);
     if let Some(addr) = requests.upstream
-        && let Some(upstream) = Server::behind(&addr.to_string(), logger, view).and_then(as_caller)
+        && let Some(upstream) = Server::behind(&addr.to_string(), logger, ctx).and_then(as_caller)
     {
         return Some(upstream);
     }
-    let backends: Vec<_> = servers(logger, view).into_iter().filter_map(as_caller).collect();
+    let backends: Vec<_> = servers(logger, ctx).into_iter().filter_map(as_caller).collect();
     // A proxy makes the other errors itself, but it only passes on a 500.
     if let [only] = backends[..]
         && requests.status == INTERNAL_SERVER_ERROR
@@ -133,7 +133,7 @@ fn backend<'a, 'c>(
     backends.into_iter().find(|backend| logs_route(backend, &requests.route))
 }
 
-fn logs_route(service: &Caller<'_>, route: &str) -> bool {
+fn logs_route(service: &ClientService<'_>, route: &str) -> bool {
     let Some((client, _)) = service.read else { return false };
     if client.requests.iter().any(|requests| requests.route == route) {
         return true;
@@ -142,14 +142,14 @@ fn logs_route(service: &Caller<'_>, route: &str) -> bool {
     route.len() > 1 && client.repeated.iter().any(|error| error.contains(route))
 }
 
-fn is_being_deployed(server: &Server<'_>, requests: &Requests, view: &View<'_>) -> bool {
+fn is_being_deployed(server: &Server<'_>, requests: &Requests, ctx: &CheckContext<'_>) -> bool {
     if let Some(service) = server.service
         && let Some(update) = &service.update
         && update.state == "updating"
     {
         return true;
     }
-    let request_age = seconds_since(requests.at, view);
+    let request_age = seconds_since(requests.at, ctx);
     server
         .instances
         .iter()
@@ -157,7 +157,7 @@ fn is_being_deployed(server: &Server<'_>, requests: &Requests, view: &View<'_>) 
         .any(|task_age| task_age - request_age < START_GRACE.as_secs())
 }
 
-fn report<'a>(bad: &BadRoute<'a, '_>, view: &View<'a>, out: &mut Findings<'_>) {
+fn report<'a>(bad: &BadRoute<'a, '_>, ctx: &CheckContext<'a>, out: &mut Findings<'_>) {
     let BadRoute { requests, logger, culprit, .. } = *bad;
     let Requests { route, total, failed, slow, status, .. } = requests;
     let service = |name: &str| Subject::Service(name.to_owned());
@@ -178,7 +178,7 @@ fn report<'a>(bad: &BadRoute<'a, '_>, view: &View<'a>, out: &mut Findings<'_>) {
         finding.on_nodes(server.instances.iter().filter_map(|task| task.node.clone()));
     }
 
-    let hypothesis = lead(culprit, symptom(requests), view);
+    let hypothesis = lead(culprit, symptom(requests), ctx);
     if !have_failed(requests) {
         // Long polling and downloads are slow too.
         finding.severity(if hypothesis.is_reason { Severity::Warning } else { Severity::Info });

@@ -1,6 +1,6 @@
 use model::networks::network_names::names_are_known;
 use model::workloads::{RULES, Workload};
-use model::{Evidence, Finding, Findings, Judged, Step, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Finding, Findings, Step, Subject, Target};
 
 check! {
     /// A running service has a setting that cannot work.
@@ -24,10 +24,10 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
     let running = services.iter().filter(|service| service.replicas != Some(0));
-    let all: Vec<_> = running.map(|service| Workload::running(service, view)).collect();
+    let all: Vec<_> = running.map(|service| Workload::running(service, ctx)).collect();
     for (service, (rule, severity)) in all.iter().flat_map(|it| RULES.map(|rule| (it, rule))) {
         let name = service.name.value;
         for flaw in rule(service, &all) {
@@ -49,5 +49,5 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 );
         }
     }
-    names_are_known(view)
+    names_are_known(ctx)
 }

@@ -2,7 +2,7 @@
 
 use catalogue::claim::{Logged, Mounted, ValueOrigin};
 use catalogue::quote::{field, quote_word};
-use catalogue::{Found, Kind, has_placeholder};
+use catalogue::{ErrorMatch, Kind, has_placeholder};
 use facts::service::{Mount, Service};
 use model::KnownRemedy as _;
 use model::remedy::shell_quote;
@@ -13,7 +13,7 @@ use model::{Step, Target, port_option};
 use std::path::Path;
 
 /// What to do about an error on this node. A command that names a network or a published port is repeated for each.
-pub(super) fn start_step(error: &Found, service: &Service, node: Target) -> Step {
+pub(super) fn start_step(error: &ErrorMatch, service: &Service, node: Target) -> Step {
     let error = with_values(error.clone(), service);
     let commands = error.row.commands.iter().flat_map(|command| {
         let with = |name: &str, value: String| error.clone().with(name, value).command(command);
@@ -75,7 +75,7 @@ fn folders<'a>(missing: &'a str, service: &'a Service) -> impl Iterator<Item = &
 }
 
 /// The mount that an error names.
-fn mount_of<'a>(error: &Found, service: &'a Service) -> Option<&'a Mount> {
+fn mount_of<'a>(error: &ErrorMatch, service: &'a Service) -> Option<&'a Mount> {
     let source = error.value("volume").or(error.value("path"))?;
     service.mounts.iter().find(|mount| mount.source == source)
 }
@@ -90,13 +90,13 @@ fn without_copy(Mount { source, target, driver, options, read_only, .. }: &Mount
 }
 
 /// The program that an error names. Only a file in a bind mount is on the node; the same path outside it is another file.
-fn mounted_program<'a>(error: &Found, service: &'a Service) -> Option<Mounted<'a>> {
+fn mounted_program<'a>(error: &ErrorMatch, service: &'a Service) -> Option<Mounted<'a>> {
     let path = Logged::new(error.value("program")?, ValueOrigin::EngineMessage)?;
     Mounted::find(path, service).filter(|file| file.mount.kind == "bind")
 }
 
 /// Adds the placeholders that the specification fills.
-fn with_values(error: Found, service: &Service) -> Found {
+fn with_values(error: ErrorMatch, service: &Service) -> ErrorMatch {
     let source = error.value("volume").or(error.value("path")).unwrap_or_default();
     let mount = mount_of(&error, service);
     let config = format!("{}-{}", service.name, source.rsplit('/').next().unwrap_or_default());

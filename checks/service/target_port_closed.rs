@@ -2,10 +2,12 @@ use facts::connection::Client;
 use facts::container::{Attachment, Container, Netns};
 use facts::host::Protocol;
 use facts::service::PublishedPort;
-use facts::{Host, Seen, SignedDuration};
-use model::paths::listening::{Deaf, deaf, listen_everywhere, owner, shown, sockets};
+use facts::{Host, SignedDuration, Sourced};
+use model::paths::listening::{ListenerMismatch, deaf, listen_everywhere, owner, shown, sockets};
 use model::port_option::{in_mesh, ports_of};
-use model::{Confidence, Evidence, Findings, Judged, ServiceChange, Severity, Step, Subject, Target, View};
+use model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target,
+};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
@@ -38,7 +40,7 @@ check! {
 /// How long a task without any socket is taken to be starting.
 const START_GRACE: SignedDuration = SignedDuration::from_mins(5);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
     let networks = host.networks.get()?;
     let ingress = networks.iter().find(|network| network.ingress);
@@ -58,7 +60,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             match container.netns.get() {
                 Ok(netns) if !reported.contains(&key) => {
                     let addr = if port.ingress { mesh_addr } else { gateway_address(container, netns) };
-                    if addr.is_some_and(|addr| judge(container, netns, addr, &port, view, out)) {
+                    if addr.is_some_and(|addr| judge(container, netns, addr, &port, ctx, out)) {
                         reported.insert(key);
                     }
                 }
@@ -78,7 +80,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// A container outside any service, such as the proxy of a panel, none of whose published ports leads to one of its sockets.
-fn judge_plain(host: &Host, client: &Client, clients: &Seen<Vec<Client>>, out: &mut Findings<'_>) {
+fn judge_plain(host: &Host, client: &Client, clients: &Sourced<Vec<Client>>, out: &mut Findings<'_>) {
     let own: BTreeSet<u16> =
         sockets(&client.listeners).filter(|it| it.addr.is_unspecified()).map(|it| it.port).collect();
     let is_served = |target: &u16| client.listeners.iter().any(|it| it.port == *target);
@@ -104,40 +106,40 @@ fn gateway_address(container: &Container, netns: &Netns) -> Option<IpAddr> {
 /// Whether something was reported.
 fn judge(
     container: &Container,
-    netns: &Seen<Netns>,
+    netns: &Sourced<Netns>,
     addr: IpAddr,
     port: &PublishedPort,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> bool {
     let (service, PublishedPort { published, target, .. }) = (&container.service_name, port);
     let name = &container.name;
-    let specification = || view.snapshot.services.get().ok().and_then(|_| view.service(&container.service));
+    let specification = || ctx.snapshot.services.get().ok().and_then(|_| ctx.service(&container.service));
     // A proxy in host mode may publish a port that it does not use yet, such as 443 before it has a certificate.
     let serves_another =
         container.ports.iter().any(|other| deaf(&netns.listeners, &[addr], other.target).is_none());
     let why = deaf(&netns.listeners, &[addr], *target);
-    let severity = if why == Some(Deaf::Silent) { Severity::Warning } else { Severity::Error };
+    let severity = if why == Some(ListenerMismatch::Silent) { Severity::Warning } else { Severity::Error };
     let (instead, confidence, remedy) = match why {
         None => return false,
-        Some(Deaf::Silent) if view.age_of(container.created) < START_GRACE => return false,
-        Some(Deaf::Silent) => {
+        Some(ListenerMismatch::Silent) if ctx.age_of(container.created) < START_GRACE => return false,
+        Some(ListenerMismatch::Silent) => {
             let remedy = remedy!("paths/read-server-output", Target::AnyManager, server = service);
             ("listens on no port that others can reach".to_owned(), Confidence::Medium, remedy)
         }
-        Some(Deaf::OtherPorts(ports))
+        Some(ListenerMismatch::OtherPorts(ports))
             if !port.ingress
                 && serves_another
                 && ports.iter().all(|own| container.ports.iter().any(|it| it.target == *own)) =>
         {
             return false;
         }
-        Some(Deaf::OtherPorts(ports)) => {
+        Some(ListenerMismatch::OtherPorts(ports)) => {
             // Of several ports, one that nothing is published to is the likely one.
             let is_taken =
                 |own: &u16| specification().is_some_and(|it| it.ports.iter().any(|it| it.target == *own));
             let to = ports.iter().copied().min_by_key(is_taken).unwrap_or(*target);
-            let all = if port.ingress { ports_of(service, view) } else { container.ports.clone() };
+            let all = if port.ingress { ports_of(service, ctx) } else { container.ports.clone() };
             let change = ServiceChange::retarget(port, to, &all);
             let text = "publish the port on which the program listens, or let the program listen on the published one";
             let step = Step::update(
@@ -151,10 +153,10 @@ fn judge(
                 remedy!("service/align-published-port", Target::AnyManager, service).then([step]),
             )
         }
-        Some(Deaf::Elsewhere(addrs)) => {
+        Some(ListenerMismatch::Elsewhere(addrs)) => {
             let by = if port.ingress { "the mesh" } else { "the node" };
             let of_nifi =
-                || super::nifi_interfaces::listen_by_interface(container, netns, *target, out.meta, view);
+                || super::nifi_interfaces::listen_by_interface(container, netns, *target, out.meta, ctx);
             let remedy =
                 (!addrs.iter().any(IpAddr::is_loopback)).then(of_nifi).flatten().unwrap_or_else(|| {
                     listen_everywhere(
@@ -162,7 +164,7 @@ fn judge(
                         specification(),
                         owner(&netns.listeners, *target),
                         *target,
-                        view,
+                        ctx,
                     )
                 });
             (

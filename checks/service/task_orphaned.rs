@@ -1,11 +1,11 @@
 use facts::container::Container;
 use facts::service::{Service, Task};
-use facts::{Host, Seen, SignedDuration, TaskState};
+use facts::{Host, SignedDuration, Sourced, TaskState};
 use model::links::gossip::service_discovery::taken_at_once;
 use model::placement::is_open;
-use model::tasks::last_words::unhealthy;
+use model::tasks::exit_output::unhealthy;
 use model::tasks::task_slots::{nodes_of, seconds_since};
-use model::{Confidence, Evidence, Findings, Judged, Severity, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 
 check! {
     /// A container still runs for a task that the managers stopped, replaced or do not know.
@@ -36,23 +36,23 @@ const SHUTDOWN_GRACE: SignedDuration = SignedDuration::from_secs(20);
 /// How long a task may run beside its replacement, besides its grace period.
 const MAX_OVERLAP: SignedDuration = SignedDuration::from_mins(10);
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let tasks = view.snapshot.tasks.get()?;
-    let services = view.snapshot.services.get()?;
-    let nodes = view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let tasks = ctx.snapshot.tasks.get()?;
+    let services = ctx.snapshot.services.get()?;
+    let nodes = ctx.snapshot.nodes.get()?;
     for service in services.iter().filter(|service| service.replicas.is_some() && !service.job) {
-        for old in view.tasks_of(service).filter(|task| is_unwanted(task)) {
+        for old in ctx.tasks_of(service).filter(|task| is_unwanted(task)) {
             let on_open_node = nodes.iter().any(|node| old.node.as_ref() == Some(&node.id) && is_open(node));
-            let Some(new) = view.tasks_of(service).find(|new| replaces(new, old, service, view)) else {
+            let Some(new) = ctx.tasks_of(service).find(|new| replaces(new, old, service, ctx)) else {
                 continue;
             };
             if on_open_node {
-                report_replaced(service, old, new, tasks, view, out);
+                report_replaced(service, old, new, tasks, ctx, out);
             }
         }
     }
     // A node that was examined earlier or later may have run tasks that the managers did not know then.
-    for host in view.snapshot.hosts.iter().filter(|host| taken_at_once(host, view)) {
+    for host in ctx.snapshot.hosts.iter().filter(|host| taken_at_once(host, ctx)) {
         let containers = match host.containers.get() {
             Ok(containers) => containers,
             Err(gap) => {
@@ -63,13 +63,13 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let unknown = |container: &&Container| {
             container.pid != 0
                 && !container.task.as_str().is_empty()
-                && match view.task(&container.task) {
-                    Some(task) => has_ended(task) && view.age_of(task.since) > SHUTDOWN_GRACE,
-                    None => view.age_of(container.created) > MIN_CONTAINER_AGE,
+                && match ctx.task(&container.task) {
+                    Some(task) => has_ended(task) && ctx.age_of(task.since) > SHUTDOWN_GRACE,
+                    None => ctx.age_of(container.created) > MIN_CONTAINER_AGE,
                 }
         };
         for container in containers.iter().filter(unknown) {
-            report_unknown(host, container, view.task(&container.task), containers, tasks, out);
+            report_unknown(host, container, ctx.task(&container.task), containers, tasks, out);
         }
     }
     Ok(())
@@ -88,24 +88,24 @@ fn is_unwanted(task: &Task) -> bool {
 }
 
 /// Whether `new` has replaced `old` for so long that `old` must have stopped.
-fn replaces(new: &Task, old: &Task, service: &Service, view: &View<'_>) -> bool {
+fn replaces(new: &Task, old: &Task, service: &Service, ctx: &CheckContext<'_>) -> bool {
     let grace = i64::try_from(service.stop_seconds()).unwrap_or(MAX_OVERLAP.as_secs());
     (&new.service, new.slot) == (&old.service, old.slot)
         && new.id != old.id
         && new.state == TaskState::Running
         && new.desired == TaskState::Running
-        && seconds_since(new.since, view) > MAX_OVERLAP.as_secs().saturating_add(grace)
+        && seconds_since(new.since, ctx) > MAX_OVERLAP.as_secs().saturating_add(grace)
 }
 
 fn report_replaced(
     service: &Service,
     old: &Task,
     new: &Task,
-    tasks: &Seen<Vec<Task>>,
-    view: &View<'_>,
+    tasks: &Sourced<Vec<Task>>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
-    let place = |task: &Task| nodes_of([task], view).into_iter().next().unwrap_or_else(|| "a node".into());
+    let place = |task: &Task| nodes_of([task], ctx).into_iter().next().unwrap_or_else(|| "a node".into());
     let (old_node, new_node) = (place(old), place(new));
     let summary = format!(
         "slot {} of {} runs twice: its old task on {old_node} did not stop, and its new one runs on {new_node}",
@@ -126,8 +126,8 @@ fn report_unknown(
     host: &Host,
     container: &Container,
     task: Option<&Task>,
-    containers: &Seen<Vec<Container>>,
-    tasks: &Seen<Vec<Task>>,
+    containers: &Sourced<Vec<Container>>,
+    tasks: &Sourced<Vec<Task>>,
     out: &mut Findings<'_>,
 ) {
     let (name, service, node) = (&container.name, &container.service_name, &host.name);

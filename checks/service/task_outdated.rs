@@ -1,5 +1,5 @@
 use facts::Host;
-use model::{Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// A task still has an image or a mounted file that was replaced on its node.
@@ -23,7 +23,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let clients = host.clients.get()?;
     super::unread_files::of_node(clients, out);
     for client in clients.iter().filter(|client| !client.service.is_empty()) {

@@ -1,12 +1,12 @@
 use super::port_holder::Holder;
 use super::start_error::start_step;
-use catalogue::{Found, Kind, Place, When};
+use catalogue::{ErrorMatch, ErrorSource, Kind, When};
 use facts::service::{Service, Task};
-use facts::{NodeName, Seen, TaskState};
+use facts::{NodeName, Sourced, TaskState};
 use model::phrase::{because, join_names};
 use model::remedies::roll_back::or_roll_back;
 use model::tasks::task_slots::{is_superseded, lacks_image, nodes_of, slots};
-use model::{Evidence, Findings, Judged, Remedy, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
 use std::collections::BTreeMap;
 
 check! {
@@ -35,25 +35,24 @@ check! {
 /// The most nodes that get a step of the remedy.
 const NODES: usize = 3;
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
-    let tasks = view.snapshot.tasks.get()?;
-    view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
+    let tasks = ctx.snapshot.tasks.get()?;
+    ctx.snapshot.nodes.get()?;
     // The positions of the findings for each fault of the nodes themselves.
     let mut of_nodes: BTreeMap<_, Vec<usize>> = BTreeMap::new();
     for service in services.iter() {
-        let slots = slots(service, view);
+        let slots = slots(service, ctx);
         let refused = slots.iter().flat_map(|slot| {
-            let all = slot.refused(view);
+            let all = slot.refused(ctx);
             all.clone().into_iter().filter(move |task| !lacks_image(task) && !is_superseded(task, &all))
         });
-        let mut by_state: BTreeMap<String, (Found, Vec<&Task>)> = BTreeMap::new();
+        let mut by_state: BTreeMap<String, (ErrorMatch, Vec<&Task>)> = BTreeMap::new();
         for task in refused {
-            let Some(failure) = view.errors.find(Place::TaskStart, &task.error) else { continue };
+            let Some(failure) = ctx.errors.find(ErrorSource::TaskStart, &task.error) else { continue };
             // A mount may be what has the program on the other nodes.
             let is_local = service.mounts.is_empty() && runs_elsewhere(task, tasks);
-            let failure =
-                failure.when(When::RunsElsewhere, is_local).when(When::Snap, is_on_snap(task, view));
+            let failure = failure.when(When::RunsElsewhere, is_local).when(When::Snap, is_on_snap(task, ctx));
             let is_changed = has_other_device(service, &failure, &task.error);
             let failure = failure.when(When::OtherDevice, is_changed);
             by_state.entry(failure.cause()).or_insert_with(|| (failure, Vec::new())).1.push(task);
@@ -63,13 +62,13 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             continue;
         };
         if failure.is(Kind::EachNode) {
-            let nodes = nodes_of(most.iter().copied(), view);
+            let nodes = nodes_of(most.iter().copied(), ctx);
             let commands = start_step(failure, service, Target::AnyManager).commands();
             of_nodes.entry((state.clone(), nodes, commands)).or_default().push(out.found.len());
         }
         let others = by_state.iter().filter(|(other, _)| *other != state);
         let others = others.filter_map(|(_, (_, tasks))| tasks.first().copied());
-        report(service, failure, most, others, tasks, view, out);
+        report(service, failure, most, others, tasks, ctx, out);
     }
     for ((state, nodes, _), positions) in of_nodes {
         if let [first, others @ ..] = &positions[..]
@@ -91,7 +90,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// Whether the node mounts a volume from another path or server than the service names.
-fn has_other_device(service: &Service, failure: &Found, error: &str) -> bool {
+fn has_other_device(service: &Service, failure: &ErrorMatch, error: &str) -> bool {
     let mount = service.mounts.iter().find(|mount| Some(mount.source.as_str()) == failure.value("volume"));
     let Some(options) = mount.map(|mount| &mount.options) else { return false };
     let server = options.get("o").and_then(|all| all.split(',').find(|it| it.starts_with("addr=")));
@@ -105,8 +104,8 @@ fn has_other_device(service: &Service, failure: &Found, error: &str) -> bool {
 }
 
 /// Whether the node of the task was examined, and its engine is a snap.
-fn is_on_snap(task: &Task, view: &View<'_>) -> bool {
-    let mut engines = view.snapshot.hosts.iter().filter_map(|host| host.info.get().ok());
+fn is_on_snap(task: &Task, ctx: &CheckContext<'_>) -> bool {
+    let mut engines = ctx.snapshot.hosts.iter().filter_map(|host| host.info.get().ok());
     engines.any(|info| info.is_snap() && task.node.as_ref() == Some(&info.swarm.node_id))
 }
 
@@ -122,16 +121,16 @@ fn runs_elsewhere(task: &Task, tasks: &[Task]) -> bool {
 
 fn report<'a>(
     service: &Service,
-    failure: &Found,
+    failure: &ErrorMatch,
     refused: &[&Task],
     others: impl Iterator<Item = &'a Task>,
-    tasks: &Seen<Vec<Task>>,
-    view: &View<'_>,
+    tasks: &Sourced<Vec<Task>>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
-    let nodes = nodes_of(refused.iter().copied(), view);
+    let nodes = nodes_of(refused.iter().copied(), ctx);
     let place = if nodes.is_empty() { "the nodes".to_owned() } else { join_names(&nodes) };
-    let holder = failure.value("port").and_then(|port| Holder::of(port.parse().ok()?, &nodes, view));
+    let holder = failure.value("port").and_then(|port| Holder::find(port.parse().ok()?, &nodes, ctx));
     let state = holder.as_ref().map_or_else(|| failure.cause(), Holder::state);
     let is_quoted = failure.claim("error").is_some();
     let why = if is_quoted { format!(": {state}") } else { because(&state) };
@@ -148,15 +147,16 @@ fn report<'a>(
         finding.with(shown(other));
     }
     finding.on_nodes(nodes.iter().cloned()).known_error(failure);
-    let of_node = view.errors.matching(Place::TaskStart, &first.error).filter(|row| row.condition.is_some());
+    let of_node =
+        ctx.errors.matching(ErrorSource::TaskStart, &first.error).filter(|row| row.condition.is_some());
     finding.rests_on_those_of(of_node.take(1));
     match holder {
         Some(holder) => finding.with(holder.evidence()).remedy(holder.remedy(service)),
-        None => finding.remedy(or_roll_back(remedy(failure, service, &nodes), service, view)),
+        None => finding.remedy(or_roll_back(remedy(failure, service, &nodes), service, ctx)),
     };
 }
 
-fn remedy(failure: &Found, service: &Service, nodes: &[NodeName]) -> Remedy {
+fn remedy(failure: &ErrorMatch, service: &Service, nodes: &[NodeName]) -> Remedy {
     let mut steps: Vec<_> = nodes
         .iter()
         .take(if failure.is(Kind::EachNode) { NODES } else { 1 })

@@ -1,14 +1,14 @@
 use super::traefik_proxy::Traefik;
-use facts::Seen;
+use facts::Sourced;
 use facts::connection::Origin;
 use facts::service::Service;
 use model::apps::traefik::is_routed;
 use model::apps::workload::base_name;
 use model::networks::network_names::{names_are_known, network_name};
-use model::paths::{Caller, Server};
+use model::paths::{ClientService, Server};
 use model::phrase::join_names;
 use model::placement::constrain;
-use model::{Evidence, Findings, Judged, ServiceChange, Severity, Step, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target};
 use std::collections::BTreeSet;
 
 check! {
@@ -34,54 +34,53 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
-    let reads_swarm = |it: &Service| Traefik::of(it, view)?.provider().map(|provider| provider.swarm);
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
+    let reads_swarm = |it: &Service| Traefik::find(it, ctx)?.provider().map(|provider| provider.swarm);
     let has_swarm_provider = services.iter().any(|it| reads_swarm(it) == Some(true));
     for service in services.iter().filter(|service| service.replicas != Some(0)) {
         match base_name(&service.image) {
             "prometheus" => {
-                static_targets(service, view, out);
-                super::unread_files::of_service(&service.name, view, out);
-                let gaps = view.snapshot.hosts.iter().filter_map(|host| host.clients.get().err());
+                static_targets(service, ctx, out);
+                super::unread_files::of_service(&service.name, ctx, out);
+                let gaps = ctx.snapshot.hosts.iter().filter_map(|host| host.clients.get().err());
                 gaps.for_each(|gap| out.inconclusive(Subject::Service(service.name.clone()), gap));
             }
             "nginx-proxy" => {
                 let routed = services.iter().filter(|it| it.env.contains_key("VIRTUAL_HOST"));
-                routed.for_each(|it| out_of_reach(service, it, services, view, out));
-                names_are_known(view)?;
+                routed.for_each(|it| out_of_reach(service, it, services, ctx, out));
+                names_are_known(ctx)?;
             }
             "traefik" if !has_swarm_provider && reads_swarm(service) == Some(false) => {
                 let asks = |it: &&Service| {
                     is_routed(it.container_labels.iter().map(|(k, v)| (k.as_str(), v.as_str())))
                 };
-                services.iter().filter(asks).for_each(|it| out_of_reach(service, it, services, view, out));
-                names_are_known(view)?;
+                services.iter().filter(asks).for_each(|it| out_of_reach(service, it, services, ctx, out));
+                names_are_known(ctx)?;
             }
             _ => {}
         }
     }
-    view.snapshot.tasks.get()?;
-    view.snapshot.nodes.get().map(drop)
+    ctx.snapshot.tasks.get()?;
+    ctx.snapshot.nodes.get().map(drop)
 }
 
 /// Reports a service that a proxy of one node's containers cannot serve.
 fn out_of_reach<'a>(
     proxy: &'a Service,
     service: &'a Service,
-    services: &Seen<Vec<Service>>,
-    view: &View<'a>,
+    services: &Sourced<Vec<Service>>,
+    ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
 ) {
-    let nodes = |of| {
-        Server::of(of, &[], view).instances.into_iter().filter_map(|it| it.node).collect::<BTreeSet<_>>()
-    };
+    let nodes =
+        |of| Server::of(of, &[], ctx).instances.into_iter().filter_map(|it| it.node).collect::<BTreeSet<_>>();
     let (own, of_proxy) = (nodes(service), nodes(proxy));
     let Some(node) = of_proxy.first().filter(|_| !own.is_empty() && service.id != proxy.id) else { return };
     let (name, by) = (&service.name, &proxy.name);
     let (mut reasons, mut changes) = (Vec::new(), Vec::new());
     if own.is_disjoint(&of_proxy) {
-        let holder = view.snapshot.nodes.get().ok().and_then(|all| all.iter().find(|it| it.name == *node));
+        let holder = ctx.snapshot.nodes.get().ok().and_then(|all| all.iter().find(|it| it.name == *node));
         reasons.push(format!(
             "sees only the containers of {node}, and {name} runs on {}",
             join_names(&Vec::from_iter(&own))
@@ -89,7 +88,7 @@ fn out_of_reach<'a>(
         changes = constrain(service, format!("node.hostname=={node}"), holder.as_slice());
     }
     let is_shared = proxy.networks.iter().any(|id| service.networks.contains(id));
-    let network = proxy.networks.first().filter(|_| !is_shared).map(|id| network_name(id, view));
+    let network = proxy.networks.first().filter(|_| !is_shared).map(|id| network_name(id, ctx));
     if let Some(network) = network.filter(|name| name != "host") {
         reasons.push(format!("shares no network with {name}"));
         changes.push(ServiceChange::Network(network));
@@ -109,10 +108,10 @@ fn out_of_reach<'a>(
 }
 
 /// Reports the static targets of a Prometheus behind which several tasks run.
-fn static_targets<'a>(prometheus: &'a Service, view: &View<'a>, out: &mut Findings<'_>) {
-    let Some(caller) = Caller::called(&prometheus.name, view) else { return };
+fn static_targets<'a>(prometheus: &'a Service, ctx: &CheckContext<'a>, out: &mut Findings<'_>) {
+    let Some(caller) = ClientService::called(&prometheus.name, ctx) else { return };
     for target in caller.dependencies.iter().filter(|it| it.is_polled()) {
-        let server = Server::behind(&target.host, &caller, view)
+        let server = Server::behind(&target.host, &caller, ctx)
             .filter(|it| it.instances.len() > 1 && it.network.is_some());
         let (Some(server), Origin::File { at, .. }, Some(port)) = (server, &target.origin, target.port)
         else {

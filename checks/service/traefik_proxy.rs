@@ -1,9 +1,9 @@
 //! A running Traefik, with the options that it really has.
 
 use facts::service::{Service, base_name};
-use model::View;
+use model::CheckContext;
 use model::apps::traefik::{Provider, WrongOption, provider, settings, wrong_option};
-use model::paths::Caller;
+use model::paths::ClientService;
 
 /// A service that runs Traefik.
 pub(super) struct Traefik<'a> {
@@ -16,8 +16,9 @@ pub(super) struct Traefik<'a> {
 
 impl<'a> Traefik<'a> {
     /// `None` for another image.
-    pub(super) fn of(service: &'a Service, view: &View<'a>) -> Option<Self> {
-        let caller = (base_name(&service.image) == "traefik").then(|| Caller::called(&service.name, view))?;
+    pub(super) fn find(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Self> {
+        let caller =
+            (base_name(&service.image) == "traefik").then(|| ClientService::called(&service.name, ctx))?;
         Some(match caller.and_then(|it| it.read?.0.traefik.as_ref()) {
             Some((file, options)) => {
                 Self { service, file: Some(file), words: options.iter().collect(), env: Vec::new() }

@@ -2,7 +2,7 @@
 
 use super::traefik_proxy::Traefik;
 use super::traefik_remedy::set_labels;
-use facts::Seen;
+use facts::Sourced;
 use facts::service::Service;
 use model::apps::traefik::is_routed;
 use model::phrase::join_names;
@@ -29,7 +29,7 @@ struct Wrong {
 
 impl Defined {
     /// `None` unless there is one Traefik: with several, a route may be for another.
-    pub(super) fn of(proxies: &[Traefik<'_>], services: &[Service]) -> Option<Self> {
+    pub(super) fn find(proxies: &[Traefik<'_>], services: &[Service]) -> Option<Self> {
         let mut proxies =
             proxies.iter().filter(|it| it.service.replicas != Some(0)).filter_map(Traefik::settings);
         let options = proxies.next().filter(|_| proxies.next().is_none())?;
@@ -56,7 +56,7 @@ impl Defined {
     pub(super) fn report(
         &self,
         service: &Service,
-        services: &Seen<Vec<Service>>,
+        services: &Sourced<Vec<Service>>,
         out: &mut Findings<'_>,
     ) -> bool {
         let Some(Wrong { text, label, value }) = self.wrong(service) else { return false };

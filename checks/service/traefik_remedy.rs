@@ -6,7 +6,7 @@ use model::apps::traefik::{Flaw, flaw, network_label};
 use model::apps::traefik_provider::with_swarm_provider;
 use model::paths::Server;
 use model::service_change::update_command;
-use model::{Effect, Remedy, ServiceChange, Step, Target, View, port_option};
+use model::{CheckContext, Effect, Remedy, ServiceChange, Step, Target, port_option};
 
 /// Changes labels of a service, which restarts no task.
 pub(super) fn set_labels(name: &str, text: &str, changes: Vec<ServiceChange>) -> Remedy {
@@ -17,7 +17,7 @@ pub(super) fn remedy<'a>(
     service: &'a Service,
     found: &Flaw,
     proxies: &[Traefik<'_>],
-    view: &View<'a>,
+    ctx: &CheckContext<'a>,
 ) -> Remedy {
     let (name, advice) = (&service.name, found.advice().unwrap_or_default());
     let of_proxies = |text: String, options: fn(&Service) -> Option<String>| {
@@ -31,7 +31,7 @@ pub(super) fn remedy<'a>(
         )])
     };
     // Where the port is not known, a person has to fill it in.
-    let port = || Server::of(service, &[], view).likely_port().map(|port| port.to_string());
+    let port = || Server::of(service, &[], ctx).likely_port().map(|port| port.to_string());
     let add = |text: &str, labels: Vec<(String, Option<String>)>| {
         let is_known = labels.iter().all(|(_, value)| value.is_some());
         let change =

@@ -3,13 +3,13 @@ use super::traefik_references::Defined;
 use super::traefik_remedy::remedy;
 use super::traefik_tasks::{closed_port, on_worker};
 use catalogue::quote::quote_word;
-use facts::Seen;
+use facts::Sourced;
 use facts::host::{Listener, Owner, Protocol};
 use facts::service::Service;
 use model::apps::traefik::{Flaw, Proxy, WrongOption, flaw, flaw_without_swarm, network_flaw, proxy_flaw};
 use model::networks::network_names::{names_are_known, network_name};
 use model::service_value::ServiceValue;
-use model::{Confidence, Effect, Evidence, Findings, Judged, Step, Subject, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Step, Subject, Target};
 
 check! {
     /// A service asks Traefik for a route, and Traefik cannot serve it.
@@ -37,24 +37,24 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
     let networks_of = |service: &Service| -> Vec<String> {
-        service.networks.iter().map(|id| network_name(id, view)).collect()
+        service.networks.iter().map(|id| network_name(id, ctx)).collect()
     };
     let mut proxies = Vec::new();
     let mut by_containers = false;
-    let all: Vec<Traefik<'_>> = services.iter().filter_map(|service| Traefik::of(service, view)).collect();
+    let all: Vec<Traefik<'_>> = services.iter().filter_map(|service| Traefik::find(service, ctx)).collect();
     for proxy in &all {
         let service = proxy.service;
-        super::unread_files::of_service(&service.name, view, out);
+        super::unread_files::of_service(&service.name, ctx, out);
         if let Some(wrong) = proxy.wrong_option().filter(|_| service.replicas != Some(0)) {
-            report_option(proxy, &wrong, services, view, out);
+            report_option(proxy, &wrong, services, ctx, out);
         }
         match proxy.provider() {
             Some(provider) if provider.swarm => {
                 if !provider.remote {
-                    on_worker(service, view, out).unwrap_or_else(|gap| {
+                    on_worker(service, ctx, out).unwrap_or_else(|gap| {
                         out.inconclusive(Subject::Service(service.name.clone()), gap);
                     });
                 }
@@ -67,12 +67,12 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
     }
     if all.is_empty() {
-        on_host(services, view, out);
+        on_host(services, ctx, out);
     }
     if proxies.is_empty() && !by_containers {
         return Ok(());
     }
-    let (named, defined) = (names_are_known(view), Defined::of(&all, services));
+    let (named, defined) = (names_are_known(ctx), Defined::find(&all, services));
     for service in services.iter().filter(|service| service.replicas != Some(0)) {
         let labels = service.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let on_containers =
@@ -92,7 +92,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         let Some(found) = found else {
             if !proxies.is_empty() && !defined.as_ref().is_some_and(|it| it.report(service, services, out)) {
-                closed_port(service, view, out).unwrap_or_else(|gap| {
+                closed_port(service, ctx, out).unwrap_or_else(|gap| {
                     out.inconclusive(Subject::Service(service.name.clone()), gap);
                 });
             }
@@ -109,14 +109,14 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if matches!(found, Flaw::NoNetwork(..) | Flaw::OnService) {
             finding.confidence(Confidence::Medium);
         }
-        finding.remedy(remedy(service, &found, &all, view));
+        finding.remedy(remedy(service, &found, &all, ctx));
     }
     named
 }
 
 /// Reports a Traefik that runs on a node itself, from where no route leads into an overlay.
-fn on_host(services: &Seen<Vec<Service>>, view: &View<'_>, out: &mut Findings<'_>) {
-    let Some((host, pid)) = view
+fn on_host(services: &Sourced<Vec<Service>>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+    let Some((host, pid)) = ctx
         .snapshot
         .hosts
         .iter()
@@ -136,7 +136,7 @@ fn on_host(services: &Seen<Vec<Service>>, view: &View<'_>, out: &mut Findings<'_
         service.traefik_port().is_some() && service.ports.is_empty() && service.replicas != Some(0)
     }) {
         let Some(network) =
-            service.networks.first().map(|id| network_name(id, view)).filter(|name| name != "host")
+            service.networks.first().map(|id| network_name(id, ctx)).filter(|name| name != "host")
         else {
             continue;
         };
@@ -172,15 +172,15 @@ fn traefik_pid(socket: &Listener) -> Option<u32> {
 fn report_option(
     Traefik { service: proxy, file, .. }: &Traefik<'_>,
     wrong: &WrongOption,
-    services: &Seen<Vec<Service>>,
-    view: &View<'_>,
+    services: &Sourced<Vec<Service>>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
     const SOCKET: &str = "/var/run/docker.sock";
     let name = &proxy.name;
     let option = wrong.name.split('=').next().unwrap_or_default();
     // Its tasks show whether it exits, and `service/crash-loop` why. On the network of its node it reaches the loopback address.
-    let is_on_host = proxy.networks.iter().any(|id| network_name(id, view) == "host");
+    let is_on_host = proxy.networks.iter().any(|id| network_name(id, ctx) == "host");
     if !option.ends_with("endpoint") || (is_on_host && !wrong.name.ends_with(":2377")) {
         return;
     }

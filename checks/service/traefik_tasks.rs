@@ -6,18 +6,20 @@ use facts::service::Service;
 use facts::{SignedDuration, TaskState};
 use model::phrase::join_names;
 use model::placement::constrain;
-use model::{Confidence, Evidence, Findings, Judged, ServiceChange, Step, Subject, Target, View};
+use model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, ServiceChange, Step, Subject, Target,
+};
 use std::collections::BTreeSet;
 
 /// How long a program may take to open all its ports.
 const START_GRACE: SignedDuration = SignedDuration::from_secs(30);
 
 /// Reports a Traefik that reads services from the socket of a worker.
-pub(super) fn on_worker(proxy: &Service, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+pub(super) fn on_worker(proxy: &Service, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     if !proxy.mounts.iter().any(|mount| mount.source.ends_with("/run/docker.sock")) {
         return Ok(());
     }
-    let (tasks, nodes) = (view.snapshot.tasks.get()?, view.snapshot.nodes.get()?);
+    let (tasks, nodes) = (ctx.snapshot.tasks.get()?, ctx.snapshot.nodes.get()?);
     let mut running = tasks.iter().filter(|task| {
         task.service == proxy.id && task.state == TaskState::Running && task.desired == TaskState::Running
     });
@@ -43,10 +45,10 @@ pub(super) fn on_worker(proxy: &Service, view: &View<'_>, out: &mut Findings<'_>
 }
 
 /// Reports a service of which no examined task listens on the port in its label, while one listens on another port.
-pub(super) fn closed_port(service: &Service, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+pub(super) fn closed_port(service: &Service, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let Some((label, port)) = service.traefik_port() else { return Ok(()) };
     let mut found = None;
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         for container in host.containers.get()?.iter().filter(|container| container.service == service.id) {
             let netns = container.netns.get()?;
             if netns.listeners.iter().any(|listener| listener.port == port) {
@@ -63,8 +65,8 @@ pub(super) fn closed_port(service: &Service, view: &View<'_>, out: &mut Findings
         }
     }
     let Some((container, netns, open)) = found else { return Ok(()) };
-    let task = view.snapshot.tasks.get()?.iter().find(|task| task.id == container.task);
-    if task.is_none_or(|task| task.state != TaskState::Running || view.age_of(task.since) < START_GRACE) {
+    let task = ctx.snapshot.tasks.get()?.iter().find(|task| task.id == container.task);
+    if task.is_none_or(|task| task.state != TaskState::Running || ctx.age_of(task.since) < START_GRACE) {
         return Ok(());
     }
     let (name, list) = (&service.name, join_names(&open));
@@ -74,7 +76,7 @@ pub(super) fn closed_port(service: &Service, view: &View<'_>, out: &mut Findings
         [only] => vec![ServiceChange::Label(label.to_owned(), only.clone())],
         _ => Vec::new(),
     };
-    let labelled = Evidence::value(view.snapshot.services.get()?, format!("{name}: {label}={port}"));
+    let labelled = Evidence::value(ctx.snapshot.services.get()?, format!("{name}: {label}={port}"));
     out.report(Subject::Service(name.clone()), summary, labelled)
         .with(Evidence::value(netns, format!("listening in {}: {list}", container.name)))
         .confidence(Confidence::Medium)

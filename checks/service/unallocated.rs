@@ -1,10 +1,10 @@
 //! Why the managers do not allocate a service, so that its tasks stay New.
 
 use catalogue::{Kind, shows};
-use facts::Seen;
+use facts::Sourced;
 use facts::log::{Line, Log};
 use facts::service::{PublishedPort, Service, Task};
-use model::{Evidence, Finding, Remedy, Subject, Target, View, port_option};
+use model::{CheckContext, Evidence, Finding, Remedy, Subject, Target, port_option};
 
 /// The error of the leader where a published port is in use.
 const PORT_IN_USE: &str = "requested bit is already allocated";
@@ -13,39 +13,39 @@ const PORT_IN_USE: &str = "requested bit is already allocated";
 pub(super) enum Unallocated<'a> {
     /// Another service has a port of the routing mesh that it wants. The managers refuse a taken port, but not that of one of
     /// two services that are created at the same moment.
-    PortTaken { port: &'a PublishedPort, holder: &'a Service, services: &'a Seen<Vec<Service>> },
+    PortTaken { port: &'a PublishedPort, holder: &'a Service, services: &'a Sourced<Vec<Service>> },
     /// The leader logged an error.
-    Logged { error: &'a str, line: &'a Line, log: &'a Seen<Log> },
+    Logged { error: &'a str, line: &'a Line, log: &'a Sourced<Log> },
     /// The leader counts the address of a task as used by something else (moby#31377).
-    AddressInUse { line: &'a Line, log: &'a Seen<Log> },
+    AddressInUse { line: &'a Line, log: &'a Sourced<Log> },
 }
 
 impl<'a> Unallocated<'a> {
     /// The reason, where the list of services or the log of the leader shows it.
-    pub(super) fn of(
+    pub(super) fn find(
         service: &'a Service,
         task: &Task,
-        services: &'a Seen<Vec<Service>>,
-        view: &'a View<'_>,
+        services: &'a Sourced<Vec<Service>>,
+        ctx: &'a CheckContext<'_>,
     ) -> Option<Self> {
         Self::port_taken(service, services)
-            .or_else(|| Self::logged(service, view))
-            .or_else(|| Self::address_in_use(task, view))
+            .or_else(|| Self::logged(service, ctx))
+            .or_else(|| Self::address_in_use(task, ctx))
     }
 
-    fn address_in_use(task: &Task, view: &'a View<'_>) -> Option<Self> {
+    fn address_in_use(task: &Task, ctx: &'a CheckContext<'_>) -> Option<Self> {
         let of_task = format!("for task {} ", task.id);
         let is_conflict = |line: &&Line| {
             line.error().ends_with("IPAM: Address already in use") && line.error().contains(&of_task)
         };
-        view.snapshot.hosts.iter().find_map(|host| {
+        ctx.snapshot.hosts.iter().find_map(|host| {
             let log = host.log.get().ok()?;
             let line = log.lines.iter().rev().find(is_conflict)?;
             Some(Self::AddressInUse { line, log })
         })
     }
 
-    fn port_taken(service: &'a Service, services: &'a Seen<Vec<Service>>) -> Option<Self> {
+    fn port_taken(service: &'a Service, services: &'a Sourced<Vec<Service>>) -> Option<Self> {
         let is_same = |one: &PublishedPort, other: &PublishedPort| {
             one.ingress && other.ingress && (one.published, one.protocol) == (other.published, other.protocol)
         };
@@ -60,9 +60,9 @@ impl<'a> Unallocated<'a> {
     }
 
     /// The leader logs the error once, at level error, and each further attempt with `debug` only.
-    fn logged(service: &Service, view: &'a View<'_>) -> Option<Self> {
+    fn logged(service: &Service, ctx: &'a CheckContext<'_>) -> Option<Self> {
         let message = format!("Failed allocation for service {}", service.id);
-        let logs = view.snapshot.hosts.iter().filter_map(|host| host.log.get().ok());
+        let logs = ctx.snapshot.hosts.iter().filter_map(|host| host.log.get().ok());
         logs.into_iter().find_map(|log| {
             let line = log.lines.iter().rev().find(|line| line.message == message)?;
             Some(Self::Logged { error: line.fields.get("error")?, line, log })

@@ -2,7 +2,7 @@ use facts::service::{Service, Task};
 use facts::swarm::Node;
 use facts::{SignedDuration, TaskState};
 use model::placement::{is_open, satisfies};
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// All tasks of a service run on one node, while another node that could run them has none.
@@ -28,19 +28,19 @@ check! {
 /// How long the tasks run where they are before it counts.
 const MIN_TASK_AGE: SignedDuration = SignedDuration::from_mins(15);
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
-    let tasks = view.snapshot.tasks.get()?;
-    let nodes = view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
+    let tasks = ctx.snapshot.tasks.get()?;
+    let nodes = ctx.snapshot.nodes.get()?;
     for service in services.iter().filter(|service| may_spread(service)) {
-        let own = || view.tasks_of(service);
+        let own = || ctx.tasks_of(service);
         let running: Vec<&Task> = own()
             .filter(|task| task.state == TaskState::Running && task.desired == TaskState::Running)
             .collect();
         let Some(first) = running.first().filter(|_| running.len() > 1) else { continue };
         let together = running.iter().all(|task| task.node == first.node);
-        let settled = running.iter().all(|task| view.age_of(task.since) > MIN_TASK_AGE)
-            && view.age_of(service.updated) > MIN_TASK_AGE;
+        let settled = running.iter().all(|task| ctx.age_of(task.since) > MIN_TASK_AGE)
+            && ctx.age_of(service.updated) > MIN_TASK_AGE;
         if !together || !settled {
             continue;
         }

@@ -3,10 +3,10 @@ mod diagnosis;
 use diagnosis::Scheduling;
 use facts::service::{Service, Task};
 use facts::swarm::Node;
-use facts::{Seen, SignedDuration, TaskState};
+use facts::{SignedDuration, Sourced, TaskState};
 use model::placement::{is_open, satisfies};
 use model::tasks::task_slots::{seconds_since, slots};
-use model::{Evidence, Findings, Judged, Severity, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject, Target};
 
 check! {
     /// No node can run a task of the service.
@@ -33,20 +33,20 @@ check! {
 /// How long the scheduler may take to find a node.
 const SCHEDULING_GRACE: SignedDuration = SignedDuration::from_secs(10);
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
-    let tasks = view.snapshot.tasks.get()?;
-    let nodes = view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
+    let tasks = ctx.snapshot.tasks.get()?;
+    let nodes = ctx.snapshot.nodes.get()?;
     for service in services.iter() {
         if service.replicas.is_none() && !service.job {
-            report_global(service, services, nodes, tasks, view, out);
+            report_global(service, services, nodes, tasks, ctx, out);
         }
-        let slots = slots(service, view);
+        let slots = slots(service, ctx);
         let waiting: Vec<&Task> =
-            slots.iter().filter_map(|slot| slot.current()).filter(|t| waits(t, view)).collect();
+            slots.iter().filter_map(|slot| slot.current()).filter(|t| waits(t, ctx)).collect();
         let Some(first) = waiting.first() else { continue };
         let scheduling =
-            Scheduling { service, nodes, tasks, others: services, manager: Target::manager(view.manager()) };
+            Scheduling { service, nodes, tasks, others: services, manager: Target::manager(ctx.manager()) };
         let mut diagnosis = scheduling.diagnosis(first);
         let what = if waiting.len() == slots.len() {
             service.name.clone()
@@ -57,7 +57,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let shown = format!(
             "task {}: pending for {} s: {}",
             first.id,
-            seconds_since(first.created, view),
+            seconds_since(first.created, ctx),
             first.error
         );
         let finding =
@@ -80,10 +80,10 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 /// A global service for which no node fits, or only nodes that accept no tasks: swarm creates no task and shows 0/0.
 fn report_global(
     service: &Service,
-    services: &Seen<Vec<Service>>,
-    nodes: &Seen<Vec<Node>>,
+    services: &Sourced<Vec<Service>>,
+    nodes: &Sourced<Vec<Node>>,
     tasks: &[Task],
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
     let constraints = &service.placement.constraints;
@@ -92,7 +92,7 @@ fn report_global(
         return;
     }
     let scheduling =
-        Scheduling { service, nodes, tasks, others: services, manager: Target::manager(view.manager()) };
+        Scheduling { service, nodes, tasks, others: services, manager: Target::manager(ctx.manager()) };
     let mut diagnosis = if fit.is_empty() { scheduling.constraints() } else { scheduling.closed(&fit) };
     let summary =
         format!("the global service {} cannot be scheduled because {}", service.name, diagnosis.reason);
@@ -107,8 +107,6 @@ fn report_global(
     finding.remedy(diagnosis.remedy(service));
 }
 
-fn waits(task: &Task, view: &View<'_>) -> bool {
-    task.state == TaskState::Pending
-        && !task.error.is_empty()
-        && view.age_of(task.created) >= SCHEDULING_GRACE
+fn waits(task: &Task, ctx: &CheckContext<'_>) -> bool {
+    task.state == TaskState::Pending && !task.error.is_empty() && ctx.age_of(task.created) >= SCHEDULING_GRACE
 }

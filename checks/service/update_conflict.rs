@@ -2,7 +2,7 @@ use facts::Host;
 use facts::log::Line;
 use model::freshness;
 use model::members::refused_requests::{is_no_older, refused_requests};
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 use std::collections::BTreeMap;
 
 check! {
@@ -25,9 +25,9 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let mut refusals = BTreeMap::new();
     for refused in refused_requests(log).filter(|refused| is_no_older(refused.at, now, freshness::RECENT)) {
         if refused.reason.contains("update out of sequence") {
@@ -43,7 +43,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let summary =
             format!("{times} of {object} {verb} refused because the object had changed since it was read");
         let id = object.rsplit('/').next().unwrap_or_default();
-        if object.starts_with("services/") && is_over(id, line, view) {
+        if object.starts_with("services/") && is_over(id, line, ctx) {
             continue;
         }
         out.report(Subject::Node(host.name.clone()), summary, Evidence::log(log, line)).remedy(remedy!(
@@ -56,8 +56,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// Whether the service was updated since.
-fn is_over(id: &str, refusal: &Line, view: &View<'_>) -> bool {
-    let Ok(services) = view.snapshot.services.get() else { return false };
+fn is_over(id: &str, refusal: &Line, ctx: &CheckContext<'_>) -> bool {
+    let Ok(services) = ctx.snapshot.services.get() else { return false };
     let service = services.iter().find(|service| service.id.as_str() == id || service.name == id);
     service.is_some_and(|service| service.updated > refusal.at)
 }

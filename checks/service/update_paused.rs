@@ -1,13 +1,13 @@
 use super::start_error::start_step;
 use catalogue::claim::Writer;
-use catalogue::{Kind, Place, shows};
+use catalogue::{ErrorSource, Kind, shows};
 use facts::TaskState;
 use facts::service::{Service, Task};
 use model::freshness;
 use model::remedies::roll_back::{has_way_back, reverts};
-use model::tasks::last_words::{exited, explained, is_killed, last_lines};
+use model::tasks::exit_output::{exited, explained, is_killed, last_lines};
 use model::tasks::task_slots::{lacks_image, never_started, nodes_of, slots};
-use model::{Evidence, Findings, Judged, ServiceChange, Severity, Step, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target};
 
 check! {
     /// An update of the service is paused or was rolled back.
@@ -33,22 +33,22 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
-    let tasks = view.snapshot.tasks.get()?;
-    view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
+    let tasks = ctx.snapshot.tasks.get()?;
+    ctx.snapshot.nodes.get()?;
     for service in services.iter() {
         let Some(update) = &service.update else { continue };
         let paused = matches!(update.state.as_str(), "paused" | "rollback_paused");
         let rolled_back = matches!(update.state.as_str(), "rollback_started" | "rollback_completed");
         let failed = failed_since(service, tasks, update.started);
-        let lately = failed.is_some() && view.age_of(update.started) < freshness::DAMAGE;
-        if !(paused && !is_complete(service, view) || rolled_back && lately) {
+        let lately = failed.is_some() && ctx.age_of(update.started) < freshness::DAMAGE;
+        if !(paused && !is_complete(service, ctx) || rolled_back && lately) {
             continue;
         }
         let what = match update.state.as_str() {
             "paused"
-                if view
+                if ctx
                     .tasks_of(service)
                     .any(|it| it.state == TaskState::Running && it.template != service.template) =>
             {
@@ -61,8 +61,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         // Without the containers of its node the task alone is the proof.
         let container = failed
             .filter(|task| !is_killed(task))
-            .and_then(|task| exited(view, |exited| exited.task == task.id));
-        let cause = container.and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, view.errors));
+            .and_then(|task| exited(ctx, |exited| exited.task == task.id));
+        let cause = container.and_then(|(_, exited)| explained(&exited.lines, Writer::Exited, ctx.errors));
         let state = cause.as_ref().map(|cause| format!(": {}", cause.error.cause())).unwrap_or_default();
         let why = failed.map(|task| format!(" ({}{state})", task.error)).unwrap_or_default();
         let summary = format!("the update of {} {what}{why}", service.name);
@@ -83,7 +83,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let first = cause.as_ref().map(|it| it.error.clone().with("service", name).remedy());
         let first = first.unwrap_or_else(|| "make sure that the reason for the failure is gone".to_owned());
         let general = match update.state.as_str() {
-            "paused" if has_way_back(service, view) => {
+            "paused" if has_way_back(service, ctx) => {
                 step!("service/roll-back", Target::AnyManager, first, name, reverts = reverts(service))
             }
             "paused" => step!("service/deploy-what-worked", Target::AnyManager, first, name),
@@ -92,8 +92,8 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         // After a rollback no other check sees the failure.
         let rejection = failed.filter(|task| never_started(task) && !lacks_image(task)).and_then(|task| {
-            let node = Target::manager(nodes_of([task], view).pop());
-            Some(start_step(&view.errors.find(Place::TaskStart, &task.error)?, service, node))
+            let node = Target::manager(nodes_of([task], ctx).pop());
+            Some(start_step(&ctx.errors.find(ErrorSource::TaskStart, &task.error)?, service, node))
         });
         let steps = match (&cause, failed.and_then(|task| stop_first(service, task, tasks))) {
             _ if rejection.is_some() && !paused => rejection.into_iter().chain([general]).collect(),
@@ -131,9 +131,9 @@ fn stop_first(service: &Service, failed: &Task, tasks: &[Task]) -> Option<Step> 
 }
 
 /// Whether every slot runs a task of the service's current specification, so that nothing is left to update.
-fn is_complete(service: &Service, view: &View<'_>) -> bool {
+fn is_complete(service: &Service, ctx: &CheckContext<'_>) -> bool {
     let current = |task: &Task| task.template.is_some() && task.template == service.template;
-    let slots = slots(service, view);
+    let slots = slots(service, ctx);
     !slots.is_empty() && slots.iter().all(|slot| slot.running().is_some_and(current))
 }
 

@@ -2,7 +2,7 @@ use facts::service::{Service, Task};
 use facts::{SignedDuration, TaskState};
 use model::phrase::join_names;
 use model::tasks::task_slots::{is_on_down_node, nodes_of, seconds_since, slots};
-use model::{Evidence, Findings, Judged, Severity, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject, Target};
 
 check! {
     /// An update of a service makes no progress.
@@ -28,10 +28,10 @@ check! {
 /// From this time without a change of any task an update counts as stalled.
 const MAX_STANDSTILL: SignedDuration = SignedDuration::from_mins(10);
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
-    let tasks = view.snapshot.tasks.get()?;
-    let nodes = view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
+    let tasks = ctx.snapshot.tasks.get()?;
+    let nodes = ctx.snapshot.nodes.get()?;
     for service in services.iter() {
         let Some(update) = &service.update else { continue };
         if !matches!(update.state.as_str(), "updating" | "rollback_started") {
@@ -39,14 +39,14 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let limit = MAX_STANDSTILL.as_secs()
             + i64::try_from(service.update_config.delay).unwrap_or(MAX_STANDSTILL.as_secs());
-        let own: Vec<&Task> = view.tasks_of(service).collect();
-        let quiet = own.iter().map(|task| seconds_since(task.since, view)).min().unwrap_or(0);
-        let old: Vec<&Task> = slots(service, view)
+        let own: Vec<&Task> = ctx.tasks_of(service).collect();
+        let quiet = own.iter().map(|task| seconds_since(task.since, ctx)).min().unwrap_or(0);
+        let old: Vec<&Task> = slots(service, ctx)
             .iter()
             .filter_map(|slot| slot.running())
             .filter(|task| is_old(service, task))
             .collect();
-        if quiet < limit || seconds_since(update.started, view) < limit || old.is_empty() {
+        if quiet < limit || seconds_since(update.started, ctx) < limit || old.is_empty() {
             continue;
         }
         let stuck: Vec<&Task> = own
@@ -58,7 +58,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                     && is_on_down_node(task, nodes)
             })
             .collect();
-        let down = nodes_of(stuck.iter().copied(), view);
+        let down = nodes_of(stuck.iter().copied(), ctx);
         let why = match down.as_slice() {
             [] => String::new(),
             down => format!("; tasks on {} cannot confirm that they stopped", join_names(down)),

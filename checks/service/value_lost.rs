@@ -2,11 +2,11 @@ mod defect;
 
 use catalogue::{Kind, shows};
 use defect::{Defect, WrongValue, wrong_values};
-use facts::Seen;
+use facts::Sourced;
 use facts::hidden::is_password;
 use facts::service::Service;
-use model::paths::{Caller, callers};
-use model::{Confidence, Evidence, Findings, Judged, Severity, Step, Target, View};
+use model::paths::{ClientService, callers};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Step, Target};
 use std::cell::LazyCell;
 use std::cmp::Reverse;
 
@@ -44,9 +44,9 @@ struct Candidate<'a> {
     error: Option<&'a str>,
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
-    let callers = LazyCell::new(|| callers(view, |_, _| ()));
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
+    let callers = LazyCell::new(|| callers(ctx, |_, _| ()));
     for service in services.iter().filter(|service| service.replicas != Some(0)) {
         let values = wrong_values(service);
         if values.is_empty() {
@@ -54,7 +54,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let mut errors = Vec::new();
         for caller in callers.iter().filter(|caller| caller.name == service.name) {
-            errors.extend(logged_errors(caller, view));
+            errors.extend(logged_errors(caller, ctx));
         }
         // A file tends to repeat its mistake, so a service gets one finding.
         if let Some(worst) = most_serious(&values, &errors) {
@@ -81,7 +81,7 @@ fn most_serious<'a>(values: &'a [WrongValue<'a>], errors: &[&'a str]) -> Option<
 fn report(
     worst: &Candidate<'_>,
     values: &[WrongValue<'_>],
-    services: &Seen<Vec<Service>>,
+    services: &Sourced<Vec<Service>>,
     out: &mut Findings<'_>,
 ) {
     let WrongValue { service, variable, defect } = *worst.value;
@@ -112,7 +112,7 @@ fn have_same_remedy(one: Defect<'_>, other: Defect<'_>) -> bool {
 }
 
 /// Collects the errors of the running container, and the last lines of those that exited.
-fn logged_errors<'a>(caller: &Caller<'a>, view: &View<'a>) -> Vec<&'a str> {
+fn logged_errors<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Vec<&'a str> {
     let mut errors = Vec::new();
     if let Some((client, _)) = caller.read {
         errors.extend(client.repeated.iter().map(String::as_str));
@@ -123,7 +123,7 @@ fn logged_errors<'a>(caller: &Caller<'a>, view: &View<'a>) -> Vec<&'a str> {
     if let Some(service) = caller.service
         && caller.exits
     {
-        for apps in view.snapshot.hosts.iter().flat_map(|host| host.apps.get()) {
+        for apps in ctx.snapshot.hosts.iter().flat_map(|host| host.apps.get()) {
             for exited in apps.exited.iter().filter(|exited| exited.service == service.id) {
                 errors.extend(exited.lines.iter().rev().take(MAX_EXIT_LINES).map(String::as_str));
             }

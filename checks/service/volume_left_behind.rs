@@ -2,7 +2,7 @@ use facts::service::{Mount, Service, Task};
 use model::apps::workload::is_stateful;
 use model::placement::constrain;
 use model::tasks::task_slots::{nodes_of, slots};
-use model::{Confidence, Evidence, Findings, Judged, Step, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step, Subject};
 
 check! {
     /// A database runs on another node than before, and its data stayed in a local volume.
@@ -25,14 +25,14 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
-    view.snapshot.tasks.get()?;
-    view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
+    ctx.snapshot.tasks.get()?;
+    ctx.snapshot.nodes.get()?;
     for service in services.iter().filter(|service| service.replicas.is_some() && is_stateful(&service.image))
     {
         let Some(volume) = service.mounts.iter().find(|mount| is_local(mount)) else { continue };
-        for slot in slots(service, view) {
+        for slot in slots(service, ctx) {
             let Some(now) = slot.running() else { continue };
             let before = slot.before(now).find(|task| task.exit_code.is_some() && task.node != now.node);
             let Some(before) =
@@ -40,7 +40,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             else {
                 continue;
             };
-            report(service, volume, before, now, view, out);
+            report(service, volume, before, now, ctx, out);
             break;
         }
     }
@@ -57,15 +57,15 @@ fn report(
     volume: &Mount,
     before: &Task,
     now: &Task,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
-    let Ok(tasks) = view.snapshot.tasks.get() else { return };
+    let Ok(tasks) = ctx.snapshot.tasks.get() else { return };
     let node =
-        |task: &Task| nodes_of([task], view).into_iter().next().unwrap_or_else(|| "another node".into());
+        |task: &Task| nodes_of([task], ctx).into_iter().next().unwrap_or_else(|| "another node".into());
     let (old, new) = (node(before), node(now));
     let source = &volume.source;
-    let holder = before.node.as_ref().and_then(|id| view.node(id).ok().flatten());
+    let holder = before.node.as_ref().and_then(|id| ctx.node(id).ok().flatten());
     let summary =
         format!("{} moved from {old} to {new}, but its local volume {source} stayed on {old}", service.name);
     let shown = |task: &Task| format!("task {}: {} on {}", task.id, task.state, node(task));

@@ -3,7 +3,7 @@ use catalogue::programs::{CachingProxy, PROGRAMS, has};
 use facts::stack::{Compose, StackService};
 use model::apps::stack_app::mounted;
 use model::apps::workload::base_name;
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// A proxy connects to the addresses that tasks had when it started.
@@ -27,8 +27,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     for service in &compose.services {
         let image = service.image.as_ref().map_or("", |image| base_name(&image.value));

@@ -4,7 +4,7 @@ use facts::app::{Addressing, HostSetting, Malformed, Setting, version};
 use facts::stack::Compose;
 use model::apps::stack_app::Member;
 use model::remedies::app_naming::{replace_host, with_host, with_wildcard};
-use model::{Confidence, Findings, Judged, Severity, View};
+use model::{CheckContext, CheckResult, Confidence, Findings, Severity};
 
 check! {
     /// A clustered program is configured with an address at which its peers do not reach it.
@@ -32,8 +32,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     let members = members(stack, compose, out);
     for (at, member) in members.iter().enumerate() {

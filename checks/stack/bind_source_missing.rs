@@ -1,7 +1,7 @@
 use super::{compose, file_and_line, line, subject, surroundings};
 use facts::Host;
 use model::placement::{is_open, satisfies};
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// A path that a service mounts does not exist on this node.
@@ -24,12 +24,12 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     let known = surroundings(stack)?;
-    let nodes = view.snapshot.nodes.get()?;
-    let here = view.node_of(host)?;
+    let nodes = ctx.snapshot.nodes.get()?;
+    let here = ctx.node_of(host)?;
     for service in &compose.services {
         let constraints: Vec<String> = service.constraints.iter().map(|c| c.value.clone()).collect();
         let may = |node: &facts::swarm::Node| is_open(node) && satisfies(&constraints, node);

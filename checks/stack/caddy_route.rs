@@ -1,5 +1,5 @@
 use model::workloads::caddy;
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A service asks Caddy for a route, and shares no network with it.
@@ -21,6 +21,6 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    super::report_flaws(caddy::flaws, view, out)
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    super::report_flaws(caddy::flaws, ctx, out)
 }

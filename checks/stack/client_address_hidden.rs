@@ -1,7 +1,7 @@
 use super::{compose, file_and_line, line, subject};
 use model::apps::stack_app::mounted;
 use model::apps::workload::base_name;
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// nginx allows only some clients, and the routing mesh hides their addresses.
@@ -26,8 +26,8 @@ check! {
 /// Settings with which nginx takes the address of the client from elsewhere.
 const PASSED_ON: &[&str] = &["set_real_ip_from", "real_ip_header", "proxy_protocol"];
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
         let image = service.image.as_ref().map_or("", |image| base_name(&image.value));
         let first = service.ports.first().filter(|_| service.ports.iter().all(|port| port.value.ingress));

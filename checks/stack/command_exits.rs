@@ -3,7 +3,7 @@ use catalogue::programs::{PROGRAMS, RemovedOption};
 use facts::app::version;
 use facts::stack::StackService;
 use model::apps::workload::base_name;
-use model::{Confidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
     /// The command of a service exits at once, so swarm starts it again and again.
@@ -30,8 +30,8 @@ check! {
 const SHORT_LIVED: [&str; 11] =
     ["chmod", "chown", "cp", "echo", "exit", "ln", "mkdir", "mv", "rm", "set", "touch"];
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     for service in compose(stack)?.services.iter().filter(|service| service.replicas.value > 0) {
         let name = &service.name.value;
         let (summary, remedy) = if let Some(RemovedOption { option, instead, .. }) = removed_option(service) {

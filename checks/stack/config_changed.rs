@@ -1,6 +1,6 @@
 use super::{compose, file_and_line, line, surroundings};
 use facts::stack::Kind;
-use model::{Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// A config of the stack exists already with other content.
@@ -22,8 +22,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     let known = surroundings(stack)?;
     let configs = compose.resources.iter().filter(|it| it.kind == Kind::Config && !it.external);

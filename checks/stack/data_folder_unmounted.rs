@@ -1,5 +1,5 @@
 use model::workloads::data_folder;
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// The volume of a database is not mounted where its image stores the data.
@@ -23,6 +23,6 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    super::report_flaws(data_folder::flaws, view, out)
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    super::report_flaws(data_folder::flaws, ctx, out)
 }

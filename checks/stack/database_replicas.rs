@@ -1,6 +1,6 @@
 use super::{compose, files, line, subject};
 use model::apps::single_server::is_single_server;
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A database has several tasks that share nothing.
@@ -23,8 +23,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     for service in compose(stack)?.services.iter().filter(|it| !it.global && it.replicas.value > 1) {
         let image = service.image.as_ref().map_or("", |image| image.value.as_str());
         let env = service.env.iter().flat_map(|(name, value)| [name.as_str(), value.value.as_str()]);

@@ -1,5 +1,5 @@
 use super::{compose, file_and_line, line, subject};
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// The mode of a secret or config is a decimal number.
@@ -21,8 +21,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
         let Some(mode) = service.decimal_modes.first() else { continue };
         let name = &service.name.value;

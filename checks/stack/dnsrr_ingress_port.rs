@@ -1,5 +1,5 @@
 use super::{compose, file_and_line, line, subject};
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A service with `endpoint_mode: dnsrr` publishes a port through the routing mesh.
@@ -21,8 +21,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
         let port = service.ports.iter().find(|port| port.value.ingress);
         let Some(port) = port.filter(|_| service.dnsrr) else { continue };

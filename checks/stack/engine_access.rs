@@ -1,11 +1,11 @@
 use super::{compose, files, line, subject};
-use facts::Seen;
+use facts::Sourced;
 use facts::stack::Stack;
 use facts::swarm::Node;
 use model::placement::{is_open, satisfies};
 use model::workloads::Workload;
 use model::workloads::engine_access::{access, flaws};
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity};
 
 check! {
     /// A service that reads or manages the swarm cannot reach the engine API that it needs.
@@ -28,11 +28,11 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    super::report_flaws(flaws, view, out)?;
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    super::report_flaws(flaws, ctx, out)?;
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
-    let nodes = view.snapshot.nodes.get();
+    let nodes = ctx.snapshot.nodes.get();
     for service in &compose.services {
         let name = &service.name.value;
         let Some(access) = access(&Workload::planned(service)) else { continue };
@@ -76,6 +76,6 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     nodes.map(drop)
 }
 
-fn constrain(stack: &Seen<Stack>, name: &str) -> Remedy {
+fn constrain(stack: &Sourced<Stack>, name: &str) -> Remedy {
     edit!("stack/constrain-to-managers", &files(stack), name)
 }

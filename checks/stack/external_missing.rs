@@ -1,8 +1,8 @@
 use super::{compose, files, line, surroundings};
 use facts::stack::{Compose, Kind, StackResource};
-use facts::{Gap, Host, Source, Why};
+use facts::{Gap, GapReason, Host, Source};
 use model::remedy::shell_quote;
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The swarm does not have a network, secret or config that the stack expects.
@@ -24,8 +24,8 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     let known = surroundings(stack)?;
     for (kind, name, number) in undefined(compose) {
@@ -92,7 +92,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                     );
                     out.inconclusive(
                         Subject::Cluster,
-                        Gap { source, why: Why::NotApplicable { reason: what } },
+                        Gap { source, why: GapReason::NotApplicable { reason: what } },
                     );
                     continue;
                 };

@@ -1,6 +1,6 @@
 use super::{compose, file_and_line, line, subject};
 use model::apps::configured_hosts::contains_host;
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// The health check of a service connects to the service by its own name.
@@ -23,8 +23,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
         let Some(test) = &service.health_test else { continue };
         let name = &service.name.value;

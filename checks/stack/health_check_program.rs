@@ -2,7 +2,7 @@ use super::{compose, file_and_line, line, subject};
 use catalogue::programs::PROGRAMS;
 use facts::app::version;
 use facts::stack::StackService;
-use model::{Confidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
     /// The health check of a service calls a program that its image does not have.
@@ -24,8 +24,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
         let Some((program, works)) = missing(service) else { continue };
         let Some(test) = &service.health_test else { continue };

@@ -1,6 +1,6 @@
 use super::{compose, file_and_line, line, subject};
 use model::apps::workload::java_heap;
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// The Java heap of a service is as large as its memory limit.
@@ -22,8 +22,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
         let env = service.env.iter().map(|(name, value)| (name.as_str(), value.value.as_str()));
         let limit = service.limits.value.memory_bytes;

@@ -1,5 +1,5 @@
 use super::{compose, file_and_line, is_on_host, line, subject};
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A service on the network `host` publishes a port through the routing mesh, or is on another network too.
@@ -21,8 +21,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     for service in compose.services.iter().filter(|service| is_on_host(service, compose)) {
         let name = &service.name.value;

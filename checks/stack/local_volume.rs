@@ -1,11 +1,11 @@
 use super::{compose, files, line, subject};
-use facts::Seen;
+use facts::Sourced;
 use facts::stack::{Compose, Kind, Stack, StackMount, StackResource, StackService};
 use facts::swarm::Node;
 use model::apps::workload::is_stateful;
 use model::phrase::joined;
 use model::placement::{is_open, satisfies};
-use model::{Confidence, Evidence, Findings, Judged, Severity, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity};
 use std::collections::BTreeMap;
 
 check! {
@@ -32,11 +32,11 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     never_shared(stack, compose, out);
-    let nodes = view.snapshot.nodes.get()?;
+    let nodes = ctx.snapshot.nodes.get()?;
     for service in &compose.services {
         let image = service.image.as_ref().map_or("", |image| image.value.as_str());
         let constraints: Vec<String> = service.constraints.iter().map(|text| text.value.clone()).collect();
@@ -81,7 +81,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// Reports two programs that mount the same local volume and can never run on the same node.
-fn never_shared(stack: &Seen<Stack>, compose: &Compose, out: &mut Findings<'_>) {
+fn never_shared(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
     let mut first_users: BTreeMap<&str, &StackService> = BTreeMap::new();
     for service in &compose.services {
         for mount in service.mounts.iter().filter(|mount| is_local(&mount.value, compose)) {

@@ -1,7 +1,7 @@
 use super::{compose, file_and_line, line, subject};
 use facts::stack::Compose;
 use facts::{Gap, Host};
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// A log driver sends to a port of the routing mesh at localhost, which resolves to an IPv6 address.
@@ -24,15 +24,15 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     for service in &compose.services {
         let Some(server) = &service.log_server else { continue };
         let Some(port) = server.value.port.filter(|_| server.value.host == "localhost") else { continue };
         let hosts = host.hosts_file.get()?;
         let Some(entry) = hosts.lines_for("localhost").find(|entry| entry.addr.is_ipv6()) else { continue };
-        if !is_ingress_port(port, compose, view)? {
+        if !is_ingress_port(port, compose, ctx)? {
             continue;
         }
         let name = &service.name.value;
@@ -49,12 +49,12 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// Whether the routing mesh has the port after the deployment. The file overrides the deployed services.
-fn is_ingress_port(number: u16, compose: &Compose, view: &View<'_>) -> Result<bool, Gap> {
+fn is_ingress_port(number: u16, compose: &Compose, ctx: &CheckContext<'_>) -> Result<bool, Gap> {
     let mut planned = compose.services.iter().flat_map(|service| &service.ports);
     if let Some(port) = planned.find(|port| port.value.published == Some(number)) {
         return Ok(port.value.ingress);
     }
-    let services = view.snapshot.services.get()?;
+    let services = ctx.snapshot.services.get()?;
     Ok(services
         .iter()
         .flat_map(|service| &service.ports)

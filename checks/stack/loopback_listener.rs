@@ -1,6 +1,6 @@
 use super::{compose, files, line, subject};
 use model::apps::loopback_servers::loopback_server;
-use model::{Confidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
     /// A service is to be reachable from outside, and its program listens only on the loopback address of its container.
@@ -23,8 +23,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
         // A label such as `traefik.http.services.web.loadbalancer.server.port` asks for a route to it.
         let routed = service.labels.iter().find(|(name, _)| name.ends_with(".port"));

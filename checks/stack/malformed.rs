@@ -1,10 +1,10 @@
 use super::{file_and_line, is_offline, line, place, surroundings, unset_variables};
 use catalogue::engine_version::EngineVersion;
 use catalogue::programs::PROGRAMS;
-use facts::stack::{At, Compose, Kind, Refused, Stack};
-use facts::{Host, Seen};
+use facts::stack::{Compose, Kind, Refused, Stack, WithLine};
+use facts::{Host, Sourced};
 use model::phrase::and_more;
-use model::{Finding, Findings, Judged, Severity, Subject, View};
+use model::{CheckContext, CheckResult, Finding, Findings, Severity, Subject};
 use std::collections::{BTreeMap, BTreeSet};
 
 check! {
@@ -59,8 +59,8 @@ fn problem(line: u32, what: String) -> Problem {
     Problem { line, what, advice: None }
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = match &stack.parsed {
         Ok(compose) => compose,
         Err(fault) => {
@@ -131,7 +131,7 @@ fn by_version(compose: &Compose, major: u32) -> Vec<Problem> {
 
 /// A file that the stack names and this host does not have.
 struct Missing<'a> {
-    file: &'a At<String>,
+    file: &'a WithLine<String>,
     what: &'static str,
     /// Whether it is usually only on the host that deploys: a secret, or a config outside the repository.
     may_be_elsewhere: bool,
@@ -156,7 +156,7 @@ fn missing_files<'a>(stack: &Stack, compose: &'a Compose) -> Vec<Missing<'a>> {
 }
 
 /// One info for the files that an offline check cannot expect to find.
-fn not_in_checkout(stack: &Seen<Stack>, files: &[Missing<'_>], out: &mut Findings<'_>) {
+fn not_in_checkout(stack: &Sourced<Stack>, files: &[Missing<'_>], out: &mut Findings<'_>) {
     let Some((first, others)) = files.split_first() else { return };
     let more = and_more(others.len());
     let summary = format!(
@@ -210,7 +210,7 @@ fn long_names(stack: &Stack, compose: &Compose) -> Vec<Problem> {
     let files = files.filter(|it| !it.external && it.name.is_none());
     let files = files.map(|it| (MAX_FILE_BYTES, (it.kind.as_str(), it.key.clone(), full(&it.key.value))));
     let long = names.chain(files).filter(|(most, (.., name))| name.len() > *most);
-    let problem = |(most, (kind, key, name)): (usize, (&str, At<String>, String))| Problem {
+    let problem = |(most, (kind, key, name)): (usize, (&str, WithLine<String>, String))| Problem {
         line: key.line,
         what: format!(
             "{kind} {} has a name of {} characters with the stack prefix; the limit is {most}",
@@ -252,7 +252,7 @@ fn advice(refused: &Refused, compose: &Compose) -> Option<&'static str> {
 
 /// `who` refuses it; `column` follows the line, where it is known.
 fn report<'f>(
-    stack: &Seen<Stack>,
+    stack: &Sourced<Stack>,
     problem: &Problem,
     who: &str,
     column: &str,

@@ -1,5 +1,5 @@
 use super::{compose, files, line, subject};
-use model::{Confidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
     /// Elasticsearch or OpenSearch has to lock its memory, and its service does not raise the limit `memlock`.
@@ -23,8 +23,8 @@ check! {
 
 const SETTING: &str = "bootstrap.memory_lock";
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
         let Some(lock) = service.env.get(SETTING).filter(|lock| lock.value == "true") else { continue };
         // A single node only logs a failed bootstrap check.

@@ -46,11 +46,11 @@ mod volume_unmountable;
 
 use facts::service::Service;
 use facts::stack::{Compose, Kind, Stack, StackService, Surroundings, Variable};
-use facts::{Gap, Seen, Why};
+use facts::{Gap, GapReason, Sourced};
 use model::apps::stack_app::{self, Member, files, line};
 use model::apps::workload::base_name;
 use model::workloads::{Rule, Workload};
-use model::{BuiltIn, Findings, Judged, Severity, Subject, View};
+use model::{BuiltIn, CheckContext, CheckResult, Findings, Severity, Subject};
 use std::collections::BTreeSet;
 
 /// The checks of this folder.
@@ -100,7 +100,7 @@ pub const CHECKS: &[&BuiltIn] = &[
 ];
 
 /// The parsed file.
-fn compose(stack: &Seen<Stack>) -> Result<&Compose, Gap> {
+fn compose(stack: &Sourced<Stack>) -> Result<&Compose, Gap> {
     stack.parsed.as_ref().map_err(|fault| {
         let reason = format!("the file cannot be parsed: {}", fault.what);
         stack.not_applicable(reason)
@@ -108,8 +108,8 @@ fn compose(stack: &Seen<Stack>) -> Result<&Compose, Gap> {
 }
 
 /// Reports what a rule finds in the services of the file.
-fn report_flaws(rule: Rule, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn report_flaws(rule: Rule, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let all: Vec<_> = compose(stack)?.services.iter().map(Workload::planned).collect();
     for (service, flaw) in all.iter().flat_map(|it| rule(it, &all).into_iter().map(move |flaw| (it, flaw))) {
         let Some(first) = flaw.settings.first() else { continue };
@@ -128,12 +128,16 @@ fn report_flaws(rule: Rule, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// The cluster members whose settings are known. The others are inconclusive: a default says nothing about a program whose
 /// configuration file was not read.
-fn members<'a>(stack: &'a Seen<Stack>, compose: &'a Compose, out: &mut Findings<'_>) -> Vec<Member<'a>> {
+fn members<'a>(stack: &'a Sourced<Stack>, compose: &'a Compose, out: &mut Findings<'_>) -> Vec<Member<'a>> {
     let mut members = stack_app::members(stack, compose);
     members.retain(|member| {
         let Some(path) = member.unread_file() else { return true };
         let what = format!("{} is configured by {path}, which was not read on this host", member.name());
-        let why = if is_offline(stack) { Why::NotAsked { reason: what } } else { Why::Undecidable { what } };
+        let why = if is_offline(stack) {
+            GapReason::NotAsked { reason: what }
+        } else {
+            GapReason::Undecidable { what }
+        };
         out.inconclusive(subject(member.service), Gap { source: stack.source.clone(), why });
         false
     });
@@ -215,7 +219,7 @@ fn place(stack: &Stack, number: u32) -> String {
 }
 
 /// A line of the stack as the place of an edit.
-fn file_and_line(stack: &Seen<Stack>, number: u32) -> String {
+fn file_and_line(stack: &Sourced<Stack>, number: u32) -> String {
     let (file, number) = stack.locate(number).unwrap_or((&stack.source, number));
     format!("{}, line {number}", file.origin)
 }

@@ -1,5 +1,5 @@
 use super::{compose, deployed, files, line, subject};
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// A service is deployed as replicated and is global in the stack file, or the other way round.
@@ -22,10 +22,10 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
-    let services = view.snapshot.services.get()?;
+    let services = ctx.snapshot.services.get()?;
     let mode = |global: bool| if global { "global" } else { "replicated" };
     for (service, other) in deployed(stack, compose, services) {
         let is_global = other.replicas.is_none();

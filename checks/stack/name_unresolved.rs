@@ -1,11 +1,11 @@
 use super::{compose, file_and_line, if_deployable, line, members, subject};
-use facts::Seen;
+use facts::Sourced;
 use facts::app::Setting;
 use facts::stack::{Compose, Kind, Stack, StackService};
 use model::apps::configured_hosts::hosts_in;
 use model::apps::stack_app::Member;
 use model::apps::traefik::only_stores_settings;
-use model::{Confidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
     /// A service of the stack is configured with a name that it will not resolve.
@@ -30,8 +30,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     for service in &compose.services {
         let networks = networks(service);
@@ -79,7 +79,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// A log driver that sends to a service: the engine connects, and it asks the DNS servers of its node.
-fn log_server(stack: &Seen<Stack>, service: &StackService, compose: &Compose, out: &mut Findings<'_>) {
+fn log_server(stack: &Sourced<Stack>, service: &StackService, compose: &Compose, out: &mut Findings<'_>) {
     let Some(server) = &service.log_server else { return };
     let Some(other) = compose.services.iter().find(|other| other.is_called(&server.value.host)) else {
         return;

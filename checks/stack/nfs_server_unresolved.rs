@@ -1,6 +1,6 @@
 use super::{compose, file_and_line, line, surroundings};
 use facts::stack::Kind;
-use model::{Confidence, Evidence, Findings, Judged, Severity, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 use std::net::IpAddr;
 
 check! {
@@ -24,8 +24,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     let known = surroundings(stack)?;
     for volume in compose.resources.iter().filter(|it| it.kind == Kind::Volume && !it.external) {

@@ -1,9 +1,9 @@
 use super::{compose, files, is_offline, line, subject};
 use catalogue::engine_version::EngineVersion;
 use catalogue::programs::PROGRAMS;
-use facts::stack::{At, Ignored, Stack};
-use facts::{Host, Seen};
-use model::{Finding, Findings, Judged, Remedy, Severity, Subject, View};
+use facts::stack::{Ignored, Stack, WithLine};
+use facts::{Host, Sourced};
+use model::{CheckContext, CheckResult, Finding, Findings, Remedy, Severity, Subject};
 
 check! {
     /// The file has options that swarm ignores.
@@ -50,8 +50,8 @@ fn instead_of(option: &Ignored) -> Option<&'static str> {
     })
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     let version = host.version.get();
     let major =
@@ -60,13 +60,13 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let mut harmless = Vec::new();
     for service in &compose.services {
         // What docker refuses is reported as such.
-        let is_refused = |option: &&At<Ignored>| {
+        let is_refused = |option: &&WithLine<Ignored>| {
             let Ignored::Key(key) = &option.value else { return false };
             let path = ["services", &service.name.value, key];
             (key == "build" && service.image.is_none())
                 || compose.faults.iter().any(|refused| refused.is_below(&path))
         };
-        let mut is_used = |option: &&At<Ignored>| {
+        let mut is_used = |option: &&WithLine<Ignored>| {
             let Ignored::Before { version, .. } = &option.value else { return false };
             depends = true;
             major.is_none_or(|major| major >= *version)
@@ -105,22 +105,22 @@ fn once<T: Ord + Clone>(texts: impl Iterator<Item = T>) -> Vec<T> {
     texts.filter(|text| seen.insert(text.clone())).collect()
 }
 
-fn names(options: &[&At<Ignored>]) -> String {
+fn names(options: &[&WithLine<Ignored>]) -> String {
     once(options.iter().map(|option| option.value.to_string())).join(", ")
 }
 
 fn report<'f>(
-    stack: &Seen<Stack>,
+    stack: &Sourced<Stack>,
     subject: Subject,
     summary: String,
-    options: &[&At<Ignored>],
+    options: &[&WithLine<Ignored>],
     out: &'f mut Findings<'_>,
 ) -> Option<&'f mut Finding> {
     let numbers = once(options.iter().map(|option| option.line));
     out.report_all(subject, summary, numbers.into_iter().map(|number| line(stack, number)))
 }
 
-fn removal(stack: &Seen<Stack>, title: String, options: &[&At<Ignored>]) -> Remedy {
+fn removal(stack: &Sourced<Stack>, title: String, options: &[&WithLine<Ignored>]) -> Remedy {
     let instead = once(options.iter().filter_map(|option| instead_of(&option.value)));
     let text = match instead.is_empty() {
         true => "remove them; swarm has no replacement".to_owned(),

@@ -2,9 +2,9 @@ use super::{compose, file_and_line, line, place, subject};
 use facts::Host;
 use facts::host::{Listener, Owner, Protocol};
 use facts::service::{PublishedPort, Service};
-use facts::stack::{At, Stack, StackPort, StackService};
+use facts::stack::{Stack, StackPort, StackService, WithLine};
 use model::links::swarm_ports::is_swarm_port;
-use model::{Evidence, Findings, Judged, Severity, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -46,14 +46,14 @@ enum Holder<'a> {
 /// Consecutive ports of one line that have the same holder.
 struct Conflict<'a> {
     holder: Holder<'a>,
-    port: &'a At<StackPort>,
+    port: &'a WithLine<StackPort>,
     first: u16,
     last: u16,
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
-    let services = view.snapshot.services.get();
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
+    let services = ctx.snapshot.services.get();
     let listeners = host.listeners.get();
     let mut deployed: BTreeMap<u16, Vec<(&Service, &PublishedPort)>> = BTreeMap::new();
     for service in services.iter().flat_map(|all| all.iter()) {
@@ -91,7 +91,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 None => conflicts.push(Conflict { holder, port, first: number, last: number }),
             }
         }
-        conflicts.iter().try_for_each(|conflict| report(host, view, service, conflict, out))?;
+        conflicts.iter().try_for_each(|conflict| report(host, ctx, service, conflict, out))?;
     }
     services.and(listeners.map(drop))
 }
@@ -122,13 +122,13 @@ fn program(listeners: &[Listener], protocol: Option<Protocol>, port: u16) -> Opt
 
 fn report(
     host: &Host,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     service: &StackService,
     conflict: &Conflict<'_>,
     out: &mut Findings<'_>,
-) -> Judged {
-    let stack = view.snapshot.stack.get()?;
-    let Conflict { holder, port: At { line: number, value: port }, first, last } = *conflict;
+) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
+    let Conflict { holder, port: WithLine { line: number, value: port }, first, last } = *conflict;
     let (name, number) = (&service.name.value, *number);
     let protocol = port.protocol.map_or_else(|| "sctp".to_owned(), |protocol| protocol.to_string());
     let what =
@@ -151,7 +151,7 @@ fn report(
             out.report(subject(service), summary, line(stack, number))
         }
         Holder::Service(other) => {
-            let shown = Evidence::value(view.snapshot.services.get()?, format!("{other}: publishes {what}"));
+            let shown = Evidence::value(ctx.snapshot.services.get()?, format!("{other}: publishes {what}"));
             let summary = format!("service {other} publishes {what}, which {name} also publishes");
             out.report(subject(service), summary, line(stack, number)).with(shown)
         }

@@ -1,11 +1,11 @@
 use super::{compose, file_and_line, line, members, subject};
 use catalogue::programs::PROGRAMS;
-use facts::Seen;
+use facts::Sourced;
 use facts::host::Protocol;
-use facts::stack::{At, Stack, StackPort, StackService};
+use facts::stack::{Stack, StackPort, StackService, WithLine};
 use model::apps::workload::base_name;
 use model::phrase::joined;
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A service publishes a port on which its program does not listen.
@@ -29,11 +29,11 @@ check! {
 }
 
 /// A port of a program that listens for UDP, published for TCP alone.
-fn without_udp(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
+fn without_udp(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let image = service.image.as_ref().map_or("", |image| base_name(&image.value));
     let Some((_, udp)) = PROGRAMS.udp_ports.iter().find(|(part, _)| image.contains(*part)) else { return };
     let of_program = || service.ports.iter().filter(|port| port.value.target == *udp);
-    let is_udp = |port: &At<StackPort>| port.value.protocol == Some(Protocol::Udp);
+    let is_udp = |port: &WithLine<StackPort>| port.value.protocol == Some(Protocol::Udp);
     let (Some(port), false) = (of_program().next(), of_program().any(is_udp)) else { return };
     let name = &service.name.value;
     let published = port.value.published.unwrap_or(*udp);
@@ -49,8 +49,8 @@ fn without_udp(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'
     ));
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
         without_udp(stack, service, out);
     }

@@ -1,8 +1,8 @@
 use super::{compose, files, line, members, subject};
 use facts::app::HostCheck;
-use facts::stack::{At, StackPort};
+use facts::stack::{StackPort, WithLine};
 use model::apps::stack_app::Member;
-use model::{Confidence, Findings, Judged, Severity, View};
+use model::{CheckContext, CheckResult, Confidence, Findings, Severity};
 
 check! {
     /// NiFi will refuse the requests that reach it through its published port.
@@ -26,8 +26,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     for member in members(stack, compose(stack)?, out) {
         let web = member.config.endpoints.first().and_then(|web| web.port);
         let mut ports = member.service.ports.iter().filter(|port| Some(port.value.target) == web);
@@ -50,7 +50,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// Whether requests through a published port are refused.
-fn is_refused(member: &Member<'_>, port: &At<StackPort>) -> bool {
+fn is_refused(member: &Member<'_>, port: &WithLine<StackPort>) -> bool {
     let Some(outside) = port.value.published else { return false };
     match &member.config.host_check {
         Some(HostCheck::Ports(listed)) => {

@@ -1,5 +1,5 @@
 use model::workloads::secrets;
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A service reads a secret that it is not given.
@@ -22,6 +22,6 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    super::report_flaws(secrets::flaws, view, out)
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    super::report_flaws(secrets::flaws, ctx, out)
 }

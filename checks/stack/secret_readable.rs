@@ -1,5 +1,5 @@
 use super::{compose, file_and_line, line, subject};
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A program refuses its key, because others than the owner may read it.
@@ -26,8 +26,8 @@ check! {
 /// Options with the path of such a key.
 const OPTIONS: &[&str] = &["--keyFile", "ssl_key_file"];
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
         let command = service.command.join(" ");
         let found = OPTIONS.iter().find_map(|option| {

@@ -1,6 +1,6 @@
 use super::{compose, file_and_line, line, subject};
 use model::apps::workload::is_stateful;
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// An update starts the new task first, and both tasks need the same port or data.
@@ -23,8 +23,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
         let Some(order) = &service.start_first else { continue };
         let name = &service.name.value;

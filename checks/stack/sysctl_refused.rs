@@ -1,7 +1,7 @@
 use super::{compose, file_and_line, is_on_host, line, subject};
 use catalogue::programs::{PROGRAMS, has};
 use model::phrase::joined;
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A service sets a kernel setting that belongs to the node.
@@ -25,8 +25,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     for service in &compose.services {
         let on_host = is_on_host(service, compose);

@@ -2,7 +2,7 @@ use super::{compose, subject};
 use facts::stack::{Compose, StackService};
 use model::apps::stack_app::mounted;
 use model::apps::workload::base_name;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// Prometheus collects metrics from the VIP of several tasks.
@@ -24,8 +24,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     let is_prometheus = |service: &&StackService| {
         service.image.as_ref().is_some_and(|image| base_name(&image.value) == "prometheus")

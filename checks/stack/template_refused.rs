@@ -1,6 +1,6 @@
 use super::{compose, file_and_line, line, subject};
 use catalogue::programs::{PROGRAMS, has};
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A value has `{{ }}` with something that swarm does not know.
@@ -24,8 +24,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
         let env = service.env.iter().map(|(name, value)| (name.as_str(), value));
         let mut values = env.chain(service.hostname.iter().map(|value| ("hostname", value)));

@@ -1,6 +1,6 @@
 use super::{compose, files, line, subject};
 use model::apps::traefik::wrong_option;
-use model::{Confidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
     /// Traefik has an option with which it does not start, or finds no service.
@@ -23,8 +23,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
         let image = service.image.as_ref().map_or("", |image| image.value.as_str());
         let env = service.env.iter().map(|(name, value)| (name.as_str(), value.value.as_str()));

@@ -1,8 +1,8 @@
 use super::{compose, files, line, subject};
-use facts::stack::{At, Compose, Kind, Stack, StackService};
+use facts::stack::{Compose, Kind, Stack, StackService, WithLine};
 use model::apps::traefik::{Flaw, Proxy, flaw, flaw_without_swarm, network_flaw, provider, proxy_flaw};
 use model::networks::network_names::{names_are_known, network_name};
-use model::{Confidence, Findings, Judged, Severity, View};
+use model::{CheckContext, CheckResult, Confidence, Findings, Severity};
 use std::collections::BTreeMap;
 
 check! {
@@ -26,8 +26,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     let mut by_containers = false;
     let mut proxies = Vec::new();
@@ -42,15 +42,15 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
     }
     // The proxy is often in another stack.
-    let services = view.snapshot.services.get();
+    let services = ctx.snapshot.services.get();
     let mut named = Ok(());
     for service in services.iter().flat_map(|services| services.iter()) {
         let words = service.command.iter().chain(&service.args);
         let env = service.env.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let Some(provider) = provider(&service.image, words, env) else { continue };
         by_containers |= !provider.swarm;
-        named = names_are_known(view);
-        let networks = service.networks.iter().map(|id| network_name(id, view)).collect();
+        named = names_are_known(ctx);
+        let networks = service.networks.iter().map(|id| network_name(id, ctx)).collect();
         if provider.swarm {
             proxies.push(Proxy::new(provider, networks, service.ports.iter().map(|port| port.ingress)));
         }
@@ -98,7 +98,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     services.map(drop).and(named)
 }
 
-fn pairs(labels: &BTreeMap<String, At<String>>) -> impl Iterator<Item = (&str, &str)> + Clone {
+fn pairs(labels: &BTreeMap<String, WithLine<String>>) -> impl Iterator<Item = (&str, &str)> + Clone {
     labels.iter().map(|(name, value)| (name.as_str(), value.value.as_str()))
 }
 

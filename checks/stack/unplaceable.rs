@@ -1,9 +1,9 @@
 use super::{compose, file_and_line, line, subject};
-use facts::stack::{At, StackService};
+use facts::stack::{StackService, WithLine};
 use facts::swarm::Node;
 use model::phrase::joined;
 use model::placement::{Constraint, closed_because, is_open, satisfies};
-use model::{Evidence, Finding, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Finding, Findings};
 
 check! {
     /// No node of this swarm can run the tasks of a service.
@@ -26,12 +26,13 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     // What swarm cannot compare holds on no node, whichever there are.
-    let unknown =
-        |text: &&At<String>| Constraint::parse(&text.value).is_some_and(|constraint| !constraint.is_known());
+    let unknown = |text: &&WithLine<String>| {
+        Constraint::parse(&text.value).is_some_and(|constraint| !constraint.is_known())
+    };
     for service in &compose.services {
         let Some(text) = service.constraints.iter().find(unknown) else { continue };
         let name = &service.name.value;
@@ -43,10 +44,10 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             name
         ));
     }
-    let nodes = view.snapshot.nodes.get()?;
+    let nodes = ctx.snapshot.nodes.get()?;
     // `stack/malformed` names a constraint that swarm refuses.
-    let refused = |text: &At<String>| compose.faults.iter().any(|fault| fault.line == text.line);
-    let is_judged = |text: &At<String>| unknown(&text) || refused(text);
+    let refused = |text: &WithLine<String>| compose.faults.iter().any(|fault| fault.line == text.line);
+    let is_judged = |text: &WithLine<String>| unknown(&text) || refused(text);
     for service in compose.services.iter().filter(|service| !service.constraints.iter().any(is_judged)) {
         let constraints: Vec<String> = service.constraints.iter().map(|c| c.value.clone()).collect();
         let fit: Vec<&Node> = nodes.iter().filter(|node| satisfies(&constraints, node)).collect();
@@ -66,7 +67,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 fn obstacle(service: &StackService, nodes: &[Node], fit: &[&Node], open: &[&Node]) -> Option<(u32, String)> {
-    let nowhere = |text: &&At<String>| match Constraint::parse(&text.value) {
+    let nowhere = |text: &&WithLine<String>| match Constraint::parse(&text.value) {
         Some(constraint) => !nodes.iter().any(|node| constraint.holds(node)),
         // `stack/malformed` names a text that is no constraint.
         None => false,

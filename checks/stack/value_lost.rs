@@ -1,10 +1,10 @@
 use super::{compose, file_and_line, files, if_deployable, line, place, subject};
-use facts::Seen;
+use facts::Sourced;
 use facts::stack::{Compose, SINGLE_DOLLAR_HASH, Stack, StackService};
 use model::phrase::{and_more, joined};
 use model::workloads::Workload;
 use model::workloads::variables::Mistake;
-use model::{Confidence, Findings, Judged, Severity, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Findings, Severity, Subject};
 
 check! {
     /// A value of the stack file does not reach the program as it is meant.
@@ -39,8 +39,8 @@ check! {
 const TEMPLATES: [&str; 3] = [".Task.", ".Service.", ".Node."];
 const SLOT: &str = "{{.Task.Slot}}";
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     for service in &compose(stack)?.services {
         without_equals_sign(stack, service, out);
         in_command(stack, service, out);
@@ -57,7 +57,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// Values with quotes that docker does not remove.
-fn quotes(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
+fn quotes(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let Some(first) = service.quoted.iter().min_by_key(|variable| variable.line) else { return };
     let name = &service.name.value;
     let file = service.env_files.iter().find(|file| file.line == first.line);
@@ -77,7 +77,7 @@ fn quotes(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
 }
 
 /// Values of an `env_file` with blanks at their end, which docker does not remove.
-fn blanks(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
+fn blanks(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let Some(first) = service.blank_ends.first() else { return };
     let name = &service.name.value;
     let file = service.env_files.iter().find(|file| file.line == first.line);
@@ -92,7 +92,7 @@ fn blanks(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
 }
 
 /// Values of an `env_file` with a comment or a reference.
-fn literal(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
+fn literal(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let Some(first) = service.literal.first() else { return };
     let name = &service.name.value;
     let names = joined(service.literal.iter().map(|variable| variable.value.as_str()));
@@ -104,7 +104,7 @@ fn literal(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) 
 }
 
 /// A health check of which the engine runs nothing.
-fn health_check(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
+fn health_check(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let known = ["CMD", "CMD-SHELL", "NONE"];
     let Some(first) = service.health_kind.as_ref().filter(|it| !known.contains(&it.value.as_str())) else {
         return;
@@ -125,7 +125,7 @@ fn health_check(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<
 }
 
 /// Variables such as `NAME = value`, whose name ends with a blank.
-fn blank_in_name(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
+fn blank_in_name(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let workload = Workload::planned(service);
     let wrong = workload.variables_with(Mistake::SpaceInName).into_iter();
     let Some((variable, at)) = wrong.min_by_key(|(_, at)| at.line) else { return };
@@ -143,7 +143,7 @@ fn blank_in_name(stack: &Seen<Stack>, service: &StackService, out: &mut Findings
 }
 
 /// A variable that has the path of a secret where its image expects the secret.
-fn path_as_value(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
+fn path_as_value(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let workload = Workload::planned(service);
     let Some((variable, at)) =
         workload.variables_with(Mistake::PathAsValue).into_iter().min_by_key(|(_, at)| at.line)
@@ -159,7 +159,7 @@ fn path_as_value(stack: &Seen<Stack>, service: &StackService, out: &mut Findings
 }
 
 /// Passwords and hashes whose parts docker takes for variables.
-fn dollars(stack: &Seen<Stack>, compose: &Compose, out: &mut Findings<'_>) {
+fn dollars(stack: &Sourced<Stack>, compose: &Compose, out: &mut Findings<'_>) {
     for variable in compose.variables.iter().filter(|variable| variable.is_part_of_secret()) {
         let has_it = |service: &&StackService| {
             let mut values =
@@ -184,7 +184,7 @@ fn dollars(stack: &Seen<Stack>, compose: &Compose, out: &mut Findings<'_>) {
 }
 
 /// Variables whose name and value are separated by a colon.
-fn without_equals_sign(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
+fn without_equals_sign(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     let workload = Workload::planned(service);
     let lost = workload.variables_with(Mistake::Colon);
     let Some((first, at)) = lost.iter().min_by_key(|(_, at)| at.line).copied() else { return };
@@ -207,7 +207,7 @@ fn without_equals_sign(stack: &Seen<Stack>, service: &StackService, out: &mut Fi
 }
 
 /// A template in the command.
-fn in_command(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
+fn in_command(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     // `docker ... --format` has templates of its own.
     if service.command.iter().any(|word| word.ends_with("docker") || word.contains("--format")) {
         return;
@@ -237,7 +237,7 @@ fn in_command(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_
 }
 
 /// A global service whose members are listed by numbers.
-fn slot_of_global(stack: &Seen<Stack>, service: &StackService, out: &mut Findings<'_>) {
+fn slot_of_global(stack: &Sourced<Stack>, service: &StackService, out: &mut Findings<'_>) {
     if !service.global {
         return;
     }

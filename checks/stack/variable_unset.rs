@@ -1,9 +1,11 @@
 use super::{compose, line, place, surroundings, unset_variables};
-use facts::Seen;
+use facts::Sourced;
 use facts::dotenv::DotenvFlaw;
 use facts::stack::{Compose, Kind, Stack, Variable};
 use model::remedy::shell_quote;
-use model::{Effect, Evidence, Finding, Findings, Judged, Severity, Step, Subject, Target, View};
+use model::{
+    CheckContext, CheckResult, Effect, Evidence, Finding, Findings, Severity, Step, Subject, Target,
+};
 use std::collections::BTreeSet;
 
 check! {
@@ -35,8 +37,8 @@ const OPTIONAL: [&str; 3] = ["MAIL", "PROXY", "SMTP"];
 /// How many variables a summary names.
 const MAX_LISTED: usize = 4;
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
     let known = surroundings(stack)?;
     let mut unset: Vec<&Variable> = unset_variables(compose, known).collect();
@@ -84,12 +86,12 @@ fn volume_lines(compose: &Compose) -> BTreeSet<u32> {
 }
 
 fn report(
-    stack: &Seen<Stack>,
+    stack: &Sourced<Stack>,
     unset: &[&Variable],
     severity: Severity,
     effect: &str,
     out: &mut Findings<'_>,
-) -> Judged {
+) -> CheckResult {
     // They are sorted by name and line.
     let firsts: Vec<&Variable> =
         unset.chunk_by(|a, b| a.name == b.name).filter_map(|it| it.first().copied()).collect();

@@ -1,6 +1,6 @@
 use super::{compose, deployed, file_and_line, line};
 use facts::stack::Kind;
-use model::{Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// The options of a volume differ from those that it was created with.
@@ -23,10 +23,10 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let compose = compose(stack)?;
-    let services = view.snapshot.services.get()?;
+    let services = ctx.snapshot.services.get()?;
     let is_local = |driver: &str| matches!(driver, "" | "local");
     let before: Vec<_> = deployed(stack, compose, services).map(|(_, service)| service).collect();
     for volume in compose.resources.iter().filter(|it| it.kind == Kind::Volume && !it.external) {

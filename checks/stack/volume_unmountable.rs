@@ -1,8 +1,8 @@
 use super::{compose, file_and_line, line};
 use catalogue::engine_version::EngineVersion;
 use facts::Host;
-use facts::stack::{At, Kind, StackResource};
-use model::{Confidence, Findings, Judged, Severity, Subject, View};
+use facts::stack::{Kind, StackResource, WithLine};
+use model::{CheckContext, CheckResult, Confidence, Findings, Severity, Subject};
 use std::net::IpAddr;
 
 check! {
@@ -41,8 +41,8 @@ struct Obstacle {
     certain: bool,
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let stack = view.snapshot.stack.get()?;
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
     let version = host.version.get().ok().and_then(|version| EngineVersion::parse(&version.engine));
     for volume in compose(stack)?.resources.iter().filter(|it| it.kind == Kind::Volume && !it.external) {
         if volume.driver.as_deref().is_some_and(|driver| driver != "local") {
@@ -89,7 +89,7 @@ fn obstacle(volume: &StackResource, version: Option<EngineVersion>) -> Option<Ob
     };
     let options = option("o");
     let address = options.and_then(|options| address(&options.value));
-    let at = |options: Option<&At<String>>| options.map_or(device.line, |options| options.line);
+    let at = |options: Option<&WithLine<String>>| options.map_or(device.line, |options| options.line);
     let is_hidden = |text: &str| text.contains("***");
     if matches!(kind.value.as_str(), "nfs" | "nfs4")
         && !device.value.contains(':')

@@ -3,7 +3,7 @@ use facts::overlay::Overlay;
 use facts::swarm::{LocalState, NodeState, saved_ip};
 use model::links::local_addresses::{is_private, private_side_of};
 use model::remedies::rejoin::rejoin;
-use model::{Confidence, Evidence, Findings, Judged, Severity, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Target};
 use std::net::IpAddr;
 
 check! {
@@ -28,7 +28,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     let Some(advertised) = info.swarm.node_addr.filter(|_| info.swarm.state == LocalState::Active) else {
         return Ok(());
@@ -37,7 +37,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let interfaces = host.interfaces.get()?;
     let holds = |addr: IpAddr| interfaces.iter().any(|interface| interface.holds(addr));
     if holds(advertised) {
-        return private_side(host, advertised, view, out);
+        return private_side(host, advertised, ctx, out);
     }
     let saved = state.value.as_ref().and_then(|state| saved_ip(&state.local_addr));
     let saved = saved.filter(|local| *local != advertised && holds(*local));
@@ -49,10 +49,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     // A manager that sees the node's connection come from the address proves that the NAT works, and so does an answer over an
     // overlay. The leader connects to itself: only the sessions of other nodes prove it there. IPsec fails all the same.
-    let node = view.node_of(host).ok().flatten();
+    let node = ctx.node_of(host).ok().flatten();
     let leads = node.is_some_and(|node| node.manager.as_ref().is_some_and(|manager| manager.leader));
     let serves = || {
-        let nodes = view.snapshot.nodes.get();
+        let nodes = ctx.snapshot.nodes.get();
         nodes.is_ok_and(|nodes| {
             nodes.len() == 1
                 || nodes.iter().any(|other| {
@@ -93,7 +93,12 @@ fn answers(overlays: &[Overlay]) -> bool {
 }
 
 /// A worker that advertises the private side of a NAT. Its session with the managers works, and no other node can connect to it.
-fn private_side(host: &Host, advertised: IpAddr, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn private_side(
+    host: &Host,
+    advertised: IpAddr,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let (info, interfaces) = (host.info.get()?, host.interfaces.get()?);
     let is_near = |addr: IpAddr| interfaces.iter().flat_map(|one| &one.addresses).any(|own| own.covers(addr));
     let is_far =
@@ -102,7 +107,7 @@ fn private_side(host: &Host, advertised: IpAddr, view: &View<'_>, out: &mut Find
     let Some(manager) = managers.first().map(|it| it.addr.ip()) else { return Ok(()) };
     // A manager's list has the address from which the session comes, and `swarm/stale-advertise-addr` compares it.
     if !is_private(advertised)
-        || view.snapshot.nodes.get().is_ok()
+        || ctx.snapshot.nodes.get().is_ok()
         || !managers.iter().all(|it| is_far(it.addr.ip()))
     {
         return Ok(());
@@ -115,7 +120,7 @@ fn private_side(host: &Host, advertised: IpAddr, view: &View<'_>, out: &mut Find
     let summary = format!(
         "{node} advertises the private address {advertised} to a manager at the public address {manager}: other nodes cannot connect to it"
     );
-    let mut remedy = rejoin(node, "PUBLIC_ADDRESS", view);
+    let mut remedy = rejoin(node, "PUBLIC_ADDRESS", ctx);
     remedy.title = format!("Rejoin {node} with its public address").into();
     remedy
         .steps

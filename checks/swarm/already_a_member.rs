@@ -2,7 +2,7 @@ use facts::swarm::LocalState;
 use facts::{Host, SignedDuration};
 use model::members::refused_requests::{is_no_older, refused_requests};
 use model::remedies::leave_swarm::leave_first;
-use model::{Evidence, Findings, Judged, Severity, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 /// The age up to which a refused command is reported.
 const MAX_REFUSAL_AGE: SignedDuration = SignedDuration::from_mins(30);
@@ -31,14 +31,14 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     let swarm = &info.swarm;
     if swarm.state == LocalState::Inactive {
         return Ok(());
     }
     let log = host.log.get()?;
-    let now = view.snapshot.taken;
+    let now = ctx.snapshot.taken;
     let refused = refused_requests(log).rev().find(|refused| {
         matches!(refused.request.as_str(), "POST /swarm/join" | "POST /swarm/init")
             && refused.reason.contains("already part of a swarm")

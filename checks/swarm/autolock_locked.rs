@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::swarm::LocalState;
 use model::engine::copied_log::{component_error, is_copy, is_locked};
-use model::{Evidence, Findings, Judged, Step, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Step, Target};
 
 check! {
     /// The manager restarted with autolock enabled and waits for the unlock key.
@@ -24,7 +24,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let shown = match host.info.get() {
         Ok(info) if info.swarm.state == LocalState::Locked => {
             let shown = format!("Swarm.LocalNodeState: locked; Swarm.Error: {}", info.swarm.error);

@@ -1,12 +1,12 @@
 use catalogue::{Kind, shows};
 use facts::swarm::{Certificate, LocalState};
-use facts::{Gap, Host, Seen};
+use facts::{Gap, Host, Sourced};
 use model::data_root::root;
 use model::engine::copied_log::{component_error, is_copy};
 use model::phrase::minute;
 use model::remedies::init_flags::init_flags;
 use model::remedies::rejoin::join_target;
-use model::{Evidence, Findings, Judged, Remedy, Step, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Step, Target};
 
 check! {
     /// The certificate that identifies the node in the swarm is expired or not yet valid.
@@ -36,13 +36,13 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let read = [(false, host.certificate.get()), (true, host.root_certificate.get())];
     let (mut gap, mut found) = (None, false);
     for (is_root, certificate) in read {
         match certificate {
             // A wrong clock affects both certificates; one finding is enough.
-            Ok(seen) => found = found || judge(is_root, seen, view, host, out),
+            Ok(seen) => found = found || judge(is_root, seen, ctx, host, out),
             Err(why) => gap = Some(why),
         }
     }
@@ -64,7 +64,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let summary =
             "the swarm component does not run because the node certificate is expired or not yet valid";
         out.report(host, summary, Evidence::value(info, format!("Swarm.Error: {error}")))
-            .remedy(if error.contains("not valid before") { set_clock(host) } else { renew(host, view) });
+            .remedy(if error.contains("not valid before") { set_clock(host) } else { renew(host, ctx) });
         return Ok(());
     }
     match info.swarm.state {
@@ -74,7 +74,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// Of a log that was copied without the certificate only the error of the swarm component is known.
-fn of_copy(host: &Host, gap: Gap, out: &mut Findings<'_>) -> Judged {
+fn of_copy(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let Some((line, error)) = component_error(log) else { return Err(gap) };
     let summary = if error.contains("not valid after") {
@@ -91,13 +91,13 @@ fn of_copy(host: &Host, gap: Gap, out: &mut Findings<'_>) -> Judged {
 
 fn judge(
     is_root: bool,
-    seen: &Seen<Option<Certificate>>,
-    view: &View<'_>,
+    seen: &Sourced<Option<Certificate>>,
+    ctx: &CheckContext<'_>,
     host: &Host,
     out: &mut Findings<'_>,
 ) -> bool {
     let Some(certificate) = &seen.value else { return false };
-    let (now, name) = (view.snapshot.taken, if is_root { "root CA" } else { "node" });
+    let (now, name) = (ctx.snapshot.taken, if is_root { "root CA" } else { "node" });
     let summary = if certificate.not_after < now {
         format!("the {name} certificate expired at {}", minute(certificate.not_after))
     } else if certificate.not_before > now {
@@ -120,7 +120,7 @@ fn judge(
     finding.remedy(match is_root {
         _ if certificate.not_before > now => set_clock(host),
         true => remedy!("swarm/rotate-expired-root-ca", host),
-        false => renew(host, view),
+        false => renew(host, ctx),
     });
     true
 }
@@ -131,7 +131,7 @@ fn set_clock(host: &Host) -> Remedy {
 }
 
 /// Replaces an expired certificate.
-fn renew(host: &Host, view: &View<'_>) -> Remedy {
+fn renew(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     let node = host.name.clone();
     let is_manager = host.certified_manager().unwrap_or(false);
     let is_alone = host.remembered_managers.get().is_ok_and(|managers| managers.len() <= 1);
@@ -152,7 +152,7 @@ fn renew(host: &Host, view: &View<'_>) -> Remedy {
     };
     remedy.then([
         Step::Leave { node: node.clone().into(), force: true },
-        Step::Join { through: join_target(&node, view), node: node.into(), advertise: None, manager: false },
+        Step::Join { through: join_target(&node, ctx), node: node.into(), advertise: None, manager: false },
         remove_old_entry,
     ])
 }

@@ -2,7 +2,7 @@ use facts::Host;
 use facts::log::Line;
 use facts::swarm::LocalState;
 use model::phrase::minute;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The renewal of the node certificate is overdue.
@@ -30,8 +30,8 @@ check! {
 /// The share of the lifetime after which every node has requested a new certificate.
 const LATEST: f64 = 0.8;
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let now = view.snapshot.taken;
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let now = ctx.snapshot.taken;
     let seen = host.certificate.get()?;
     let Some(certificate) = &seen.value else { return Ok(()) };
     let life = certificate.not_after.duration_since(certificate.not_before).as_secs_f64();

@@ -4,7 +4,7 @@ use facts::swarm::NodeState;
 use facts::{Host, SignedDuration};
 use model::engine::copied_log::is_copy;
 use model::members::moved_manager::addresses;
-use model::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
@@ -39,15 +39,15 @@ const MAX_RETRY_INTERVAL: SignedDuration = SignedDuration::from_secs(20);
 /// The number of rejections that a renewed certificate does not explain.
 const ENOUGH: u32 = 3;
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let nodes = match view.snapshot.nodes.get() {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let nodes = match ctx.snapshot.nodes.get() {
         Ok(nodes) => Some(nodes.as_slice()),
         // Only managers write these lines, so the log of a copy is enough.
         Err(gap) if is_copy(host, &gap) => None,
         Err(gap) => return Err(gap),
     };
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let ago = |line: &Line| line.at.map(|at| now.duration_since(at).as_secs_f64());
     let recent = |line: &&Line| ago(line).is_some_and(|seconds| seconds <= COUNTING_WINDOW.as_secs_f64());
     let mut by_peer: BTreeMap<IpAddr, (u32, &Line)> = BTreeMap::new();

@@ -1,7 +1,7 @@
 use facts::Host;
 use model::freshness;
 use model::members::refused_requests::{is_no_older, refused_requests};
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The managers refuse a change because it is larger than a raft message may be.
@@ -23,11 +23,11 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let refused = refused_requests(log)
         .rfind(|request| request.reason.contains("raft message is too large"))
-        .filter(|request| is_no_older(request.at, view.snapshot.taken, freshness::EVENT));
+        .filter(|request| is_no_older(request.at, ctx.snapshot.taken, freshness::EVENT));
     let Some(refused) = refused else { return Ok(()) };
     let summary =
         format!("the managers refuse {}: the change is too large for one raft message", refused.request);

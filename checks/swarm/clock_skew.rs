@@ -1,5 +1,5 @@
 use facts::{Host, NodeName};
-use model::{Confidence, Evidence, Findings, Judged, Severity, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 use std::net::IpAddr;
 
 check! {
@@ -29,7 +29,7 @@ const ERROR_MS: i64 = 3_600_000;
 /// How much the differences to several nodes may vary when this node's own clock is the wrong one.
 const AGREEMENT_MS: i64 = 2_000;
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let clocks = host.clocks.get()?;
     let answers: Vec<(IpAddr, i64)> =
         clocks.iter().filter_map(|clock| Some((clock.addr, clock.ahead_ms?))).collect();
@@ -48,14 +48,13 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             relation(-first),
             answers.len()
         );
-        let shown =
-            answers.iter().map(|(addr, ahead)| format!("{}: {}", view.name_of(*addr), offset(*ahead)));
+        let shown = answers.iter().map(|(addr, ahead)| format!("{}: {}", ctx.name_of(*addr), offset(*ahead)));
         let evidence = Evidence::value(clocks, shown.collect::<Vec<_>>().join(", "));
         report(host.name.clone(), summary, evidence, *first, out);
         return Ok(());
     }
     for (addr, ahead) in skewed {
-        let name = view.name_of(*addr);
+        let name = ctx.name_of(*addr);
         let summary = format!("the clock of {name} is {} the clock of {}", relation(*ahead), host.name);
         let evidence = Evidence::value(clocks, format!("{addr}: {}", offset(*ahead)));
         report(name, summary, evidence, *ahead, out).also_affects(host);

@@ -1,15 +1,15 @@
-use catalogue::{Found, Kind, Place, shows};
+use catalogue::{ErrorMatch, ErrorSource, Kind, shows};
 use facts::engine::Info;
 use facts::join_progress::JoinProgress;
 use facts::log::{Line, Program};
 use facts::swarm::LocalState;
-use facts::{Gap, Host, Seen};
+use facts::{Gap, Host, Sourced};
 use model::KnownRemedy as _;
 use model::engine::copied_log::{component_error, is_copy, is_locked};
 use model::members::join_failure::{is_about_raft, join_failure};
 use model::members::state_files::damaged_file;
 use model::phrase::{because, innermost, minute};
-use model::{Effect, Evidence, Finding, Findings, Judged, Remedy, Step, View};
+use model::{CheckContext, CheckResult, Effect, Evidence, Finding, Findings, Remedy, Step};
 use std::net::SocketAddr;
 
 check! {
@@ -34,9 +34,9 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = match host.info.get() {
-        Err(gap) if is_copy(host, &gap) => return of_copy(host, gap, view, out),
+        Err(gap) if is_copy(host, &gap) => return of_copy(host, gap, ctx, out),
         info => info?,
     };
     match info.swarm.state {
@@ -46,16 +46,16 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let error = info.swarm.error.as_str();
     if shows(Kind::CertificateDates, error) {
-        return started_with_wrong_clock(host, info, view, out);
+        return started_with_wrong_clock(host, info, ctx, out);
     }
-    if has_own_check(error, host, view) {
+    if has_own_check(error, host, ctx) {
         return Ok(());
     }
     if error.contains("bind: cannot assign requested address") && started_before_address(host, info, out)? {
         return Ok(());
     }
     let shown = format!("LocalNodeState: error; Swarm.Error: {error}");
-    let finding = report(host, error, Evidence::value(info, shown), view, out);
+    let finding = report(host, error, Evidence::value(info, shown), ctx, out);
     let is_exit = |line: &&Line| line.program == Program::Engine && shows(Kind::ComponentExit, &line.message);
     if let Ok(log) = host.log.get()
         && let Some(line) = log.lines.iter().rev().find(is_exit)
@@ -66,13 +66,13 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// Of a copy the error is known only from its log.
-fn of_copy(host: &Host, gap: Gap, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn of_copy(host: &Host, gap: Gap, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let Some((line, error)) = component_error(log) else { return Err(gap) };
-    let joining = JoinProgress::is_requested(log) && join_failure(error, None, view.errors).is_some();
+    let joining = JoinProgress::is_requested(log) && join_failure(error, None, ctx.errors).is_some();
     if !shows(Kind::CertificateDates, error) && !joining && !is_locked(error) && !is_about_state(error, host)
     {
-        report(host, error, Evidence::log(log, line), view, out);
+        report(host, error, Evidence::log(log, line), ctx, out);
     }
     Ok(())
 }
@@ -81,10 +81,10 @@ fn report<'f>(
     host: &Host,
     error: &str,
     first: Evidence,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
-    let cause = view.errors.find(Place::Component, error);
+    let cause = ctx.errors.find(ErrorSource::Component, error);
     let summary = match &cause {
         Some(cause) => format!("the swarm component does not run{}", because(&cause.cause())),
         None if error.is_empty() => {
@@ -99,13 +99,13 @@ fn report<'f>(
 }
 
 /// What to do before the restart.
-fn first_step(host: &Host, cause: Option<Found>) -> Step {
+fn first_step(host: &Host, cause: Option<ErrorMatch>) -> Step {
     cause.map(|cause| cause.step(&host.name)).unwrap_or_else(|| step!("swarm/read-component-error", host))
 }
 
 /// A command such as `docker swarm init --force-new-cluster` first ends the component. If the new one fails, the engine is in no swarm,
 /// and keeps the state with which it starts again. `docker swarm leave` removes that state.
-fn ended_by_command(host: &Host, info: &Seen<Info>, out: &mut Findings<'_>) -> Judged {
+fn ended_by_command(host: &Host, info: &Sourced<Info>, out: &mut Findings<'_>) -> CheckResult {
     let (state, certificate) = (host.swarm_state.get()?, host.certificate.get()?);
     let joined = state.value.as_ref().is_some_and(|state| !state.join_in_progress);
     let Some(holds) = certificate.value.as_ref().filter(|_| joined) else { return Ok(()) };
@@ -129,12 +129,12 @@ fn ended_by_command(host: &Host, info: &Seen<Info>, out: &mut Findings<'_>) -> J
 /// and the component stays down although the certificate is valid by now. `swarm/certificate-expired` reports one that is not.
 fn started_with_wrong_clock(
     host: &Host,
-    info: &Seen<Info>,
-    view: &View<'_>,
+    info: &Sourced<Info>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
-) -> Judged {
+) -> CheckResult {
     let certificate = host.certificate.get()?;
-    let now = view.snapshot.taken;
+    let now = ctx.snapshot.taken;
     let valid = certificate.value.as_ref().filter(|valid| valid.not_before <= now && now <= valid.not_after);
     let Some(valid) = valid else { return Ok(()) };
     let summary = "the swarm component does not run because this host's clock was wrong when dockerd started";
@@ -153,7 +153,7 @@ fn started_with_wrong_clock(
 }
 
 /// The component listens once, when dockerd starts. At boot that may be before DHCP or a VPN gives the host its address.
-fn started_before_address(host: &Host, info: &Seen<Info>, out: &mut Findings<'_>) -> Result<bool, Gap> {
+fn started_before_address(host: &Host, info: &Sourced<Info>, out: &mut Findings<'_>) -> Result<bool, Gap> {
     let error = info.swarm.error.as_str();
     let listen = error.split_once("listen tcp ").and_then(|(_, rest)| rest.split_once(": "));
     let listen = listen.and_then(|(addr, _)| addr.parse::<SocketAddr>().ok());
@@ -195,11 +195,11 @@ fn start_later(host: &Host, at_boot: &str, commands: [&str; 2]) -> Remedy {
 }
 
 /// Whether another check explains this error.
-fn has_own_check(error: &str, host: &Host, view: &View<'_>) -> bool {
+fn has_own_check(error: &str, host: &Host, ctx: &CheckContext<'_>) -> bool {
     let joining = host.swarm_state.get().ok().and_then(|state| state.value.as_ref());
     let join_in_progress = joining.is_some_and(|state| state.join_in_progress);
     is_about_state(error, host)
-        || ((join_in_progress || is_about_raft(error)) && join_failure(error, None, view.errors).is_some())
+        || ((join_in_progress || is_about_raft(error)) && join_failure(error, None, ctx.errors).is_some())
 }
 
 /// Whether the managers have no leader, or a state file is damaged.

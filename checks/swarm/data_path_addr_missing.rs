@@ -2,7 +2,7 @@ use facts::Host;
 use facts::swarm::LocalState;
 use model::links::local_addresses::uplink_without_address;
 use model::remedies::restore_address::restore_address;
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 use std::net::{IpAddr, SocketAddr};
 
 check! {
@@ -26,7 +26,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let state = host.swarm_state.get()?;
     let Some(saved) = &state.value else { return Ok(()) };
     let Ok(addr) = saved.data_path_addr.parse::<IpAddr>() else { return Ok(()) };
@@ -56,6 +56,6 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if device.is_none() {
         finding.confidence(Confidence::Medium);
     }
-    finding.remedy(restore_address(host, addr, device, view));
+    finding.remedy(restore_address(host, addr, device, ctx));
     Ok(())
 }

@@ -1,7 +1,7 @@
 use facts::engine::Info;
 use facts::swarm::RemoteManager;
-use facts::{Gap, Host, Seen};
-use model::{Evidence, Findings, Judged, Remedy, Subject, Target, View};
+use facts::{Gap, Host, Sourced};
+use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
 use std::collections::BTreeMap;
 
 check! {
@@ -33,10 +33,10 @@ struct Membership {
     evidence: Evidence,
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    split(view, out);
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    split(ctx, out);
     let mut by_swarm: BTreeMap<String, Vec<(&Host, Evidence)>> = BTreeMap::new();
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         let (by_engine, by_certificate) = (engine_swarm(host), certificate_swarm(host));
         if let (Ok(Some(engine)), Ok(Some(certificate))) = (&by_engine, &by_certificate)
             && engine.swarm != certificate.swarm
@@ -54,7 +54,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         for seen in [by_engine, by_certificate] {
             match seen {
                 Ok(membership) => known = known.or(membership),
-                Err(gap) if gap.why.leaves_open() => out.inconclusive(Subject::Node(host.name.clone()), gap),
+                Err(gap) if gap.why.is_inconclusive() => {
+                    out.inconclusive(Subject::Node(host.name.clone()), gap)
+                }
                 Err(_) => {}
             }
         }
@@ -80,14 +82,14 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// Managers that `docker swarm init --force-new-cluster` took out of a swarm whose other managers go on: both swarms have one ID, and one
 /// node list each.
-fn split(view: &View<'_>, out: &mut Findings<'_>) {
-    for host in &view.snapshot.hosts {
+fn split(ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+    for host in &ctx.snapshot.hosts {
         let Ok(info) = host.info.get() else { continue };
         let swarm = &info.swarm;
         let only_itself =
             |managers: &[RemoteManager]| matches!(managers, [one] if one.node_id == swarm.node_id);
         let alone = swarm.control_available && only_itself(&swarm.managers);
-        let Some(other) = view.snapshot.hosts.iter().find(|other| alone && goes_on_without(other, info))
+        let Some(other) = ctx.snapshot.hosts.iter().find(|other| alone && goes_on_without(other, info))
         else {
             continue;
         };
@@ -96,7 +98,7 @@ fn split(view: &View<'_>, out: &mut Findings<'_>) {
              managers were active",
             host.name, other.name
         );
-        let shown = |info: &Seen<Info>| {
+        let shown = |info: &Sourced<Info>| {
             let managers: Vec<_> =
                 info.swarm.managers.iter().map(|manager| manager.addr.to_string()).collect();
             format!("Swarm.RemoteManagers: {}", managers.join(", "))

@@ -1,9 +1,9 @@
 use catalogue::{Kind, shows};
 use facts::log::{Line, Log, Program};
-use facts::{Host, Seen, SignedDuration, Timestamp};
+use facts::{Host, SignedDuration, Sourced, Timestamp};
 use model::engine::copied_log::{agent_id, is_copy};
 use model::freshness;
-use model::{Confidence, Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Target};
 use std::cell::LazyCell;
 
 /// How far back lost sessions are counted; one is lost every few seconds.
@@ -34,7 +34,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let (id, addr) = match host.info.get() {
         Ok(info) => (info.swarm.node_id.as_str(), info.swarm.node_addr),
@@ -44,7 +44,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         },
         Err(gap) => return Err(gap),
     };
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let invalid = |error: &str| error.contains("session invalid");
     let starts = LazyCell::new(|| {
         log.lines.iter().filter(|line| line.is_engine_start()).filter_map(|line| line.at).collect::<Vec<_>>()
@@ -108,7 +108,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             format!("an interface with {addr}, which the node advertises"),
         ));
     }
-    let other_site = match view.roster().clone_of(id) {
+    let other_site = match ctx.roster().clone_of(id) {
         _ if clone.is_some() => host.into(),
         Some(other) => Target::Node(other.name.clone()),
         None => Target::Described("the cloned host"),
@@ -137,7 +137,7 @@ fn lost_session<'a>(line: &'a Line, id: &str) -> Option<&'a str> {
     (own && shows(Kind::SessionTaken, error)).then_some(error.as_str())
 }
 
-fn quote(log: &Seen<Log>, line: &Line, error: &str) -> Evidence {
+fn quote(log: &Sourced<Log>, line: &Line, error: &str) -> Evidence {
     match Evidence::log(log, line) {
         Evidence::Line { source, line, at, text } => {
             Evidence::Line { source, line, at, text: format!("{text}: {error}") }

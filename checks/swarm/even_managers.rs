@@ -1,7 +1,7 @@
 use facts::swarm::{Node, NodeState};
 use model::members::node_entries::replacement;
 use model::phrase::{counted, joined};
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The swarm has an even number of managers.
@@ -23,8 +23,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let nodes = view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let nodes = ctx.snapshot.nodes.get()?;
     let managers: Vec<_> = nodes.iter().filter(|node| node.manager.is_some()).collect();
     // A stale manager entry is removed first, which changes the number.
     if managers.iter().any(|node| replacement(node, nodes).is_some()) {
@@ -40,7 +40,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     };
     let summary = format!("{count} managers tolerate {failures}, the same as {}", count - 1);
     let names = joined(managers.iter().map(|node| &node.name));
-    let manager = Target::manager(view.manager());
+    let manager = Target::manager(ctx.manager());
     // `docker node promote` refuses a hostname that two entries have.
     let is_unique = |node: &Node| nodes.iter().filter(|other| other.name == node.name).count() == 1;
     let is_fit = |node: &&Node| node.manager.is_none() && node.state == NodeState::Ready && is_unique(node);

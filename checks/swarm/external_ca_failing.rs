@@ -2,7 +2,7 @@ use facts::Host;
 use facts::log::{Line, Program};
 use model::freshness;
 use model::phrase::counted;
-use model::{Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// The external CA of the swarm does not sign certificates.
@@ -26,13 +26,13 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     if !info.swarm.control_available {
         return Ok(());
     }
     let log = host.log.get()?;
-    let now = view.snapshot.taken;
+    let now = ctx.snapshot.taken;
     let failed: Vec<(&Line, &str)> = log
         .lines
         .iter()

@@ -3,7 +3,7 @@ use facts::{Host, SignedDuration};
 use model::links::gossip::gossip_keys::undecrypted;
 use model::members::moved_manager::addresses;
 use model::phrase::joined;
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -33,12 +33,12 @@ check! {
 /// How far back lines are counted.
 const COUNTING_WINDOW: SignedDuration = SignedDuration::from_mins(1);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let nodes = view.snapshot.nodes.get()?;
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let nodes = ctx.snapshot.nodes.get()?;
     let log = host.log.get()?;
     let known: BTreeSet<IpAddr> = nodes.iter().flat_map(addresses).collect();
     let recent = |line: &&Line| {
-        let ago = line.at.map(|at| view.snapshot.taken.duration_since(at).as_secs_f64());
+        let ago = line.at.map(|at| ctx.snapshot.taken.duration_since(at).as_secs_f64());
         ago.is_some_and(|seconds| seconds <= COUNTING_WINDOW.as_secs_f64())
     };
     let foreign: Vec<(IpAddr, &Line)> = log

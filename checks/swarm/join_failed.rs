@@ -4,7 +4,7 @@ use facts::host::{Address, NeighbourState};
 use facts::link::Outcome;
 use facts::log::{Line, Log, Program};
 use facts::swarm::LocalState;
-use facts::{Host, Seen, SignedDuration};
+use facts::{Host, SignedDuration, Sourced};
 use model::KnownRemedy as _;
 use model::links::reachability::{Reach, by_peer};
 use model::members::join_failure::{JoinFailure, is_about_raft, join_failure, unknown_failure};
@@ -12,7 +12,7 @@ use model::members::refused_requests::{is_no_older, request_and_reason};
 use model::phrase::because;
 use model::remedies::rejoin::join_target;
 use model::remedies::retry_join::{join_again, retry_join};
-use model::{Confidence, Evidence, Findings, Judged, Remedy, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy};
 use std::net::SocketAddr;
 
 /// The age up to which a failed join is reported.
@@ -52,10 +52,10 @@ struct Attempt<'a> {
     evidence: Evidence,
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     let state = &info.swarm.state;
-    let now = view.snapshot.taken;
+    let now = ctx.snapshot.taken;
     let joining = host.swarm_state.get();
     let begun = joining.as_ref().ok().and_then(|state| state.value.as_ref()).filter(|s| s.join_in_progress);
     let attempt = match state {
@@ -78,8 +78,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         request_and_reason(line).is_some_and(|(to, why)| to == "POST /swarm/join" && why == reason)
     };
     let was_asked = host.log.get().is_ok_and(|log| log.lines.iter().any(is_refusal));
-    let unknown = || unknown_failure(reason, view.errors).filter(|_| was_asked && !is_about_raft(reason));
-    let Some(failure) = join_failure(reason, manager.as_deref(), view.errors).or_else(unknown) else {
+    let unknown = || unknown_failure(reason, ctx.errors).filter(|_| was_asked && !is_about_raft(reason));
+    let Some(failure) = join_failure(reason, manager.as_deref(), ctx.errors).or_else(unknown) else {
         return Ok(());
     };
     let manager = manager.or_else(|| failure.addr.clone());
@@ -130,7 +130,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if failure.error.row.ambiguous {
         finding.confidence(Confidence::Medium);
     }
-    let known = join_target(&host.name, view);
+    let known = join_target(&host.name, ctx);
     let again = known.map(|addr| addr.to_string());
     // The managers have a route to an address in their own network.
     let beside =
@@ -164,7 +164,7 @@ fn uses_proxy(info: &Info, manager: Option<&str>) -> bool {
 
 /// The last attempt, unless it is too old or the host joined since.
 fn last_attempt<'a>(
-    log: &'a Seen<Log>,
+    log: &'a Sourced<Log>,
     now: facts::Timestamp,
     max_age: SignedDuration,
     in_progress: bool,

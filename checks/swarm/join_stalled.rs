@@ -1,12 +1,12 @@
 use facts::join_progress::{JoinProgress, Step as JoinStep};
 use facts::swarm::LocalState;
-use facts::{Gap, Host, SignedDuration, Why};
+use facts::{Gap, GapReason, Host, SignedDuration};
 use model::engine::copied_log::component_error;
 use model::members::join_evidence::{add_evidence, message, progress};
 use model::members::join_failure::{is_about_raft, join_failure};
 use model::remedies::rejoin::{join_command, join_target, role_name, was_manager};
 use model::remedies::retry_join::retry_join;
-use model::{Confidence, Evidence, Findings, Judged, Remedy, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy};
 
 check! {
     /// The node started to join the swarm and did not complete the join.
@@ -37,7 +37,7 @@ check! {
 /// The time after which a step counts as stalled.
 const MAX_STEP_DURATION: SignedDuration = SignedDuration::from_mins(1);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get();
     match &info {
         // Its certificate is there: it was not accepted into raft, or a later start of the component failed.
@@ -50,10 +50,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         Ok(info) if matches!(info.swarm.state, LocalState::Pending | LocalState::Error) => {}
         Ok(info) => {
             let reason = format!("the node's swarm state is {}", info.swarm.state.as_str());
-            return Err(Gap { source: info.source.clone(), why: Why::NotApplicable { reason } });
+            return Err(Gap { source: info.source.clone(), why: GapReason::NotApplicable { reason } });
         }
         // For a copied log there is no engine to ask; the log is all there is.
-        Err(gap) if !matches!(gap.why, Why::NotApplicable { .. }) => return Err(gap.clone()),
+        Err(gap) if !matches!(gap.why, GapReason::NotApplicable { .. }) => return Err(gap.clone()),
         Err(_) => {}
     }
     let log = host.log.get()?;
@@ -80,7 +80,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     // `swarm/join-failed` explains this error where it can ask the engine.
     let failure = component_error(log)
         .filter(|(line, _)| copied && join.error == Some(*line))
-        .and_then(|(_, error)| join_failure(error, None, view.errors));
+        .and_then(|(_, error)| join_failure(error, None, ctx.errors));
     let trouble = match &failure {
         Some(failure) => Some(format!(": {}", failure.story)),
         None => join.error.map(|line| format!(": {}", message(line))),
@@ -92,7 +92,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let summary = format!("{}{without}{}", progress(&join), trouble.unwrap_or_default());
     let last = join.error.or(join.reached.map(|(_, line)| line)).or(join.response);
     let Some(last) = last else { return Ok(()) };
-    let age = |at: facts::Timestamp| view.snapshot.taken.as_second() - at.as_second();
+    let age = |at: facts::Timestamp| ctx.snapshot.taken.as_second() - at.as_second();
     if join.error.is_none() && last.at.is_some_and(|at| age(at) < MAX_STEP_DURATION.as_secs()) {
         return Ok(());
     }
@@ -111,7 +111,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             let manager = failure.addr.clone().filter(|_| !is_about_raft(&last.message));
             retry_join(host, None, manager.as_deref(), &failure)
         }
-        None => remedy(host, &join, view),
+        None => remedy(host, &join, ctx),
     });
     Ok(())
 }
@@ -122,7 +122,7 @@ fn has_joined(host: &Host) -> bool {
     state.is_ok_and(|state| state.value.as_ref().is_some_and(|state| !state.join_in_progress))
 }
 
-fn remedy(host: &Host, join: &JoinProgress<'_>, view: &View<'_>) -> Remedy {
+fn remedy(host: &Host, join: &JoinProgress<'_>, ctx: &CheckContext<'_>) -> Remedy {
     let role = role_name(was_manager(host));
     let first = match join.reached.map(|(step, _)| step) {
         None | Some(JoinStep::Started | JoinStep::CertificateRequested) => {
@@ -130,7 +130,7 @@ fn remedy(host: &Host, join: &JoinProgress<'_>, view: &View<'_>) -> Remedy {
         }
         Some(_) => step!("swarm/check-gossip-port", host),
     };
-    let join = join_command(None, join_target(&host.name, view));
+    let join = join_command(None, join_target(&host.name, ctx));
     remedy!("swarm/repeat-stalled-join", host)
         .then([first, step!("swarm/join-with-new-token", host, role, shell_join = join)])
 }

@@ -1,9 +1,9 @@
-use catalogue::{Kind, sign};
+use catalogue::{Kind, match_signature};
 use facts::Host;
 use facts::log::{Line, Program};
 use model::engine::copied_log::may_be_manager;
 use model::freshness;
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 use std::collections::BTreeSet;
 
 check! {
@@ -32,13 +32,13 @@ check! {
 /// The number of elections in that time that a rolling restart of three managers does not explain.
 const ENOUGH: usize = 5;
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // Only managers write these lines, so the log of a copy is enough.
     if !may_be_manager(host)? {
         return Ok(());
     }
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let recent: Vec<&Line> = log
         .lines
         .iter()
@@ -77,7 +77,8 @@ fn elections<'a>(lines: &[&'a Line]) -> Vec<(u64, &'a Line)> {
     let mut elections = Vec::new();
     for line in lines {
         started |= line.is_engine_start();
-        if let Some(term) = sign(Kind::Elected, &line.message).and_then(|it| it.value("term")?.parse().ok())
+        if let Some(term) =
+            match_signature(Kind::Elected, &line.message).and_then(|it| it.value("term")?.parse().ok())
             && !std::mem::take(&mut started)
         {
             elections.push((term, *line));

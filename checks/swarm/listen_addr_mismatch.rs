@@ -1,6 +1,6 @@
 use facts::Host;
 use model::remedies::rejoin::join_target;
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 use std::net::SocketAddr;
 
 check! {
@@ -25,7 +25,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let state = host.swarm_state.get()?;
     let Some(written) = &state.value else { return Ok(()) };
     let (Ok(listen), Ok(advertised)) =
@@ -56,7 +56,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let only = info.swarm.managers.len() <= 1;
     let through =
-        join_target(&host.name, view).map_or_else(|| "MANAGER:2377".to_owned(), |addr| addr.to_string());
+        join_target(&host.name, ctx).map_or_else(|| "MANAGER:2377".to_owned(), |addr| addr.to_string());
     let (ip, port) = (advertised.ip(), advertised.port());
     finding.remedy(if only {
         remedy!("swarm/listen-after-new-cluster", host, shell_backup = model::remedies::BACKUP, ip, port)

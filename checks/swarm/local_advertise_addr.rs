@@ -11,7 +11,9 @@ use model::members::moved_manager::supplanted;
 use model::members::moved_worker::moved_workers;
 use model::members::node_entries::{is_former_self, replacement};
 use model::remedies::rejoin::{rejoin_manager, rejoin_worker};
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
+use model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject, Target,
+};
 use std::net::IpAddr;
 
 /// The age up to which a gossip warning counts; memberlist repeats it every 1 to 5 s.
@@ -44,20 +46,20 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // A worker has no node list.
-    if let Err(gap) = lost_from_gossip(host, view, out)
-        && gap.why.leaves_open()
+    if let Err(gap) = lost_from_gossip(host, ctx, out)
+        && gap.why.is_inconclusive()
     {
         out.inconclusive(Subject::Cluster, gap);
     }
-    known_managers(host, view, out)?;
-    own_address(host, view, out)?;
-    separate_network(host, view, out)
+    known_managers(host, ctx, out)?;
+    own_address(host, ctx, out)?;
+    separate_network(host, ctx, out)
 }
 
 /// The address that this node advertises.
-fn own_address(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn own_address(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     let Some(addr) = info.swarm.node_addr.filter(|_| info.swarm.state == LocalState::Active) else {
         return Ok(());
@@ -74,7 +76,7 @@ fn own_address(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let alone = info.swarm.managers.len() <= 1 && info.swarm.control_available && info.swarm.node_count <= 1;
     let finding = out
         .report(host, summary, Evidence::value(info, format!("Swarm.NodeAddr: {addr}")))
-        .remedy(remedy(host, info.swarm.control_available, None, view));
+        .remedy(remedy(host, info.swarm.control_available, None, ctx));
     if let Some(holder) = holder {
         finding.with(Evidence::value(interfaces, format!("{}: {addr}", holder.name)));
     }
@@ -85,7 +87,7 @@ fn own_address(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// An address in a network without any manager, while gossip receives no answers.
-fn separate_network(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn separate_network(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     let Some(addr) = info.swarm.node_addr.filter(|_| info.swarm.state == LocalState::Active) else {
         return Ok(());
@@ -109,7 +111,7 @@ fn separate_network(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Jud
     }
     let Some((path, manager)) = paths.first() else { return Ok(()) };
     let log = host.log.get()?;
-    let now = view.snapshot.taken;
+    let now = ctx.snapshot.taken;
     let unanswered = |line: &&Line| {
         member_without_udp(&line.message).is_some()
             && line.at.is_some_and(|at| now.duration_since(at).as_secs() <= MAX_WARNING_AGE.as_secs())
@@ -126,17 +128,17 @@ fn separate_network(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Jud
     )
     .with(Evidence::log(log, line))
     .confidence(Confidence::Medium)
-    .remedy(remedy(host, info.swarm.control_available, Some(path), view));
+    .remedy(remedy(host, info.swarm.control_available, Some(path), ctx));
     Ok(())
 }
 
 /// The addresses of the managers that this node knows.
-fn known_managers(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn known_managers(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     for manager in info.swarm.managers.iter().filter(|manager| manager.node_id != info.swarm.node_id) {
         let addr = manager.addr.ip();
         // stale-manager-entry reports an entry that this host left behind.
-        let listed = view.snapshot.nodes.get().ok();
+        let listed = ctx.snapshot.nodes.get().ok();
         let replaced = listed.and_then(|nodes| {
             let node = nodes.iter().find(|node| node.id == manager.node_id)?;
             replacement(node, nodes)
@@ -150,7 +152,7 @@ fn known_managers(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judge
             continue;
         }
         let Some(holder) = local_holder(host, addr) else { continue };
-        let name = match view.node(&manager.node_id) {
+        let name = match ctx.node(&manager.node_id) {
             Ok(Some(node)) => node.name.clone(),
             _ => NodeName(addr.to_string()),
         };
@@ -167,9 +169,9 @@ fn known_managers(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judge
 }
 
 /// Workers that gossip lost, as a manager sees them.
-fn lost_from_gossip(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Result<(), Gap> {
-    let nodes = view.snapshot.nodes.get()?;
-    for worker in moved_workers(host, view)? {
+fn lost_from_gossip(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> Result<(), Gap> {
+    let nodes = ctx.snapshot.nodes.get()?;
+    for worker in moved_workers(host, ctx)? {
         let Some(holder) = local_holder(host, worker.old) else { continue };
         let node = worker.node.name.clone();
         let summary = format!(
@@ -178,26 +180,26 @@ fn lost_from_gossip(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Res
         );
         let finding =
             out.report(Subject::Node(node.clone()), summary, Evidence::value(nodes, worker.entry()));
-        worker.add_evidence(finding).remedy(rejoin_worker(&node, &worker.present.to_string(), view));
+        worker.add_evidence(finding).remedy(rejoin_worker(&node, &worker.present.to_string(), ctx));
     }
     Ok(())
 }
 
 /// `path` is the interface that leads to the managers, where it is known.
-fn remedy(host: &Host, is_manager: bool, path: Option<&Interface>, view: &View<'_>) -> Remedy {
+fn remedy(host: &Host, is_manager: bool, path: Option<&Interface>, ctx: &CheckContext<'_>) -> Remedy {
     let interfaces = host.interfaces.items();
     let address = match path {
         Some(path) => routable_address(path),
         None => uplink_address(interfaces).map(|(_, address)| address),
     };
     let new = address.map_or_else(|| "ADDRESS".to_owned(), |address| address.addr.to_string());
-    let managers = match view.snapshot.nodes.get() {
+    let managers = match ctx.snapshot.nodes.get() {
         Ok(nodes) => nodes.iter().filter(|node| node.manager.is_some()).count(),
         Err(_) => host.info.get().map_or(0, |info| info.swarm.managers.len()),
     };
     match (is_manager, managers) {
-        (false, _) => rejoin_worker(&host.name, &new, view),
-        (true, 2..) => rejoin_manager(&host.name, &new, view),
+        (false, _) => rejoin_worker(&host.name, &new, ctx),
+        (true, 2..) => rejoin_manager(&host.name, &new, ctx),
         (true, _) => create_again(&host.name, &new),
     }
 }

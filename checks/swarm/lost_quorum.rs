@@ -3,14 +3,16 @@ use facts::artifact::{Artifact as _, Info};
 use facts::join_progress::since_start;
 use facts::log::{Line, Log};
 use facts::swarm::MANAGER_PORT;
-use facts::{Gap, Host, Need, SignedDuration, Source, Timestamp, Why};
+use facts::{FactGroup, Gap, GapReason, Host, SignedDuration, Source, Timestamp};
 use model::engine::copied_log::is_copy;
 use model::freshness;
 use model::members::managers::{Managers, Standing};
 use model::phrase::join_names;
 use model::remedies::init_flags::init_flags;
 use model::remedies::new_cluster::forced_cluster;
-use model::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Step, Subject, Target, View};
+use model::{
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Step, Subject, Target,
+};
 
 check! {
     /// The swarm has no leader: no majority of its managers is reachable.
@@ -42,20 +44,20 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let before = out.found.len();
-    find_leaderless(host, view, out)?;
+    find_leaderless(host, ctx, out)?;
     if let Some(finding) = out.found.get_mut(before) {
-        name_departed(finding, host, view);
+        name_departed(finding, host, ctx);
     }
     Ok(())
 }
 
 /// Names the managers that have left, if the rest can never be a majority again. Two facts show each: its swarm ports are closed,
 /// and its own engine says that it is in no swarm.
-fn name_departed(finding: &mut Finding, host: &Host, view: &View<'_>) -> Option<()> {
+fn name_departed(finding: &mut Finding, host: &Host, ctx: &CheckContext<'_>) -> Option<()> {
     let managers = Managers::seen_from(host, 1).ok().filter(|_| host.certified_manager() == Ok(true))?;
-    let roster = view.roster();
+    let roster = ctx.roster();
     let mut departed = Vec::new();
     for manager in managers.silent().filter(|manager| manager.standing == Standing::EngineOff) {
         departed.extend(roster.outsider_at(manager.addr).map(|outsider| (&outsider.name, manager)));
@@ -69,8 +71,11 @@ fn name_departed(finding: &mut Finding, host: &Host, view: &View<'_>) -> Option<
         format!("the swarm has no leader because {} left it without being demoted", join_names(&lost));
     let mut steps = vec![Step::ForceNewCluster { node: host.into(), lost, flags: init_flags(host) }];
     for (name, manager) in departed {
-        let source =
-            Source { need: Need::Info, artifact: Info::PATH.into(), origin: format!("GET /info of {name}") };
+        let source = Source {
+            need: FactGroup::Info,
+            artifact: Info::PATH.into(),
+            origin: format!("GET /info of {name}"),
+        };
         finding.with(Evidence::Value { source, shown: "Swarm.LocalNodeState: inactive".into() });
         steps.extend(manager.id.iter().map(|id| step!("swarm/remove-departed-manager", host, name, id)));
     }
@@ -78,7 +83,7 @@ fn name_departed(finding: &mut Finding, host: &Host, view: &View<'_>) -> Option<
     Some(())
 }
 
-fn find_leaderless(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn find_leaderless(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     match host.info.get() {
         Ok(info) if shows(Kind::Leaderless, &info.swarm.error) => {
             report(host, Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error)), out);
@@ -87,21 +92,23 @@ fn find_leaderless(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judg
         Err(gap) if is_copy(host, &gap) => return from_log(host, gap, None, out),
         _ => {}
     }
-    let Err(gap) = view.snapshot.nodes.get() else { return Ok(()) };
+    let Err(gap) = ctx.snapshot.nodes.get() else { return Ok(()) };
     match &gap.why {
-        Why::Refused { what, .. } if shows(Kind::Leaderless, what) => report(host, Evidence::gap(&gap), out),
+        GapReason::Refused { what, .. } if shows(Kind::Leaderless, what) => {
+            report(host, Evidence::gap(&gap), out)
+        }
         // In the first minute requests hang or time out: moby waits 20 s for the managers.
-        Why::Refused { what, .. } if what.contains("deadline exceeded") => {
+        GapReason::Refused { what, .. } if what.contains("deadline exceeded") => {
             report(host, Evidence::gap(&gap), out).confidence(Confidence::Medium)
         }
         // An engine that answers no ping hangs altogether, and a worker has no node list: both are other findings.
-        Why::TimedOut { .. } if host.ping.get().is_ok() => match host.certified_manager() {
+        GapReason::TimedOut { .. } if host.ping.get().is_ok() => match host.certified_manager() {
             Ok(true) => report(host, Evidence::gap(&gap), out).confidence(Confidence::Medium),
             Ok(false) => return Err(gap),
-            Err(unread) => return from_log(host, unread, Some(view.snapshot.taken), out),
+            Err(unread) => return from_log(host, unread, Some(ctx.snapshot.taken), out),
         },
-        Why::Denied { .. } => return from_log(host, gap, Some(view.snapshot.taken), out),
-        Why::NotApplicable { .. } => return from_worker(host, gap, out),
+        GapReason::Denied { .. } => return from_log(host, gap, Some(ctx.snapshot.taken), out),
+        GapReason::NotApplicable { .. } => return from_worker(host, gap, out),
         _ => return Err(gap),
     };
     Ok(())
@@ -116,7 +123,7 @@ const FAILED: usize = 3;
 const MAX_LINE_AGE: SignedDuration = SignedDuration::from_secs(30);
 
 /// Whether the log ends without a leader. Little else is known of a copy, which has no `now`, or to a user who is not root.
-fn from_log(host: &Host, gap: Gap, now: Option<Timestamp>, out: &mut Findings<'_>) -> Judged {
+fn from_log(host: &Host, gap: Gap, now: Option<Timestamp>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let lines = last_without_leader(log, now);
     let is_fresh = |line: &&&Line| now.is_none_or(|now| line.age(now) <= MAX_LINE_AGE.as_secs());
@@ -168,7 +175,7 @@ fn unreached(line: &Line) -> Option<String> {
 
 /// A worker's engine does not report that the managers have no leader. The worker sees that most managers are unreachable
 /// while another answers, so it is not the worker that is cut off.
-fn from_worker(host: &Host, gap: Gap, out: &mut Findings<'_>) -> Judged {
+fn from_worker(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     let managers = Managers::seen_from(host, 0)?;
     if managers.present() == 0 || managers.present() >= managers.needed() {
         return Err(gap);

@@ -2,7 +2,7 @@ use facts::swarm::Node;
 use model::members::managers::Managers;
 use model::members::moved_manager::unlisted_caller;
 use model::members::node_entries::replacement;
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// The leader does not reach a manager.
@@ -29,9 +29,9 @@ check! {
     for each Node: run
 }
 
-fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let Some(manager) = &node.manager else { return Ok(()) };
-    let nodes = view.snapshot.nodes.get()?;
+    let nodes = ctx.snapshot.nodes.get()?;
     // stale-manager-entry reports an entry that a rejoined node left behind.
     if manager.reachable || manager.leader || replacement(node, nodes).is_some() {
         return Ok(());
@@ -59,7 +59,7 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     );
     let finding = out.report(node, summary, Evidence::value(nodes, shown));
     let mut advice = step!("swarm/check-host", &node.name);
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         let Ok(managers) = Managers::seen_from(host, 1) else { continue };
         let Some(seen) = managers.others.iter().find(|other| other.id.as_ref() == Some(&node.id)) else {
             continue;
@@ -69,7 +69,7 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         advice = seen.standing.advice(&node.name);
         // A hint only, which the run on that node confirms or refutes.
-        if let Ok(Some(caller)) = unlisted_caller(host, view) {
+        if let Ok(Some(caller)) = unlisted_caller(host, ctx) {
             let shown =
                 format!("{} is connected to 2377/tcp of {} and is no listed node", caller.value, host.name);
             finding.with(Evidence::value(&caller, shown));
@@ -81,7 +81,7 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if left >= needed {
         steps.push(step!(
             "swarm/replace-lost-manager",
-            view.manager().filter(|name| *name != node.name).map_or(Target::RemainingManager, Target::Node),
+            ctx.manager().filter(|name| *name != node.name).map_or(Target::RemainingManager, Target::Node),
             id = node.id
         ));
     }

@@ -1,7 +1,7 @@
 use facts::log::{Line, Log, Program};
 use facts::swarm::LocalState;
 use facts::{Host, SignedDuration, Timestamp};
-use model::{Confidence, Evidence, Findings, Judged, Step, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step, Target};
 
 check! {
     /// This engine was a node of a swarm before its last start and is in no swarm now, although it did not leave.
@@ -26,7 +26,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     if info.swarm.state != LocalState::Inactive {
         return Ok(());
@@ -54,7 +54,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             at(started.at)
         ),
     };
-    let manager = Target::manager(view.manager().filter(|manager| *manager != host.name));
+    let manager = Target::manager(ctx.manager().filter(|manager| *manager != host.name));
     let remedy = match remapping {
         Some(file) => {
             let (node, file) = (Target::from(&host.name), file.path.clone());

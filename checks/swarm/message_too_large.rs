@@ -1,5 +1,5 @@
-use facts::{Gap, Why};
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use facts::{Gap, GapReason};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// A list of the swarm is too large for one gRPC message.
@@ -23,8 +23,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let snapshot = view.snapshot;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let snapshot = ctx.snapshot;
     let lists = [
         ("task list", snapshot.tasks.get().err()),
         ("service list", snapshot.services.get().err()),
@@ -45,7 +45,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 
 /// Size and limit of `grpc: received message larger than max (4825921 vs. 4194304)`.
 fn sizes(gap: &Gap) -> Option<(u64, u64)> {
-    let Why::Refused { what, .. } = &gap.why else { return None };
+    let GapReason::Refused { what, .. } = &gap.why else { return None };
     let (_, numbers) = what.split_once("message larger than max (")?;
     let (size, limit) = numbers.split_once(')')?.0.split_once(" vs. ")?;
     Some((size.trim().parse().ok()?, limit.trim().parse().ok()?))

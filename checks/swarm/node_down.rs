@@ -5,7 +5,7 @@ use model::members::node_entries::{is_promoted, replacement};
 use model::phrase::joined;
 use model::remedies::remove_node::remove_node;
 use model::remedy::shell_quote;
-use model::{Evidence, Finding, Findings, Judged, Severity, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Finding, Findings, Severity, Subject, Target};
 
 check! {
     /// The managers receive no heartbeat from a node.
@@ -32,8 +32,8 @@ check! {
     for each Node: run
 }
 
-fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let nodes = view.snapshot.nodes.get()?;
+fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let nodes = ctx.snapshot.nodes.get()?;
     if never_connected(node) {
         report_unfinished_join(node, Evidence::value(nodes, "no Description.Hostname"), out);
         return Ok(());
@@ -56,7 +56,7 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         );
         // Only a manager lists nodes, so the host that was examined is one.
         let here =
-            view.snapshot.hosts.first().map_or(Target::AnyManager, |host| Target::Node(host.name.clone()));
+            ctx.snapshot.hosts.first().map_or(Target::AnyManager, |host| Target::Node(host.name.clone()));
         let labels = lost_labels(node, present);
         let mut steps = Vec::new();
         let finding = out.report(subject, summary, first).severity(Severity::Warning);
@@ -77,20 +77,20 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     let role = if node.manager.is_some() { "manager" } else { "worker" };
-    if let Some(host) = examined(node, view) {
+    if let Some(host) = examined(node, ctx) {
         report_without_session(role, host, first, out)
-            .also_affects_all(cut_off_manager(nodes, view).map(Subject::Node));
+            .also_affects_all(cut_off_manager(nodes, ctx).map(Subject::Node));
         return Ok(());
     }
     let message = if node.message.is_empty() { "no heartbeat" } else { &node.message };
     let summary = format!("{role} {} is down: {message}", node.name);
     let finding = out.report(subject, summary, first);
     // A problem of that manager then shows here.
-    if let Some(manager) = cut_off_manager(nodes, view) {
+    if let Some(manager) = cut_off_manager(nodes, ctx) {
         finding.also_affects(Subject::Node(manager));
     }
     let mut steps = vec![step!("swarm/check-host", &node.name)];
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         let Ok(probes) = host.probes.get() else { continue };
         let own: Vec<_> =
             probes.iter().filter(|probe| probe.peer.node_id.as_ref() == Some(&node.id)).collect();
@@ -105,7 +105,7 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if connect(|o| *o == Outcome::Open) {
             steps = vec![step!("swarm/check-session", &node.name)];
         } else if connect(|o| matches!(o, Outcome::Refused { .. })) {
-            let manager = Target::manager(view.manager().filter(|name| *name != node.name));
+            let manager = Target::manager(ctx.manager().filter(|name| *name != node.name));
             let remove = step!("swarm/remove-departed-node", manager, id = node.id);
             steps = vec![step!("swarm/start-stopped-engine", &node.name), remove];
         }
@@ -133,9 +133,9 @@ fn report_unfinished_join(node: &Node, first: Evidence, out: &mut Findings<'_>) 
 }
 
 /// The host of the node, where it was examined and its engine answers.
-fn examined<'a>(node: &Node, view: &'a View<'_>) -> Option<&'a Host> {
+fn examined<'a>(node: &Node, ctx: &'a CheckContext<'_>) -> Option<&'a Host> {
     let answers = |host: &&Host| host.info.get().is_ok_and(|info| info.swarm.node_id == node.id);
-    view.snapshot.hosts.iter().find(answers)
+    ctx.snapshot.hosts.iter().find(answers)
 }
 
 /// The engine runs, and the agent in it has no session with the managers. The agent of the leader needs one as well.
@@ -158,11 +158,11 @@ fn lost_labels(old: &Node, present: &Node) -> Vec<String> {
 
 /// The manager that was examined, where every other node is down, and accepts connections or was left behind with an address that
 /// the manager no longer has: the nodes have nothing in common but this manager and the path to it.
-fn cut_off_manager(nodes: &[Node], view: &View<'_>) -> Option<NodeName> {
+fn cut_off_manager(nodes: &[Node], ctx: &CheckContext<'_>) -> Option<NodeName> {
     let is_manager =
-        |host: &&Host| view.node_of(host).ok().flatten().is_some_and(|node| node.manager.is_some());
-    let host = view.snapshot.hosts.iter().find(is_manager)?;
-    let own = view.node_of(host).ok().flatten()?;
+        |host: &&Host| ctx.node_of(host).ok().flatten().is_some_and(|node| node.manager.is_some());
+    let host = ctx.snapshot.hosts.iter().find(is_manager)?;
+    let own = ctx.node_of(host).ok().flatten()?;
     let others = || nodes.iter().filter(|node| node.id != own.id);
     if !others().all(|node| node.state == NodeState::Down && node.manager.is_none()) {
         return None;

@@ -3,7 +3,7 @@ use facts::Host;
 use facts::swarm::LocalState;
 use model::freshness;
 use model::members::refused_requests::{is_no_older, refused_requests};
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// A manager command was sent to a node that is not a manager.
@@ -25,7 +25,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     let swarm = &info.swarm;
     if swarm.control_available {
@@ -38,7 +38,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         _ => Kind::NotManager,
     };
     let log = host.log.get()?;
-    let now = view.snapshot.taken;
+    let now = ctx.snapshot.taken;
     let refused: Vec<_> = refused_requests(log)
         .filter(|refused| is_no_older(refused.at, now, freshness::RECENT))
         .filter(|refused| shows(Kind::NotManager, refused.reason) && shows(kind, refused.reason))

@@ -1,6 +1,6 @@
 use facts::swarm::{Node, NodeState};
 use model::members::node_entries::is_promoted;
-use model::{Confidence, Evidence, Findings, Judged, Severity, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Target};
 
 check! {
     /// A node was promoted, and raft has not added it as a manager.
@@ -24,8 +24,8 @@ check! {
     for each Node: run
 }
 
-fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let nodes = view.snapshot.nodes.get()?;
+fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let nodes = ctx.snapshot.nodes.get()?;
     if !is_promoted(node, nodes) || !matches!(node.state, NodeState::Ready | NodeState::Down) {
         return Ok(());
     }
@@ -39,7 +39,7 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         ),
         false => format!("{} was promoted, but raft has not added it as a manager", node.name),
     };
-    let manager = Target::manager(view.manager());
+    let manager = Target::manager(ctx.manager());
     let shown = format!("{} {}: Spec.Role: manager; no ManagerStatus", node.name, node.id);
     out.report(node, summary, Evidence::value(nodes, shown))
         .severity(if down { Severity::Error } else { Severity::Warning })

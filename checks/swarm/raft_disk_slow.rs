@@ -4,7 +4,7 @@ use facts::{Host, SignedDuration};
 use model::engine::copied_log::may_be_manager;
 use model::freshness;
 use model::phrase::counted;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The disk of a manager is too slow for the raft log.
@@ -33,13 +33,13 @@ check! {
 const MIN_SLOW_WRITES: u64 = 3;
 const MIN_LONG_STALL: SignedDuration = SignedDuration::from_secs(5);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // Only managers write the lines of etcd, so the log of a copy is enough for them.
     if !may_be_manager(host)? {
         return Ok(());
     }
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     // The raw line of etcd has no timestamp; journald and syslog add one.
     let recent = |line: &&Line| {
         line.at.is_some_and(|at| now.duration_since(at).as_secs() <= freshness::EVENT.as_secs())

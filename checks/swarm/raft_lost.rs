@@ -1,6 +1,6 @@
 use facts::{Host, SignedDuration, Timestamp};
 use model::phrase::second;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 /// How long a certificate is valid before it was issued.
 const CERTIFICATE_BACKDATING: SignedDuration = SignedDuration::from_hours(1);
@@ -32,13 +32,13 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     // With other managers it would have received the records from them.
     if !info.swarm.control_available || info.swarm.managers.len() > 1 {
         return Ok(());
     }
-    let cluster = view.snapshot.cluster.get()?;
+    let cluster = ctx.snapshot.cluster.get()?;
     let certificate = host.certificate.get()?;
     let (Some(created), Some(own)) = (cluster.created, &certificate.value) else { return Ok(()) };
     let later = |than: Timestamp| created.duration_since(than).as_secs();

@@ -2,7 +2,7 @@ use facts::Host;
 use facts::log::{Line, Program};
 use model::engine::copied_log::{agent_id, is_copy};
 use model::remedies::rejoin::{join_target, was_manager};
-use model::{Evidence, Findings, Judged, Step, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// The managers removed this node from the swarm, and its engine has not noticed.
@@ -25,7 +25,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get();
     let by_engine = info.as_ref().ok().map(|info| info.swarm.node_id.as_str()).filter(|id| !id.is_empty());
     let id = match by_engine {
@@ -62,7 +62,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             node: host.name.clone().into(),
             advertise: None,
             manager: was_manager(host),
-            through: join_target(&host.name, view),
+            through: join_target(&host.name, ctx),
         },
     ]));
     Ok(())

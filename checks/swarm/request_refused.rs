@@ -1,13 +1,13 @@
-use catalogue::{Found, Kind, Place, shows};
+use catalogue::{ErrorMatch, ErrorSource, Kind, shows};
 use facts::join_progress::since_start;
 use facts::log::Extent;
 use facts::log::{Line, Log, Program};
 use facts::swarm::LocalState;
-use facts::{Host, Seen};
+use facts::{Host, Sourced};
 use model::KnownRemedy as _;
 use model::freshness;
 use model::members::refused_requests::{is_no_older, request_and_reason};
-use model::{Evidence, Findings, Judged, Severity, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 check! {
     /// The engine refused a request about the swarm or its nodes.
@@ -32,18 +32,18 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // Of a pasted message it is unknown whether the refusal is over.
     let state = match host.info.get() {
         Err(_) if host.log.get().is_ok_and(|log| log.extent == Extent::OneMessage) => None,
         info => Some(&info?.swarm.state),
     };
     let log = host.log.get()?;
-    let now = view.snapshot.taken;
-    let refused = log.lines.iter().rev().find_map(|line| Some((line, refusal(line, view)?)));
+    let now = ctx.snapshot.taken;
+    let refused = log.lines.iter().rev().find_map(|line| Some((line, refusal(line, ctx)?)));
     let Some((line, error)) = refused else {
         if state == Some(&LocalState::Inactive) {
-            failed_init(host, log, view, out);
+            failed_init(host, log, ctx, out);
         }
         return Ok(());
     };
@@ -71,9 +71,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// A `docker swarm init` whose error has no row, in the words of the engine.
-fn failed_init(host: &Host, log: &Seen<Log>, view: &View<'_>, out: &mut Findings<'_>) {
+fn failed_init(host: &Host, log: &Sourced<Log>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
     let is_recent =
-        |line: &&Line| line.at.is_some_and(|at| is_no_older(at, view.snapshot.taken, freshness::EVENT));
+        |line: &&Line| line.at.is_some_and(|at| is_no_older(at, ctx.snapshot.taken, freshness::EVENT));
     // A later session shows that the command was repeated successfully, and a later start may have ended the cause.
     let since_last_session = since_start(log)
         .iter()
@@ -90,11 +90,11 @@ fn failed_init(host: &Host, log: &Seen<Log>, view: &View<'_>, out: &mut Findings
 
 /// The refusal in a line. Engines write it as an answer of the API, and up to 20.10 also as `Error joining
 /// swarm: <reason>`; a client prints it behind `Error response from daemon: `.
-fn refusal(line: &Line, view: &View<'_>) -> Option<Found> {
+fn refusal(line: &Line, ctx: &CheckContext<'_>) -> Option<ErrorMatch> {
     if line.program != Program::Engine || !shows(Kind::Answer, &line.message) {
         return None;
     }
     let field = line.fields.get("error").or_else(|| line.fields.get("error-response"));
     let reason = field.map_or_else(|| line.message.clone(), |field| format!("{}: {field}", line.message));
-    view.errors.find(Place::Request, &reason)
+    ctx.errors.find(ErrorSource::Request, &reason)
 }

@@ -1,6 +1,6 @@
 use facts::SignedDuration;
 use facts::swarm::{Node, NodeState};
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// The rotation of the swarm's root CA waits for a node.
@@ -27,15 +27,15 @@ check! {
 /// The time that a reachable node has for a new certificate.
 const RENEWAL_GRACE: SignedDuration = SignedDuration::from_mins(2);
 
-fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let cluster = view.snapshot.cluster.get()?;
+fn run(node: &Node, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let cluster = ctx.snapshot.cluster.get()?;
     let behind = cluster.rotating && !node.issuer.is_empty() && node.issuer != cluster.issuer;
-    let begun = cluster.updated.map(|at| view.snapshot.taken.duration_since(at).as_secs());
+    let begun = cluster.updated.map(|at| ctx.snapshot.taken.duration_since(at).as_secs());
     let gone = node.state != NodeState::Ready;
     if !behind || !gone && begun.is_some_and(|seconds| seconds < RENEWAL_GRACE.as_secs()) {
         return Ok(());
     }
-    let nodes = view.snapshot.nodes.get()?;
+    let nodes = ctx.snapshot.nodes.get()?;
     let state = if gone { "is down" } else { "does not request a certificate" };
     let summary = format!("the root CA rotation is waiting for {}, which {state}", node.name);
     let changed = cluster
@@ -54,7 +54,7 @@ fn run(node: &Node, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             "swarm/unblock-root-rotation",
             &node.name,
             id = node.id,
-            other_site = Target::manager(view.manager().filter(|name| *name != node.name))
+            other_site = Target::manager(ctx.manager().filter(|name| *name != node.name))
         ));
     Ok(())
 }

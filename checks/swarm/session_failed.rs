@@ -4,7 +4,7 @@ use facts::log::Line;
 use facts::{Host, SignedDuration};
 use model::phrase::innermost;
 use model::remedies::rejoin::{join_target, role_name, was_manager};
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Step, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, Target};
 use std::net::SocketAddr;
 
 check! {
@@ -44,13 +44,13 @@ const IP_AND_ICMP: u32 = 28;
 /// The time that an attempt may take beyond the slowest one before.
 const ATTEMPT_TOLERANCE: SignedDuration = SignedDuration::from_secs(3);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // An engine that does not run has no session, and its log is old.
     if host.engine.get().is_ok_and(|engine| engine.running().is_none()) {
         return Ok(());
     }
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let ago = |line: &Line| line.at.map(|at| now.duration_since(at).as_secs_f64());
     let recent = |line: &&Line| ago(line).is_some_and(|seconds| seconds <= COUNTING_WINDOW.as_secs_f64());
     let failures: Vec<&Line> =
@@ -82,7 +82,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 .fold(found, |found, (many, one)| found.with(many, if is_one { one } else { many }));
             let found =
                 found.with("managers", names).with("times", times.to_string()).with("why", innermost(error));
-            (found.cause(), after_refusal(kind, host, view), Confidence::High)
+            (found.cause(), after_refusal(kind, host, ctx), Confidence::High)
         }
         None => {
             let summary = format!(
@@ -93,7 +93,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 Some(manager) => {
                     remedy!("swarm/reach-manager", host, manager, ip = manager.ip(), port = manager.port())
                 }
-                None => ask_a_manager(host, view, error),
+                None => ask_a_manager(host, ctx, error),
             };
             (summary, remedy, Confidence::Medium)
         }
@@ -104,7 +104,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         finding.counts_lines(innermost(error));
     }
     finding
-        .on_nodes(known.map(|manager| view.name_of(manager.addr.ip())))
+        .on_nodes(known.map(|manager| ctx.name_of(manager.addr.ip())))
         .confidence(confidence)
         .remedy(remedy);
     Ok(())
@@ -123,21 +123,21 @@ const REFUSALS: [Kind; 6] = [
 /// The verbs of their causes, for several managers and for one.
 const VERBS: [(&str, &str); 4] = [("have", "has"), ("are", "is"), ("know", "knows"), ("reject", "rejects")];
 
-fn after_refusal(kind: Kind, host: &Host, view: &View<'_>) -> Remedy {
+fn after_refusal(kind: Kind, host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     match kind {
-        Kind::OtherSwarm => rejoin(host, view),
-        Kind::NodeUnknown => check_and_rejoin(host, view),
+        Kind::OtherSwarm => rejoin(host, ctx),
+        Kind::NodeUnknown => check_and_rejoin(host, ctx),
         Kind::NoManager => remedy!("swarm/check-manager-port", host),
-        Kind::TasksTooLarge => remedy!("swarm/shrink-configs", manager(host, view)),
-        Kind::ClockDisagrees => remedy!("swarm/compare-clocks", host, other_site = manager(host, view)),
+        Kind::TasksTooLarge => remedy!("swarm/shrink-configs", manager(host, ctx)),
+        Kind::ClockDisagrees => remedy!("swarm/compare-clocks", host, other_site = manager(host, ctx)),
         _ => remedy!("swarm/check-certificate", host),
     }
 }
 
-fn check_and_rejoin(host: &Host, view: &View<'_>) -> Remedy {
-    let mut remedy = rejoin(host, view);
+fn check_and_rejoin(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
+    let mut remedy = rejoin(host, ctx);
     remedy.title = format!("Check the node list of a manager, then rejoin {}", host.name).into();
-    let check = step!("swarm/check-node-list", manager(host, view));
+    let check = step!("swarm/check-node-list", manager(host, ctx));
     remedy.steps.insert(0, check);
     remedy
 }
@@ -148,19 +148,19 @@ fn unreachable(line: &Line) -> Option<SocketAddr> {
     first_sign(&[Kind::TimedOut, Kind::NoRoute, Kind::Refused], reason).map(|_| addr)
 }
 
-fn ask_a_manager(host: &Host, view: &View<'_>, error: &str) -> Remedy {
-    let ask = step!("swarm/run-doctor-on-manager", manager(host, view));
+fn ask_a_manager(host: &Host, ctx: &CheckContext<'_>, error: &str) -> Remedy {
+    let ask = step!("swarm/run-doctor-on-manager", manager(host, ctx));
     // The connection exists, and no answer follows (moby#45428).
-    let measure = error.contains("session initiation timed out").then(|| full_packets(host, view));
+    let measure = error.contains("session initiation timed out").then(|| full_packets(host, ctx));
     remedy!("swarm/diagnose-refused-session", host).then(std::iter::once(ask).chain(measure.flatten()))
 }
 
 /// Sends packets as large as the interface allows: a network without jumbo frames drops them, and the session never begins.
-fn full_packets(host: &Host, view: &View<'_>) -> Option<Step> {
+fn full_packets(host: &Host, ctx: &CheckContext<'_>) -> Option<Step> {
     let own = host.info.get().ok()?.swarm.node_addr?;
     let interfaces = host.interfaces.get().ok()?;
     let interface = interfaces.iter().find(|interface| interface.holds(own))?;
-    let to = join_target(&host.name, view).map_or_else(|| "MANAGER".to_owned(), |addr| addr.ip().to_string());
+    let to = join_target(&host.name, ctx).map_or_else(|| "MANAGER".to_owned(), |addr| addr.ip().to_string());
     let (mtu, size) = (interface.mtu, interface.mtu.saturating_sub(IP_AND_ICMP));
     Some(step!("swarm/send-full-packets", host, mtu, interface = interface.name, size, to))
 }
@@ -205,21 +205,21 @@ fn seconds(text: &str) -> Option<f64> {
     Some(sum)
 }
 
-fn manager(host: &Host, view: &View<'_>) -> Target {
-    match join_target(&host.name, view) {
-        Some(addr) => view.name_of(addr.ip()).into(),
+fn manager(host: &Host, ctx: &CheckContext<'_>) -> Target {
+    match join_target(&host.name, ctx) {
+        Some(addr) => ctx.name_of(addr.ip()).into(),
         None => Target::AnyManager,
     }
 }
 
-fn rejoin(host: &Host, view: &View<'_>) -> Remedy {
-    let join = model::remedies::rejoin::join_command(None, join_target(&host.name, view));
+fn rejoin(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
+    let join = model::remedies::rejoin::join_command(None, join_target(&host.name, ctx));
     remedy!(
         "swarm/leave-earlier-swarm",
         host,
         role = role_name(was_manager(host)),
         shell_join = join,
-        other_site = manager(host, view)
+        other_site = manager(host, ctx)
     )
 }
 

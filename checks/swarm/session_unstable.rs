@@ -1,10 +1,10 @@
 use catalogue::{Kind, shows};
 use facts::log::{Line, Log, Program};
 use facts::swarm::Node;
-use facts::{Host, NodeName, Seen, SignedDuration, Timestamp};
+use facts::{Host, NodeName, SignedDuration, Sourced, Timestamp};
 use model::freshness;
 use model::phrase::joined;
-use model::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Subject};
 
 check! {
     /// A node loses its session with the managers again and again, and gets it back within seconds.
@@ -35,15 +35,15 @@ const MAX_GAP_WITHIN_LOSS: SignedDuration = SignedDuration::from_mins(1);
 const ENOUGH: usize = 4;
 const MIN_SPAN_OF_LOSSES: SignedDuration = SignedDuration::from_hours(2);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let lines = || {
         log.lines
             .iter()
             .filter(|line| line.program == Program::Engine && line.age(now) <= freshness::DAMAGE.as_secs())
     };
-    let own = Losses::of(lines().filter(|line| is_lost(line)));
+    let own = Losses::new(lines().filter(|line| is_lost(line)));
     if own.are_many() {
         let summary = format!(
             "{} missed its heartbeats to the managers {}: the host, a manager or the path between them pauses",
@@ -53,9 +53,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         own.report(&host.name, summary, log, out).remedy(find_the_pause(&host.name));
         return Ok(());
     }
-    let nodes = match view.snapshot.nodes.get() {
+    let nodes = match ctx.snapshot.nodes.get() {
         Ok(nodes) => nodes,
-        Err(gap) if gap.why.leaves_open() => return Err(gap),
+        Err(gap) if gap.why.is_inconclusive() => return Err(gap),
         // Only managers list nodes, and only the leader gives them sessions.
         Err(_) => return Ok(()),
     };
@@ -68,7 +68,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         })
     };
     for node in nodes.iter() {
-        let registered = Losses::of(lines().filter(|line| registers(line, node)).filter(by_itself));
+        let registered = Losses::new(lines().filter(|line| registers(line, node)).filter(by_itself));
         if registered.are_many() {
             let summary = format!(
                 "{} reconnected to this manager {}: it keeps losing its session, or its dockerd keeps restarting",
@@ -88,7 +88,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 struct Losses<'a>(Vec<(Timestamp, &'a Line)>);
 
 impl<'a> Losses<'a> {
-    fn of(lines: impl Iterator<Item = &'a Line>) -> Self {
+    fn new(lines: impl Iterator<Item = &'a Line>) -> Self {
         let mut losses: Vec<(Timestamp, &Line)> = Vec::new();
         for line in lines {
             let Some(at) = line.at else { continue };
@@ -116,7 +116,7 @@ impl<'a> Losses<'a> {
         &self,
         node: &NodeName,
         summary: String,
-        log: &Seen<Log>,
+        log: &Sourced<Log>,
         out: &'f mut Findings<'_>,
     ) -> &'f mut Finding {
         let times = joined(self.0.iter().map(|(at, _)| at.strftime("%m-%d %H:%M").to_string()));

@@ -2,7 +2,7 @@ use super::moved_together::{lost_network, report_renumbered, report_swapped};
 use facts::host::Interface;
 use facts::join_progress::since_start;
 use facts::swarm::{LocalState, saved_ip};
-use facts::{Host, Why};
+use facts::{GapReason, Host};
 use model::links::local_addresses::{
     local_holder, private_side_of, stopped_uplink, uplink_address, uplink_without_address,
 };
@@ -14,7 +14,9 @@ use model::phrase::joined;
 use model::remedies::rejoin::{join_target, rejoin_manager, rejoin_worker};
 use model::remedies::restore_address::{holder_of, move_address_back, restore_address, restore_network};
 use model::remedy::Relocation;
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View};
+use model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject, Target,
+};
 use std::net::IpAddr;
 
 check! {
@@ -52,14 +54,14 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let roster = view.roster();
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let roster = ctx.roster();
     let swapped = roster.swapped();
     if !swapped.is_empty() {
         report_swapped(&swapped, host, out)?;
-        return if swapped.iter().any(|node| node.name == host.name) { Ok(()) } else { own(host, view, out) };
+        return if swapped.iter().any(|node| node.name == host.name) { Ok(()) } else { own(host, ctx, out) };
     }
-    match view.snapshot.nodes.get() {
+    match ctx.snapshot.nodes.get() {
         Ok(nodes) => {
             for moved in moved_managers(host, nodes) {
                 let name = &moved.node.name;
@@ -81,26 +83,26 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                         finding.with(Evidence::value(probes, format!("{}: {}", raft.ip(), tried.join(", "))));
                     }
                 }
-                finding.remedy(rejoin_manager(name, &session.to_string(), view));
+                finding.remedy(rejoin_manager(name, &session.to_string(), ctx));
             }
-            match moved_workers(host, view) {
+            match moved_workers(host, ctx) {
                 // An address that every host has for itself is local-advertise-addr.
                 Ok(workers) => workers
                     .iter()
                     .filter(|worker| local_holder(host, worker.old).is_none())
-                    .for_each(|worker| report_worker(worker, host, view, out)),
+                    .for_each(|worker| report_worker(worker, host, ctx, out)),
                 Err(gap) => out.inconclusive(Subject::Cluster, gap),
             }
         }
         // A worker has no node list, and is judged by its own address.
-        Err(gap) if gap.why.leaves_open() => out.inconclusive(Subject::Cluster, gap),
+        Err(gap) if gap.why.is_inconclusive() => out.inconclusive(Subject::Cluster, gap),
         Err(_) => {}
     }
-    own(host, view, out)
+    own(host, ctx, out)
 }
 
-fn report_worker(worker: &MovedWorker<'_>, host: &Host, view: &View<'_>, out: &mut Findings<'_>) {
-    let Ok(nodes) = view.snapshot.nodes.get() else { return };
+fn report_worker(worker: &MovedWorker<'_>, host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+    let Ok(nodes) = ctx.snapshot.nodes.get() else { return };
     let MovedWorker { node, old, present, .. } = worker;
     let summary = match host.interfaces.get().ok().filter(|all| is_in_own_network(*old, all)) {
         Some(_) => format!(
@@ -113,10 +115,10 @@ fn report_worker(worker: &MovedWorker<'_>, host: &Host, view: &View<'_>, out: &m
         ),
     };
     let finding = out.report(*node, summary, Evidence::value(nodes, worker.entry()));
-    worker.add_evidence(finding).remedy(rejoin_worker(&node.name, &present.to_string(), view));
+    worker.add_evidence(finding).remedy(rejoin_worker(&node.name, &present.to_string(), ctx));
 }
 
-fn own(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn own(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let state = host.swarm_state.get();
     let info = host.info.get();
     let saved = state.as_ref().ok().and_then(|state| state.value.as_ref());
@@ -128,13 +130,13 @@ fn own(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return match (info, state) {
             (Ok(info), _) if info.swarm.state == LocalState::Inactive => Ok(()),
             (_, Ok(_)) => Ok(()),
-            (Err(gap), Err(_)) if matches!(gap.why, Why::Denied { .. }) => by_log(host, out).ok_or(gap),
+            (Err(gap), Err(_)) if matches!(gap.why, GapReason::Denied { .. }) => by_log(host, out).ok_or(gap),
             (Ok(_), Err(gap)) | (Err(gap), Err(_)) => Err(gap),
         };
     };
     let interfaces = host.interfaces.get()?;
     if interfaces.iter().any(|interface| interface.holds(advertised)) {
-        return saved_by_raft(host, advertised, view, out);
+        return saved_by_raft(host, advertised, ctx, out);
     }
     let first = match (&info, &state) {
         (Ok(info), _) if by_engine.is_some() => {
@@ -145,7 +147,7 @@ fn own(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     };
     let local = saved.and_then(|state| saved_ip(&state.local_addr));
     let has_local = local.is_some_and(|local| interfaces.iter().any(|interface| interface.holds(local)));
-    let node = view.node_of(host).ok().flatten();
+    let node = ctx.node_of(host).ok().flatten();
     let seen_elsewhere =
         node.filter(|node| node.manager.as_ref().is_none_or(|m| !m.leader)).and_then(|node| node.addr);
     if seen_elsewhere == Some(advertised) {
@@ -158,7 +160,7 @@ fn own(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         // advertise-addr-behind-nat reports it.
         return Ok(());
     }
-    let roster = view.roster();
+    let roster = ctx.roster();
     if let Some(old) = lost_network(&roster, host).filter(|_| !has_local) {
         if let Some(remedy) =
             report_renumbered(old, &roster, host, out)?.and_then(|found| found.remedy.as_mut())
@@ -178,7 +180,7 @@ fn own(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         (None, Some(bare)) => format!("{} has lost its address", bare.name),
         (None, None) => "no interface has an address that other nodes can reach".to_owned(),
     };
-    let holder = holder_of(host, advertised, view);
+    let holder = holder_of(host, advertised, ctx);
     let moved = holder.as_ref().map(|holder| format!(", and {} has it now", holder.name)).unwrap_or_default();
     let summary = format!(
         "this {role} advertises {advertised}, but none of its interfaces has that address{moved} ({present})"
@@ -202,19 +204,19 @@ fn own(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     } else if local.is_none() && !in_own_network {
         finding.confidence(Confidence::Medium);
     }
-    let cut_off = !another_manager_answers(host, is_manager, view);
+    let cut_off = !another_manager_answers(host, is_manager, ctx);
     let only_manager = is_manager && cut_off;
     let mut repair = match (holder, uplink_address(interfaces)) {
         (Some(holder), Some((device, _))) if only_manager => {
-            move_address_back(host, advertised, &holder, device, view)
+            move_address_back(host, advertised, &holder, device, ctx)
         }
         // A node can join again only from an address from which a manager answers.
         (None, Some(_)) if cut_off && (stopped.is_some() || !is_manager) => {
             let renumbered =
                 (!is_manager).then(|| step!("shared/ask-renumbered-manager", Target::AnyManager));
-            restore_network(host, advertised, stopped, view).then(renumbered)
+            restore_network(host, advertised, stopped, ctx).then(renumbered)
         }
-        _ => remedy(host, advertised, interfaces, is_manager, only_manager, view),
+        _ => remedy(host, advertised, interfaces, is_manager, only_manager, ctx),
     };
     // A swarm component that could not listen at its start does not try again.
     let cannot_listen = info.as_ref().is_ok_and(|info| {
@@ -229,7 +231,7 @@ fn own(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     // A new lease or a new network gives each host another address.
     let has_others =
         info.is_ok_and(|info| info.swarm.managers.iter().any(|it| it.node_id != info.swarm.node_id));
-    if only_manager && view.snapshot.nodes.get().is_ok() && finding.confidence == Confidence::High {
+    if only_manager && ctx.snapshot.nodes.get().is_ok() && finding.confidence == Confidence::High {
         offer_move(&mut repair, &roster);
     }
     finding.remedy(repair.then(
@@ -268,11 +270,16 @@ fn by_log(host: &Host, out: &mut Findings<'_>) -> Option<()> {
 }
 
 /// Raft keeps the address of a manager permanently, even when a new cluster is forced with another one.
-fn saved_by_raft(host: &Host, advertised: IpAddr, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn saved_by_raft(
+    host: &Host,
+    advertised: IpAddr,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     // A missing node list is reported with the other managers.
-    let Ok(nodes) = view.snapshot.nodes.get() else { return Ok(()) };
+    let Ok(nodes) = ctx.snapshot.nodes.get() else { return Ok(()) };
     let interfaces = host.interfaces.get()?;
-    let Some(node) = view.node_of(host)? else { return Ok(()) };
+    let Some(node) = ctx.node_of(host)? else { return Ok(()) };
     let Some(raft) = node.manager.as_ref().and_then(|manager| manager.addr) else { return Ok(()) };
     if raft.ip() == advertised || interfaces.iter().any(|interface| interface.holds(raft.ip())) {
         return Ok(());
@@ -287,17 +294,17 @@ fn saved_by_raft(host: &Host, advertised: IpAddr, view: &View<'_>, out: &mut Fin
         Evidence::value(nodes, format!("ManagerStatus.Addr: {raft}; advertised: {advertised}")),
     )
     .with(Evidence::value(interfaces, held_addresses(interfaces)))
-    .remedy(remedy(host, raft.ip(), interfaces, true, true, view));
+    .remedy(remedy(host, raft.ip(), interfaces, true, true, ctx));
     Ok(())
 }
 
 /// Whether a manager is known that could demote this one and take it back.
-fn another_manager_answers(host: &Host, is_manager: bool, view: &View<'_>) -> bool {
+fn another_manager_answers(host: &Host, is_manager: bool, ctx: &CheckContext<'_>) -> bool {
     let seen = Managers::seen_from(host, 1);
     // To demote a manager, the others need a quorum without it.
     let wanted = |managers: &Managers| if is_manager { managers.needed() } else { 1 };
     let too_few = |managers: &Managers| !managers.others.is_empty() && managers.present() <= wanted(managers);
-    join_target(&host.name, view).is_some() && !seen.is_ok_and(|managers| too_few(&managers))
+    join_target(&host.name, ctx).is_some() && !seen.is_ok_and(|managers| too_few(&managers))
 }
 
 /// NAT translates no address of the host's own network; any other may be its work.
@@ -311,17 +318,17 @@ fn remedy(
     interfaces: &[Interface],
     is_manager: bool,
     only_manager: bool,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
 ) -> Remedy {
     match uplink_address(interfaces) {
         // Without an address that others can reach there is nothing to rejoin with.
         None => {
             let device = uplink_without_address(interfaces).map(|interface| interface.name.as_str());
-            restore_address(host, old, device, view)
+            restore_address(host, old, device, ctx)
         }
-        Some((device, _)) if only_manager => restore_address(host, old, Some(device), view),
-        Some((_, address)) if is_manager => rejoin_manager(&host.name, &address.addr.to_string(), view),
-        Some((_, address)) => rejoin_worker(&host.name, &address.addr.to_string(), view),
+        Some((device, _)) if only_manager => restore_address(host, old, Some(device), ctx),
+        Some((_, address)) if is_manager => rejoin_manager(&host.name, &address.addr.to_string(), ctx),
+        Some((_, address)) => rejoin_worker(&host.name, &address.addr.to_string(), ctx),
     }
 }
 

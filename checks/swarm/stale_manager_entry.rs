@@ -1,7 +1,7 @@
 use facts::Host;
 use model::members::node_entries::{is_former_self, replacement};
 use model::remedies::remove_node::remove_node;
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Step, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, Target};
 
 check! {
     /// A host left the swarm while it was a manager, and its old entry is still a member of raft.
@@ -26,10 +26,10 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    match view.snapshot.nodes.get() {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    match ctx.snapshot.nodes.get() {
         // Of several hosts that list the nodes, one reports it.
-        Ok(_) if view.snapshot.hosts.first().is_some_and(|first| first.name != host.name) => Ok(()),
+        Ok(_) if ctx.snapshot.hosts.first().is_some_and(|first| first.name != host.name) => Ok(()),
         Ok(nodes) => {
             for node in nodes.iter().filter(|node| node.manager.is_some()) {
                 let Some(present) = replacement(node, nodes) else { continue };
@@ -44,13 +44,13 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             }
             Ok(())
         }
-        Err(gap) if gap.why.leaves_open() => Err(gap),
-        Err(_) => from_itself(host, view, out),
+        Err(gap) if gap.why.is_inconclusive() => Err(gap),
+        Err(_) => from_itself(host, ctx, out),
     }
 }
 
 /// On the worker itself: one of the managers that it knows is its own old entry.
-fn from_itself(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn from_itself(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     for manager in &info.swarm.managers {
         if !is_former_self(manager, host)? {
@@ -63,7 +63,7 @@ fn from_itself(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         );
         let shown = format!("Swarm.RemoteManagers: {id} at {addr}; Swarm.NodeID: {}", info.swarm.node_id);
         let other = info.swarm.managers.iter().find(|other| other.addr != addr);
-        let on = other.map_or_else(|| Target::AnyManager, |other| view.name_of(other.addr.ip()).into());
+        let on = other.map_or_else(|| Target::AnyManager, |other| ctx.name_of(other.addr.ip()).into());
         let finding = out.report(host, summary, Evidence::value(info, shown)).remedy(remove(
             host.name.as_str(),
             Step::RemoveNode { node: on, id: id.to_string(), manager: true },

@@ -1,11 +1,11 @@
 use facts::engine::Info;
 use facts::log::Log;
 use facts::swarm::LocalState;
-use facts::{Gap, Host, Seen, Why};
+use facts::{Gap, GapReason, Host, Sourced};
 use model::engine::copied_log::{component_error, has_served, is_copy};
 use model::members::state_files::{StateFile, crash, damaged_file, start_error};
 use model::remedies::state_files::replace_state_file;
-use model::{Confidence, Evidence, Finding, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Finding, Findings};
 
 check! {
     /// A state file of the engine is damaged, missing, or older than the other state files.
@@ -32,15 +32,15 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     match host.info.get() {
         Ok(info) if info.swarm.state == LocalState::Error => {
             let Some((file, why)) = damaged_file(&info.swarm.error, host)? else { return Ok(()) };
             let first = Evidence::value(info, format!("Swarm.Error: {}", info.swarm.error));
-            report(host, file, &format!("the swarm component does not run because {why}"), first, view, out);
+            report(host, file, &format!("the swarm component does not run because {why}"), first, ctx, out);
         }
-        Ok(info) if info.swarm.state == LocalState::Inactive => docker_state_missing(host, view, out)?,
-        Ok(info) if info.swarm.state == LocalState::Pending => no_known_manager(host, info, view, out)?,
+        Ok(info) if info.swarm.state == LocalState::Inactive => docker_state_missing(host, ctx, out)?,
+        Ok(info) if info.swarm.state == LocalState::Pending => no_known_manager(host, info, ctx, out)?,
         Ok(_) => {}
         Err(gap) => {
             let copied = is_copy(host, &gap);
@@ -51,14 +51,14 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             if let Some((file, line)) = crash(log) {
                 let program = if file == StateFile::Containerd { "containerd" } else { "dockerd" };
                 let why = format!("{program} crashed while reading {}: {}", file.path(), line.message);
-                report(host, file, &why, Evidence::log(log, line), view, out);
+                report(host, file, &why, Evidence::log(log, line), ctx, out);
             } else if !(copied && has_served(log))
                 && let Some((file, line)) = start_error(log, host)
             {
                 let why = format!("dockerd does not start because of {}: {}", file.path(), line.message);
-                report(host, file, &why, Evidence::log(log, line), view, out);
+                report(host, file, &why, Evidence::log(log, line), ctx, out);
             } else if copied {
-                return component_of_copy(host, gap, log, view, out);
+                return component_of_copy(host, gap, log, ctx, out);
             }
         }
     }
@@ -69,20 +69,20 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 fn component_of_copy(
     host: &Host,
     gap: Gap,
-    log: &Seen<Log>,
-    view: &View<'_>,
+    log: &Sourced<Log>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
-) -> Judged {
+) -> CheckResult {
     let Some((line, error)) = component_error(log) else { return Err(gap) };
     if let Some((file, why)) = damaged_file(error, host)? {
         let why = format!("the swarm component does not run because {why}");
-        report(host, file, &why, Evidence::log(log, line), view, out);
+        report(host, file, &why, Evidence::log(log, line), ctx, out);
     }
     Ok(())
 }
 
 /// A host with a node certificate whose engine does not know that it is a member.
-fn docker_state_missing(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn docker_state_missing(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let (state, certificate) = (host.swarm_state.get()?, host.certificate.get()?);
     let (None, Some(holds)) = (&state.value, &certificate.value) else { return Ok(()) };
     let summary = format!(
@@ -91,13 +91,18 @@ fn docker_state_missing(host: &Host, view: &View<'_>, out: &mut Findings<'_>) ->
         holds.common_name
     );
     let first = Evidence::absent(state, "docker-state.json");
-    let finding = report(host, StateFile::DockerState, &summary, first, view, out);
+    let finding = report(host, StateFile::DockerState, &summary, first, ctx, out);
     finding.with(Evidence::value(certificate, format!("a certificate of node {}", holds.common_name)));
     Ok(())
 }
 
 /// A node that knows its identity and no manager.
-fn no_known_manager(host: &Host, info: &Seen<Info>, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn no_known_manager(
+    host: &Host,
+    info: &Sourced<Info>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let (managers, certificate) = (host.remembered_managers.get()?, host.certificate.get()?);
     let joins = host.swarm_state.get()?.value.as_ref().is_none_or(|state| state.join_in_progress);
     let (true, false, Some(holds)) = (managers.is_empty(), joins, &certificate.value) else { return Ok(()) };
@@ -107,7 +112,7 @@ fn no_known_manager(host: &Host, info: &Seen<Info>, view: &View<'_>, out: &mut F
         holds.common_name
     );
     let first = Evidence::absent(managers, "a manager in state.json");
-    report(host, StateFile::Managers, &summary, first, view, out)
+    report(host, StateFile::Managers, &summary, first, ctx, out)
         .with(Evidence::value(info, "LocalNodeState: pending, RemoteManagers: none"));
     Ok(())
 }
@@ -117,7 +122,7 @@ fn report<'a>(
     file: StateFile,
     summary: &str,
     first: Evidence,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     out: &'a mut Findings<'_>,
 ) -> &'a mut Finding {
     let finding = out.report(host, summary, first);
@@ -125,7 +130,7 @@ fn report<'a>(
     if file == StateFile::OtherRootCa {
         finding.confidence(Confidence::Medium);
     }
-    finding.remedy(replace_state_file(host, file, view))
+    finding.remedy(replace_state_file(host, file, ctx))
 }
 
 /// The state files that this program could not read either.
@@ -136,5 +141,5 @@ fn unreadable(host: &Host) -> Vec<Gap> {
         host.certificate.get().err(),
         host.root_certificate.get().err(),
     ];
-    gaps.into_iter().flatten().filter(|gap| matches!(gap.why, Why::Malformed { .. })).collect()
+    gaps.into_iter().flatten().filter(|gap| matches!(gap.why, GapReason::Malformed { .. })).collect()
 }

@@ -1,6 +1,6 @@
 use model::members::node_entries::replacement;
 use model::phrase::joined;
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The swarm has more than seven managers.
@@ -25,8 +25,8 @@ check! {
 /// The most managers that Docker recommends.
 const MAX_MANAGERS: usize = 7;
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let nodes = view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let nodes = ctx.snapshot.nodes.get()?;
     let managers: Vec<_> =
         nodes.iter().filter(|node| node.manager.is_some() && replacement(node, nodes).is_none()).collect();
     if managers.len() <= MAX_MANAGERS {

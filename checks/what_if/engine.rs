@@ -4,10 +4,12 @@ use super::{Change, Kind, Prediction, meta};
 use crate::built_in;
 use catalogue::engine_version::EngineVersion;
 use facts::swarm::Node;
-use facts::{Fact, Gap, Host, Need, Snapshot, Why};
+use facts::{Fact, FactGroup, Gap, GapReason, Host, Snapshot};
 use model::Condition::{Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions, Unit};
 use model::phrase::join_names;
-use model::{Check, Effect, Evidence, Finding, Findings, Judged, Severity, Step, Subject, Target, View};
+use model::{
+    Check, CheckContext, CheckResult, Effect, Evidence, Finding, Findings, Severity, Step, Subject, Target,
+};
 
 pub(super) static QUORUM: Kind = Kind {
     meta: meta(
@@ -51,13 +53,13 @@ pub(super) static BREAKS: Kind = Kind {
     run: breaks,
 };
 
-fn quorum(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let nodes = view.snapshot.nodes.get()?;
+fn quorum(prediction: &Prediction<'_>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let nodes = ctx.snapshot.nodes.get()?;
     let answers = |node: &&Node| node.manager.as_ref().is_some_and(|it| it.leader || it.reachable);
     let managers = || nodes.iter().filter(|node| node.manager.is_some());
     let (all, up) = (managers().count(), managers().filter(answers).count());
     let needed = all / 2 + 1;
-    let Some(node) = prediction.change.nodes(view)?.into_iter().find(answers).filter(|_| up <= needed) else {
+    let Some(node) = prediction.change.nodes(ctx)?.into_iter().find(answers).filter(|_| up <= needed) else {
         return Ok(());
     };
     let down: Vec<_> = managers().filter(|node| !answers(node)).map(|node| &node.name).collect();
@@ -89,7 +91,7 @@ fn quorum(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'_>) 
     Ok(())
 }
 
-fn stays_down(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn stays_down(prediction: &Prediction<'_>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let is_boot = matches!(prediction.change, Change::Reboot(_));
     // What an engine reads when it starts.
     let stops_it =
@@ -98,17 +100,17 @@ fn stays_down(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'
                 matches!(it, Unit | ConfigSyntax | ConfigOptions | SwarmOptions | StateFiles | Address)
             }) || is_boot && finding.check == "engine/not-enabled"
         };
-    let (nodes, cluster) = (view.snapshot.nodes.get()?, view.snapshot.cluster.get()?);
-    for node in prediction.change.nodes(view)? {
+    let (nodes, cluster) = (ctx.snapshot.nodes.get()?, ctx.snapshot.cluster.get()?);
+    for node in prediction.change.nodes(ctx)? {
         let subject = Subject::Node(node.name.clone());
-        if view.snapshot.hosts.iter().all(|host| host.own_id().as_ref() != Some(&node.id)) {
+        if ctx.snapshot.hosts.iter().all(|host| host.own_id().as_ref() != Some(&node.id)) {
             let what = format!(
                 "{} was not examined: save `collect --all-nodes`, and pass it with --bundle",
                 node.name
             );
             out.inconclusive(
                 subject.clone(),
-                Gap { source: nodes.source.clone(), why: Why::Undecidable { what } },
+                Gap { source: nodes.source.clone(), why: GapReason::Undecidable { what } },
             );
         }
         for finding in prediction.now.iter().filter(stops_it).filter(|it| it.subject == subject) {
@@ -138,17 +140,18 @@ fn repeat<'f>(finding: &Finding, lead: &str, out: &'f mut Findings<'_>) -> Optio
 }
 
 /// Runs the checks that read the version on the same facts with the new one. What they find then and not now is its effect.
-fn breaks(prediction: &Prediction<'_>, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn breaks(prediction: &Prediction<'_>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let Change::Upgrade(version) = prediction.change else { return Ok(()) };
-    view.snapshot.services.get()?;
-    view.snapshot.hosts.iter().try_for_each(|host| host.version.get().map(drop))?;
-    let upgraded = upgraded(view.snapshot, version);
-    let then = View { thresholds: view.thresholds, ..View::of(&upgraded) };
-    for check in built_in().filter(|check| check.meta.needs.contains(&Need::Version) && !check.meta.remaining)
+    ctx.snapshot.services.get()?;
+    ctx.snapshot.hosts.iter().try_for_each(|host| host.version.get().map(drop))?;
+    let upgraded = upgraded(ctx.snapshot, version);
+    let then = CheckContext { thresholds: ctx.thresholds, ..CheckContext::new(&upgraded) };
+    for check in
+        built_in().filter(|check| check.meta.needs.contains(&FactGroup::Version) && !check.meta.remaining)
     {
-        let [before, after] = [view, &then].map(|view| {
-            let mut found = Findings::of(&check.meta);
-            check.judge(view, &mut found);
+        let [before, after] = [ctx, &then].map(|ctx| {
+            let mut found = Findings::new(&check.meta);
+            check.judge(ctx, &mut found);
             found.found
         });
         for finding in after.iter().filter(|it| before.iter().all(|old| old.subject != it.subject)) {

@@ -10,8 +10,8 @@ mod services;
 
 use catalogue::engine_version::EngineVersion;
 use facts::swarm::Node;
-use facts::{Gap, Need, NodeId, Why};
-use model::{Check, Finding, Findings, Judged, Meta, Role, Severity, Step, Subject, View};
+use facts::{FactGroup, Gap, GapReason, NodeId};
+use model::{Check, CheckContext, CheckResult, Finding, Findings, Meta, Role, Severity, Step, Subject};
 use std::borrow::Cow;
 
 /// A change that is planned.
@@ -51,21 +51,21 @@ impl Change {
     }
 
     /// The steps that carry it out, in the safe order.
-    pub fn steps(&self, view: &View<'_>) -> Vec<Step> {
-        order::steps(self, view).unwrap_or_default()
+    pub fn steps(&self, ctx: &CheckContext<'_>) -> Vec<Step> {
+        order::steps(self, ctx).unwrap_or_default()
     }
 
     /// The nodes that it takes away for a while.
-    fn nodes<'a>(&self, view: &View<'a>) -> Result<Vec<&'a Node>, Gap> {
+    fn nodes<'a>(&self, ctx: &CheckContext<'a>) -> Result<Vec<&'a Node>, Gap> {
         let is_meant = |node: &&Node| match self {
             Self::Drain(id) | Self::Reboot(id) => node.id == *id,
             Self::Upgrade(_) => true,
         };
-        Ok(view.snapshot.nodes.get()?.value.iter().filter(is_meant).collect())
+        Ok(ctx.snapshot.nodes.get()?.value.iter().filter(is_meant).collect())
     }
 }
 
-type Run = fn(&Prediction<'_>, &View<'_>, &mut Findings<'_>) -> Judged;
+type Run = fn(&Prediction<'_>, &CheckContext<'_>, &mut Findings<'_>) -> CheckResult;
 
 /// One way in which a change can go wrong.
 struct Kind {
@@ -81,7 +81,7 @@ const fn meta(id: &'static str, severity: Severity, [title, healthy, explain]: [
         healthy: Cow::Borrowed(healthy),
         severity,
         explain: Cow::Borrowed(explain),
-        needs: Cow::Borrowed(&[Need::Nodes, Need::Services, Need::Tasks]),
+        needs: Cow::Borrowed(&[FactGroup::Nodes, FactGroup::Services, FactGroup::Tasks]),
         role: Role::NONE,
         caused_by: Cow::Borrowed(&[]),
         remaining: false,
@@ -115,10 +115,11 @@ impl Check for Prediction<'_> {
         &self.kind.meta
     }
 
-    fn judge(&self, view: &View<'_>, out: &mut Findings<'_>) {
-        if let Err(Gap { source, why }) = (self.kind.run)(self, view, out) {
+    fn judge(&self, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+        if let Err(Gap { source, why }) = (self.kind.run)(self, ctx, out) {
             // What does not apply to a worker is still not known.
-            let why = if why.leaves_open() { why } else { Why::Undecidable { what: why.to_string() } };
+            let why =
+                if why.is_inconclusive() { why } else { GapReason::Undecidable { what: why.to_string() } };
             out.inconclusive(Subject::Cluster, Gap { source, why });
         }
     }

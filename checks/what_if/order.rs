@@ -6,20 +6,20 @@ use facts::swarm::Node;
 use facts::{Availability, Gap, TaskState};
 use model::phrase::join_names;
 use model::remedies::BACKUP;
-use model::{Effect, Step, Target, View, shell_quote};
+use model::{CheckContext, Effect, Step, Target, shell_quote};
 
-pub(super) fn steps(change: &Change, view: &View<'_>) -> Result<Vec<Step>, Gap> {
-    let mut nodes = change.nodes(view)?;
+pub(super) fn steps(change: &Change, ctx: &CheckContext<'_>) -> Result<Vec<Step>, Gap> {
+    let mut nodes = change.nodes(ctx)?;
     // Managers before workers, and the leader last of them, so that there is one election.
     nodes.sort_by_cached_key(|node| (node.manager.as_ref().map_or(2, |it| u8::from(it.leader)), &node.name));
     let Some(node) = nodes.first() else { return Ok(Vec::new()) };
     Ok(match change {
-        Change::Drain(_) => vec![drain(node, view)?],
+        Change::Drain(_) => vec![drain(node, ctx)?],
         Change::Reboot(_) => {
-            let is_locked = node.manager.is_some() && view.snapshot.cluster.get()?.autolock;
+            let is_locked = node.manager.is_some() && ctx.snapshot.cluster.get()?.autolock;
             let reboot = step!("what-if/reboot", &node.name);
             let unlock = is_locked.then(|| Step::Unlock { node: (&node.name).into() });
-            [drain(node, view)?, reboot].into_iter().chain(unlock).chain(restore_availability(node)).collect()
+            [drain(node, ctx)?, reboot].into_iter().chain(unlock).chain(restore_availability(node)).collect()
         }
         Change::Upgrade(version) => {
             let names: Vec<_> = nodes.iter().map(|node| &node.name).collect();
@@ -47,10 +47,10 @@ fn restore_availability(node: &Node) -> Option<Step> {
     }
 }
 
-fn drain(node: &Node, view: &View<'_>) -> Result<Step, Gap> {
+fn drain(node: &Node, ctx: &CheckContext<'_>) -> Result<Step, Gap> {
     let runs_here = |task: &Task| task.state == TaskState::Running && task.node.as_ref() == Some(&node.id);
-    let services = view.snapshot.services.get()?.iter();
-    let jobs = services.filter(|service| service.job && view.tasks_of(service).any(runs_here));
+    let services = ctx.snapshot.services.get()?.iter();
+    let jobs = services.filter(|service| service.job && ctx.tasks_of(service).any(runs_here));
     let jobs: Vec<_> = jobs.map(|job| &job.name).collect();
     let mut text = format!("drain {}, and wait until its tasks have stopped", node.name);
     if !jobs.is_empty() {

@@ -8,7 +8,7 @@ use facts::host::Protocol;
 use facts::service::{Resources, RestartCondition, Service};
 use facts::swarm::Node;
 use facts::{Gap, NodeId, TaskState};
-use model::View;
+use model::CheckContext;
 use model::placement::{fits_platform, is_open, satisfies};
 use model::tasks::task_slots::slots;
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,9 +47,9 @@ pub(super) struct Fate<'a> {
 type Candidates<'a> = BTreeMap<&'a NodeId, Candidate<'a>>;
 
 /// The fate of each service with a task on the node.
-pub(super) fn without<'a>(gone: &Node, view: &View<'a>) -> Result<Vec<Fate<'a>>, Gap> {
-    let (nodes, services) = (view.snapshot.nodes.get()?, view.snapshot.services.get()?);
-    let images = Images::from_tasks(&view.snapshot.tasks.get()?.value);
+pub(super) fn without<'a>(gone: &Node, ctx: &CheckContext<'a>) -> Result<Vec<Fate<'a>>, Gap> {
+    let (nodes, services) = (ctx.snapshot.nodes.get()?, ctx.snapshot.services.get()?);
+    let images = Images::from_tasks(&ctx.snapshot.tasks.get()?.value);
     let open = nodes.value.iter().filter(|node| node.id != gone.id && is_open(node));
     let mut candidates: Candidates<'a> = open.map(|node| (&node.id, Candidate::new(node))).collect();
     let mut leaving = Vec::new();
@@ -57,7 +57,7 @@ pub(super) fn without<'a>(gone: &Node, view: &View<'a>) -> Result<Vec<Fate<'a>>,
         let mut fate =
             Fate { service, elsewhere: 0, moved: Vec::new(), stranded: Vec::new(), may_lack_image: None };
         let mut replaced = 0;
-        for slot in slots(service, view) {
+        for slot in slots(service, ctx) {
             let Some(task) = slot.running().or_else(|| slot.current()) else { continue };
             let Some(node) = &task.node else { continue };
             if *node != gone.id {

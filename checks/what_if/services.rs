@@ -5,7 +5,9 @@ use super::schedule::{Fate, Obstacle, without};
 use super::{Kind, Prediction, meta};
 use facts::swarm::Node;
 use model::phrase::join_names;
-use model::{Evidence, Findings, Judged, Remedy, Severity, Step, Subject, Target, View, shell_quote};
+use model::{
+    CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Subject, Target, shell_quote,
+};
 
 pub(super) static NO_NODE: Kind = Kind {
     meta: meta(
@@ -20,7 +22,7 @@ pub(super) static NO_NODE: Kind = Kind {
              task, even when the node is back.",
         ],
     ),
-    run: |prediction, view, out| each(prediction, view, out, no_node),
+    run: |prediction, ctx, out| each(prediction, ctx, out, no_node),
 };
 
 pub(super) static DATA: Kind = Kind {
@@ -34,7 +36,7 @@ pub(super) static DATA: Kind = Kind {
              or an old one, and starts as if nothing had happened.",
         ],
     ),
-    run: |prediction, view, out| each(prediction, view, out, data),
+    run: |prediction, ctx, out| each(prediction, ctx, out, data),
 };
 
 pub(super) static IMAGE: Kind = Kind {
@@ -49,7 +51,7 @@ pub(super) static IMAGE: Kind = Kind {
              to pull it. An image that was copied there and has not been used yet is not seen.",
         ],
     ),
-    run: |prediction, view, out| each(prediction, view, out, image),
+    run: |prediction, ctx, out| each(prediction, ctx, out, image),
 };
 
 pub(super) static GAP: Kind = Kind {
@@ -63,7 +65,7 @@ pub(super) static GAP: Kind = Kind {
              task on another node does not answer meanwhile.",
         ],
     ),
-    run: |prediction, view, out| each(prediction, view, out, gap),
+    run: |prediction, ctx, out| each(prediction, ctx, out, gap),
 };
 
 /// What happens to one service, and what prevents it.
@@ -75,13 +77,13 @@ struct Loss {
 
 fn each(
     prediction: &Prediction<'_>,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
     loss: fn(&Fate<'_>, &Node) -> Option<Loss>,
-) -> Judged {
-    let tasks = view.snapshot.tasks.get()?;
-    for node in prediction.change.nodes(view)? {
-        for fate in without(node, view)? {
+) -> CheckResult {
+    let tasks = ctx.snapshot.tasks.get()?;
+    for node in prediction.change.nodes(ctx)? {
+        for fate in without(node, ctx)? {
             let Some(Loss { summary, is_certain, remedy }) = loss(&fate, node) else {
                 continue;
             };

@@ -2,7 +2,7 @@
 
 use super::{MAX_ARTIFACT_BYTES, MAX_MACHINE_BYTES};
 use facts::bundle::{ArtifactStatus, Bundle};
-use facts::{Need, Why};
+use facts::{FactGroup, GapReason};
 
 /// Drops artifacts over the size limits and records it in the manifest: first each artifact over its own limit, then, if the
 /// total is too large, the largest ones, logs first.
@@ -12,7 +12,8 @@ pub fn fit(bundle: &mut Bundle) {
 
 /// Keeps only the last `lines` lines of each log.
 pub fn shorten_logs(bundle: &mut Bundle, lines: usize) {
-    let logs: Vec<String> = bundle.entries(Need::EngineLog).map(|entry| entry.artifact.clone()).collect();
+    let logs: Vec<String> =
+        bundle.entries(FactGroup::EngineLog).map(|entry| entry.artifact.clone()).collect();
     for log in logs {
         let Some(content) = bundle.artifacts.get_mut(&log) else { continue };
         let mut ends =
@@ -40,7 +41,7 @@ pub(super) fn fit_into(bundle: &mut Bundle, most_of_one: u64, most: u64) {
         leave_out(bundle, &name, most_of_one);
     }
     while bundle.artifacts.values().map(size).sum::<u64>() > most {
-        let is_log = |name: &str| bundle.entries(Need::EngineLog).any(|entry| entry.artifact == name);
+        let is_log = |name: &str| bundle.entries(FactGroup::EngineLog).any(|entry| entry.artifact == name);
         let largest = bundle.artifacts.iter().max_by_key(|(name, content)| (is_log(name), content.len()));
         let Some(name) = largest.map(|(name, _)| name.clone()) else { return };
         leave_out(bundle, &name, most);
@@ -51,6 +52,6 @@ fn leave_out(bundle: &mut Bundle, name: &str, most: u64) {
     let Some(content) = bundle.artifacts.remove(name) else { return };
     let what = format!("its {} bytes were left out: the bundle takes {} MiB", content.len(), most >> 20);
     for entry in bundle.manifest.entries.iter_mut().filter(|entry| entry.artifact == name) {
-        entry.status = ArtifactStatus::Failed { why: Why::Undecidable { what: what.clone() } };
+        entry.status = ArtifactStatus::Failed { why: GapReason::Undecidable { what: what.clone() } };
     }
 }

@@ -2,7 +2,7 @@ mod hostile;
 
 use super::{read_from, write};
 use facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest, SCHEMA};
-use facts::{Need, Timestamp, Why};
+use facts::{FactGroup, GapReason, Timestamp};
 
 fn bundle() -> Bundle {
     let entry = |need, artifact: &str, status| Entry {
@@ -13,7 +13,7 @@ fn bundle() -> Bundle {
         written: Some(Timestamp::UNIX_EPOCH),
         took_us: 7,
     };
-    let why = Why::TimedOut { after_ms: 1000 };
+    let why = GapReason::TimedOut { after_ms: 1000 };
     let manifest = Manifest {
         schema: SCHEMA.into(),
         tool: "0.1.0".into(),
@@ -24,9 +24,9 @@ fn bundle() -> Bundle {
         unprivileged: false,
         root: None,
         entries: vec![
-            entry(Need::Info, "engine/info.json", ArtifactStatus::Collected),
-            entry(Need::DaemonJson, "files/daemon.json", ArtifactStatus::Absent),
-            entry(Need::Nodes, "engine/nodes.json", ArtifactStatus::Failed { why }),
+            entry(FactGroup::Info, "engine/info.json", ArtifactStatus::Collected),
+            entry(FactGroup::DaemonJson, "files/daemon.json", ArtifactStatus::Absent),
+            entry(FactGroup::Nodes, "engine/nodes.json", ArtifactStatus::Failed { why }),
         ],
     };
     Bundle { manifest, artifacts: [("engine/info.json".to_owned(), b"{}".to_vec())].into() }
@@ -108,7 +108,7 @@ fn leaves_out_what_is_too_large_and_says_so() {
     whole.artifacts.insert("log/messages".into(), vec![b' '; 10]);
     whole.artifacts.insert("engine/info.json".into(), vec![b' '; 100]);
     whole.manifest.entries[1].artifact = "log/messages".into();
-    whole.manifest.entries[1].need = Need::EngineLog;
+    whole.manifest.entries[1].need = FactGroup::EngineLog;
     super::fit::fit_into(&mut whole, 1000, 105);
     assert_eq!(whole.artifacts.keys().collect::<Vec<_>>(), ["engine/info.json"]);
 }
@@ -157,7 +157,7 @@ fn refuses_a_name_that_comes_twice() {
 fn the_last_lines_of_a_log_stay() {
     let shortened = |text: &str, lines| {
         let mut bundle = bundle();
-        bundle.manifest.entries[0].need = Need::EngineLog;
+        bundle.manifest.entries[0].need = FactGroup::EngineLog;
         bundle.artifacts.insert("engine/info.json".into(), text.into());
         super::shorten_logs(&mut bundle, lines);
         String::from_utf8(bundle.artifacts["engine/info.json"].clone()).unwrap()

@@ -1,6 +1,6 @@
 //! A row with the values of one text, and the pass that puts them into its templates.
 
-use super::{Kind, Meaning, Place, Row, When};
+use super::{ErrorSource, Kind, Meaning, Row, When};
 use crate::claim::{Claim, Logged, ValueOrigin};
 use crate::{Command, shell_quote};
 use facts::service::Service;
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 /// A known error in a text.
 #[derive(Clone, Debug)]
-pub struct Found {
+pub struct ErrorMatch {
     /// Its row.
     pub row: &'static Row,
     text: String,
@@ -36,12 +36,12 @@ impl Value {
     }
 }
 
-impl Found {
+impl ErrorMatch {
     /// The row with what its patterns find in the text. The first value of each name counts.
     pub fn of(row: &'static Row, text: &str) -> Self {
         let prepared = Text::of(text);
         let patterns = row.patterns.iter().chain(&row.also).chain(&row.values).rev();
-        let origin = match row.place().is_some_and(Place::is_of_program) {
+        let origin = match row.place().is_some_and(ErrorSource::is_of_program) {
             false => Some(ValueOrigin::EngineMessage),
             true => row.is_own.then_some(ValueOrigin::OwnRule),
         };

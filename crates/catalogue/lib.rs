@@ -17,9 +17,9 @@ mod verify;
 
 pub use command::Command;
 pub use effect::{Effect, Risk};
-pub use found::{Found, fill, has_placeholder};
+pub use found::{ErrorMatch, fill, has_placeholder};
 pub use kind::Kind;
-pub use place::Place;
+pub use place::ErrorSource;
 pub use quote::shell_quote;
 pub use row::{Meaning, Node, Row, When};
 pub use rows::{Pattern, embedded};
@@ -28,6 +28,10 @@ pub use severity::Severity;
 use rows::Text;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
+
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::{ErrorMatch as Found, ErrorSource as Place};
 
 /// The rows of a user, and behind them the built-in ones. The first row that matches a text explains it.
 #[derive(Clone, Copy, Debug, Default)]
@@ -41,18 +45,18 @@ impl KnownErrors {
     pub const BUILT_IN: Self = Self { own: &[] };
 
     /// The rows that match a text from this place, in their order.
-    pub fn matching(self, place: Place, text: &str) -> impl Iterator<Item = &'static Row> {
+    pub fn matching(self, place: ErrorSource, text: &str) -> impl Iterator<Item = &'static Row> {
         let text = Text::of(text);
         self.rows(place).filter(move |row| row.when.is_none() && row.matches(&text))
     }
 
     /// What a text from this place means.
-    pub fn find(self, place: Place, text: &str) -> Option<Found> {
-        self.matching(place, text).next().map(|row| Found::of(row, text))
+    pub fn find(self, place: ErrorSource, text: &str) -> Option<ErrorMatch> {
+        self.matching(place, text).next().map(|row| ErrorMatch::of(row, text))
     }
 
     /// The one row whose words begin with the last clauses of a text that was cut off, or with a sample that has all of it.
-    pub fn begun(self, place: Place, text: &str) -> Option<Found> {
+    pub fn begun(self, place: ErrorSource, text: &str) -> Option<ErrorMatch> {
         const SHORTEST: usize = 14;
         let lower = text.to_ascii_lowercase();
         let starts = [0].into_iter().chain(lower.match_indices(": ").map(|(at, _)| at + 2));
@@ -68,11 +72,11 @@ impl KnownErrors {
                 && (phrases.any(|phrase| ends.iter().any(|end| phrase.starts_with(end)))
                     || row.samples.iter().any(has_all))
         });
-        rows.next().filter(|_| rows.next().is_none()).map(|row| Found::of(row, ""))
+        rows.next().filter(|_| rows.next().is_none()).map(|row| ErrorMatch::of(row, ""))
     }
 
     /// The one row with a sample that has all of a text, and that needs those words to select the row.
-    pub fn around(self, place: Place, text: &str) -> Option<Found> {
+    pub fn around(self, place: ErrorSource, text: &str) -> Option<ErrorMatch> {
         let lower = text.to_ascii_lowercase();
         let mut rows = self.rows(place).filter(|row| {
             row.when.is_none()
@@ -84,20 +88,20 @@ impl KnownErrors {
                         && !is_selected(&sample.replace(&lower, ""))
                 })
         });
-        rows.next().filter(|_| rows.next().is_none()).map(|row| Found::of(row, ""))
+        rows.next().filter(|_| rows.next().is_none()).map(|row| ErrorMatch::of(row, ""))
     }
 
     /// The first row that matches any of several texts.
-    pub fn find_among(self, place: Place, texts: &[&str]) -> Option<Found> {
-        let known: Vec<Found> = texts.iter().filter_map(|text| self.find(place, text)).collect();
+    pub fn find_among(self, place: ErrorSource, texts: &[&str]) -> Option<ErrorMatch> {
+        let known: Vec<ErrorMatch> = texts.iter().filter_map(|text| self.find(place, text)).collect();
         self.rows(place).find_map(|row| known.iter().find(|found| found.row.id == row.id)).cloned()
     }
 
-    fn rows(self, place: Place) -> impl Iterator<Item = &'static Row> {
+    fn rows(self, place: ErrorSource) -> impl Iterator<Item = &'static Row> {
         // The errors that end a program count wherever those count that it may survive.
-        let before = (place == Place::Program).then_some(Place::ProgramExit);
+        let before = (place == ErrorSource::Program).then_some(ErrorSource::ProgramExit);
         let own = self.own.iter().copied().filter(move |row| [Some(place), before].contains(&row.place()));
-        own.chain(before.into_iter().chain([place]).flat_map(Place::rows))
+        own.chain(before.into_iter().chain([place]).flat_map(ErrorSource::rows))
     }
 }
 
@@ -107,13 +111,13 @@ pub fn shows(kind: Kind, text: &str) -> bool {
 }
 
 /// The sign of this kind in a text.
-pub fn sign(kind: Kind, text: &str) -> Option<Found> {
-    row_of(kind, text).map(|row| Found::of(row, text))
+pub fn match_signature(kind: Kind, text: &str) -> Option<ErrorMatch> {
+    row_of(kind, text).map(|row| ErrorMatch::of(row, text))
 }
 
 /// The first of these kinds of which a text has a sign.
-pub fn first_sign(kinds: &[Kind], text: &str) -> Option<(Kind, Found)> {
-    kinds.iter().find_map(|kind| Some((*kind, sign(*kind, text)?)))
+pub fn first_sign(kinds: &[Kind], text: &str) -> Option<(Kind, ErrorMatch)> {
+    kinds.iter().find_map(|kind| Some((*kind, match_signature(*kind, text)?)))
 }
 
 impl Kind {
@@ -126,7 +130,7 @@ impl Kind {
     fn signs(self) -> &'static [&'static Row] {
         static SIGNS: LazyLock<BTreeMap<Option<Kind>, Vec<&Row>>> = LazyLock::new(|| {
             let mut signs = BTreeMap::<_, Vec<_>>::new();
-            Place::Sign.rows().iter().for_each(|row| signs.entry(row.kind).or_default().push(row));
+            ErrorSource::Sign.rows().iter().for_each(|row| signs.entry(row.kind).or_default().push(row));
             signs
         });
         SIGNS.get(&Some(self)).map_or(&[], Vec::as_slice)
@@ -143,7 +147,7 @@ fn row_of(kind: Kind, text: &str) -> Option<&'static Row> {
 pub fn is_about_member(line: &str) -> bool {
     let text = Text::of(line);
     let is_of_address = |row: &&Row| matches!(row.kind, Some(Kind::BindFailed | Kind::MemberSetting));
-    let of_cluster = [Place::AppCluster, Place::Nifi].into_iter().flat_map(Place::rows);
-    let mut rows = Place::Sign.rows().iter().filter(is_of_address).chain(of_cluster);
+    let of_cluster = [ErrorSource::AppCluster, ErrorSource::Nifi].into_iter().flat_map(ErrorSource::rows);
+    let mut rows = ErrorSource::Sign.rows().iter().filter(is_of_address).chain(of_cluster);
     rows.any(|row| row.matches(&text) || row.over.iter().any(|pattern| pattern.is_in(&text)))
 }

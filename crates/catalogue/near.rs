@@ -1,9 +1,9 @@
 //! What the catalogue reads in a text, to find out which of its words matter.
 
-use super::{Place, Row};
+use super::{ErrorSource, Row};
 use rows::Text;
 
-impl Place {
+impl ErrorSource {
     /// The rows that match a text, that it ends, or that only another word in it rules out.
     pub fn rows_near(self, text: &str) -> impl Iterator<Item = &'static Row> {
         let text = Text::of(text);

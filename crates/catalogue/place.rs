@@ -18,9 +18,9 @@ macro_rules! places {
     ($($place:ident $name:literal $text:literal [$($value:literal),*] [$($file:literal),*];)*) => {
         /// Where a text occurs. The same words mean different things in different places.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum Place { $(#[doc = $text] $place,)* }
+        pub enum ErrorSource { $(#[doc = $text] $place,)* }
 
-        impl Place {
+        impl ErrorSource {
             /// All of them.
             pub const ALL: &'static [Self] = &[$(Self::$place),*];
 
@@ -77,7 +77,7 @@ places! {
     Sign "sign" "Words by which checks recognise a class of errors" ["file", "why", "managers", "have", "are", "know", "reject", "times"] ["sign"];
 }
 
-impl Place {
+impl ErrorSource {
     /// Whether a program in a container wrote the text, so that its values are only claims.
     pub fn is_of_program(self) -> bool {
         matches!(self, Self::Health | Self::ProgramExit | Self::Program | Self::AppCluster | Self::Nifi)

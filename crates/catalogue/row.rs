@@ -1,6 +1,6 @@
 //! One known error. `docs/rules/errors.md` describes its fields.
 
-use super::{Kind, Pattern, Place};
+use super::{ErrorSource, Kind, Pattern};
 use crate::{Command, Effect, Severity};
 use rows::Text;
 use serde::Deserialize;
@@ -137,9 +137,9 @@ pub enum When {
 
 impl Row {
     /// Where its text occurs; `None` where its id names no place.
-    pub fn place(&self) -> Option<Place> {
+    pub fn place(&self) -> Option<ErrorSource> {
         let (name, _) = self.id.split_once('/')?;
-        Place::ALL.iter().copied().find(|place| place.name() == name)
+        ErrorSource::ALL.iter().copied().find(|place| place.name() == name)
     }
 
     pub(super) fn matches(&self, text: &Text) -> bool {

@@ -1,7 +1,7 @@
 //! What makes a row valid, a built-in one as well as that of a user.
 
 use super::found::fill;
-use super::{Found, KnownErrors, Place, Row};
+use super::{ErrorMatch, ErrorSource, KnownErrors, Row};
 use crate::Command;
 
 impl KnownErrors {
@@ -17,13 +17,17 @@ impl KnownErrors {
         if self.rows(place).filter(|other| other.id == row.id).count() > 1 {
             return Err("another row has this id".into());
         }
-        let classifies = matches!(place, Place::EngineLog | Place::Sign);
+        let classifies = matches!(place, ErrorSource::EngineLog | ErrorSource::Sign);
         let missing = [
             ("patterns", row.patterns.is_empty() && row.instead_of.is_empty()),
             ("kind", classifies && row.kind.is_none() && row.check.is_none()),
             ("cause", !classifies && row.cause.is_empty()),
             ("remedy", !classifies && row.remedy.is_empty() && row.meanings.is_empty()),
-            ("title", matches!(place, Place::EngineExit | Place::ContainerdExit) && row.title.is_empty()),
+            (
+                "title",
+                matches!(place, ErrorSource::EngineExit | ErrorSource::ContainerdExit)
+                    && row.title.is_empty(),
+            ),
             ("samples", row.samples.is_empty()),
         ];
         if let Some((field, _)) = missing.iter().find(|(_, is_missing)| *is_missing) {
@@ -66,10 +70,10 @@ impl KnownErrors {
     }
 
     /// What a text means, if it selects this row in the row's circumstance.
-    pub fn selected(self, row: &Row, text: &str) -> Result<Found, String> {
+    pub fn selected(self, row: &Row, text: &str) -> Result<ErrorMatch, String> {
         let found = match (row.place(), row.kind) {
             // Signs are asked for by their kind, so a text may show several.
-            (Some(Place::Sign), Some(kind)) => super::sign(kind, text),
+            (Some(ErrorSource::Sign), Some(kind)) => super::match_signature(kind, text),
             (place, _) => place.and_then(|place| self.find(place, text)),
         };
         let found = found.ok_or_else(|| format!("the sample {text:?} matches no pattern"))?;

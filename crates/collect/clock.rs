@@ -3,7 +3,7 @@
 use super::namespaces::Scope;
 use super::{Artifact, Session, why};
 use facts::host::Clock;
-use facts::{Why, artifact};
+use facts::{GapReason, artifact};
 use std::fs;
 use std::io;
 
@@ -40,7 +40,7 @@ fn kernel_clock() -> io::Result<libc::timex> {
 }
 
 /// The time service that is running.
-fn service() -> Result<Option<String>, Why> {
+fn service() -> Result<Option<String>, GapReason> {
     let processes = fs::read_dir("/proc").map_err(|error| why(&error, "list /proc"))?;
     let pid = |entry: &fs::DirEntry| entry.file_name().as_encoded_bytes().iter().all(u8::is_ascii_digit);
     let name = |entry: fs::DirEntry| fs::read_to_string(entry.path().join("comm")).ok();

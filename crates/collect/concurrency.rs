@@ -1,18 +1,20 @@
 //! Doing several things at once.
 
 use crate::why;
-use facts::Why;
+use facts::GapReason;
 use futures_util::stream::{self, StreamExt as _};
 
 /// Runs blocking work on a separate thread, so that a hanging read, for example from a dead NFS server, delays neither other
 /// work nor the exit of the program.
-pub(crate) async fn apart<T: Send + 'static>(
-    read: impl FnOnce() -> Result<T, Why> + Send + 'static,
-) -> Result<T, Why> {
+pub(crate) async fn spawn_detached<T: Send + 'static>(
+    read: impl FnOnce() -> Result<T, GapReason> + Send + 'static,
+) -> Result<T, GapReason> {
     let (send, received) = tokio::sync::oneshot::channel();
     let work = move || drop(send.send(read()));
     std::thread::Builder::new().spawn(work).map_err(|error| why(&error, "start a thread"))?;
-    received.await.unwrap_or_else(|_| Err(Why::Unreachable { what: "the thread that read it died".into() }))
+    received
+        .await
+        .unwrap_or_else(|_| Err(GapReason::Unreachable { what: "the thread that read it died".into() }))
 }
 
 /// The results of all futures, in their order.

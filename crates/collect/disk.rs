@@ -1,9 +1,9 @@
 //! Free space on the file system of the engine's data root, and on others that the engine and the host write to.
 
 use super::files::{self, Mount};
-use super::{Artifact, Place, Session, apart, why};
+use super::{Artifact, ArtifactLocation, Session, spawn_detached, why};
 use facts::host::{ContainerLog, Disk};
-use facts::{Why, artifact};
+use facts::{GapReason, artifact};
 use nix::errno::Errno;
 use nix::sys::statvfs::{FsFlags, statvfs};
 use os::container;
@@ -16,19 +16,19 @@ const OTHERS: [&str; 3] = ["/var/lib/containerd", "/var/log", "/run"];
 
 pub(super) async fn disk(session: &Session) -> Vec<Artifact> {
     if let Some(why) = session.remote() {
-        return vec![Place::of::<artifact::Disk>("statvfs of the data root").missed(why)];
+        return vec![ArtifactLocation::of::<artifact::Disk>("statvfs of the data root").unavailable(why)];
     }
     let data_root = files::data_root(session).await;
-    let place = Place::of::<artifact::Disk>(format!("statvfs {}", data_root.display()));
+    let place = ArtifactLocation::of::<artifact::Disk>(format!("statvfs {}", data_root.display()));
     let shared = shares_mounts(session);
     vec![match files::hidden(session, &data_root) {
-        Some(why) => place.missed(why),
+        Some(why) => place.unavailable(why),
         None => {
             let (path, shown) = (session.path(&data_root), data_root.display().to_string());
-            match apart(move || free_space(&path, shown, shared)).await {
-                Ok(Some(disk)) => place.kept_as_json(&disk),
+            match spawn_detached(move || free_space(&path, shown, shared)).await {
+                Ok(Some(disk)) => place.collected_as_json(&disk),
                 Ok(None) => place.absent(),
-                Err(why) => place.missed(why),
+                Err(why) => place.unavailable(why),
             }
         }
     }]
@@ -36,9 +36,9 @@ pub(super) async fn disk(session: &Session) -> Vec<Artifact> {
 
 /// The other directories that are on separate file systems.
 pub(super) async fn other_disks(session: &Session) -> Vec<Artifact> {
-    let place = Place::of::<artifact::OtherDisks>(format!("statvfs {}", OTHERS.join(", ")));
+    let place = ArtifactLocation::of::<artifact::OtherDisks>(format!("statvfs {}", OTHERS.join(", ")));
     if let Some(why) = session.remote() {
-        return vec![place.missed(why)];
+        return vec![place.unavailable(why)];
     }
     let shared = shares_mounts(session);
     let visible = OTHERS.into_iter().filter(|path| files::hidden(session, Path::new(path)).is_none());
@@ -52,9 +52,9 @@ pub(super) async fn other_disks(session: &Session) -> Vec<Artifact> {
         let disks = separate.filter_map(|(path, shown)| free_space(&path, shown, shared).transpose());
         disks.collect::<Result<Vec<_>, _>>()
     };
-    vec![match apart(read).await {
-        Ok(disks) => place.kept_as_json(&disks),
-        Err(why) => place.missed(why),
+    vec![match spawn_detached(read).await {
+        Ok(disks) => place.collected_as_json(&disks),
+        Err(why) => place.unavailable(why),
     }]
 }
 
@@ -65,7 +65,7 @@ fn shares_mounts(session: &Session) -> bool {
 
 /// The free space of a directory's file system. A mount that is read-only while its file system is not, as `:ro` makes in a
 /// container, counts only where the engine shares the mounts of this process.
-fn free_space(path: &Path, shown: String, shared: bool) -> Result<Option<Disk>, Why> {
+fn free_space(path: &Path, shown: String, shared: bool) -> Result<Option<Disk>, GapReason> {
     let stat = match statvfs(path) {
         Ok(stat) => stat,
         Err(Errno::ENOENT) => return Ok(None),
@@ -73,7 +73,7 @@ fn free_space(path: &Path, shown: String, shared: bool) -> Result<Option<Disk>, 
     };
     let mountinfo = std::fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
     let real = path.canonicalize().unwrap_or_else(|_| path.to_owned());
-    let mount = Mount::of(&mountinfo, &real);
+    let mount = Mount::find(&mountinfo, &real);
     let read_only = stat.flags().contains(FsFlags::ST_RDONLY);
     let (size, free) = (stat.blocks() * stat.fragment_size(), stat.blocks_available() * stat.fragment_size());
     let is_almost_full =

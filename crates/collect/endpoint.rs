@@ -1,7 +1,7 @@
 //! Where the engine is spoken to, found the way the docker command finds it.
 
 use super::files;
-use facts::Why;
+use facts::GapReason;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -288,7 +288,7 @@ struct Config {
 /// docker CLI ignores it as well.
 fn current_context(config: &Path) -> Result<Option<String>, EndpointError> {
     let path = config.join("config.json");
-    if let Err(Why::Denied { .. }) = files::read(&path) {
+    if let Err(GapReason::Denied { .. }) = files::read(&path) {
         return Ok(None);
     }
     let read: Option<Config> = read_json(&path)?;

@@ -1,9 +1,9 @@
 //! Files of the node: the engine configuration, the swarm state, and some files in /etc.
 
-use super::{Artifact, Place, Session, apart, why};
+use super::{Artifact, ArtifactLocation, Session, spawn_detached, why};
 use facts::bundle::ArtifactStatus;
 use facts::host::OsRelease;
-use facts::{Timestamp, Why, artifact};
+use facts::{GapReason, Timestamp, artifact};
 use jiff::tz::TimeZone;
 use nix::fcntl::{OFlag, open};
 use nix::sys::stat::Mode;
@@ -66,7 +66,7 @@ pub(super) async fn resolv_conf(session: &Session) -> Vec<Artifact> {
 
 /// The operating system, the kernel and the name of the node.
 pub(super) async fn os_release(session: &Session) -> Vec<Artifact> {
-    let mut place = Place::of::<artifact::OsRelease>("/etc/os-release");
+    let mut place = ArtifactLocation::of::<artifact::OsRelease>("/etc/os-release");
     let mut file = keep::<artifact::OsRelease>(session, Path::new("/etc/os-release")).await;
     if file.entry.status == ArtifactStatus::Absent {
         file = keep::<artifact::OsRelease>(session, Path::new("/usr/lib/os-release")).await;
@@ -78,7 +78,7 @@ pub(super) async fn os_release(session: &Session) -> Vec<Artifact> {
     }
     place.origin = file.entry.origin;
     let text = String::from_utf8_lossy(file.content.as_deref().unwrap_or_default()).into_owned();
-    vec![place.kept_as_json(&operating_system(&text, &session.options.root))]
+    vec![place.collected_as_json(&operating_system(&text, &session.options.root))]
 }
 
 /// The name of a host whose hostname is unknown.
@@ -118,7 +118,7 @@ pub async fn data_root(session: &Session) -> PathBuf {
         return root;
     }
     let seen = session.path(&root);
-    let remapped = super::apart(move || Ok(remapped(&seen))).await;
+    let remapped = super::spawn_detached(move || Ok(remapped(&seen))).await;
     root.join(remapped.ok().flatten().unwrap_or_default())
 }
 
@@ -172,15 +172,15 @@ fn value<'a>(args: &'a [String], name: &str) -> Option<&'a str> {
 }
 
 /// Why a file of the node cannot be read here: in a container only what is mounted from the node is a file of the node.
-pub(super) fn hidden(session: &Session, path: &Path) -> Option<Why> {
+pub(super) fn hidden(session: &Session, path: &Path) -> Option<GapReason> {
     if !session.foreign().files() {
         return None;
     }
     let mounts = read(Path::new("/proc/self/mountinfo")).ok().flatten()?;
     let mounts = String::from_utf8_lossy(&mounts.content).into_owned();
-    let mounted = Mount::of(&mounts, path).is_some_and(|mount| mount.point != "/" && !mount.of_container());
+    let mounted = Mount::find(&mounts, path).is_some_and(|mount| mount.point != "/" && !mount.of_container());
     let what = || format!("{} of the node is not mounted into this container", path.display());
-    (!mounted).then(|| Why::Unreachable { what: what() })
+    (!mounted).then(|| GapReason::Unreachable { what: what() })
 }
 
 /// A line of `/proc/PID/mountinfo`.
@@ -198,7 +198,7 @@ pub(super) struct Mount<'a> {
 
 impl<'a> Mount<'a> {
     /// The mount that a path is on: of those with the longest mount point the last.
-    pub(super) fn of(mountinfo: &'a str, path: &Path) -> Option<Self> {
+    pub(super) fn find(mountinfo: &'a str, path: &Path) -> Option<Self> {
         let mounts = mountinfo.lines().filter_map(Self::parsed);
         mounts.filter(|mount| path.starts_with(mount.point)).max_by_key(|mount| mount.point.len())
     }
@@ -223,27 +223,27 @@ impl<'a> Mount<'a> {
 
 /// One file of the host as an artifact.
 async fn keep<A: artifact::Artifact>(session: &Session, path: &Path) -> Artifact {
-    let place = Place::of::<A>(path.display().to_string());
+    let place = ArtifactLocation::of::<A>(path.display().to_string());
     if let Some(why) = session.remote() {
-        return place.missed(why);
+        return place.unavailable(why);
     }
     if let Some(why) = hidden(session, path) {
-        return place.missed(why);
+        return place.unavailable(why);
     }
     let (root, path) = (session.options.root.clone(), path.to_owned());
-    match apart(move || read_in(&root, &path)).await {
+    match spawn_detached(move || read_in(&root, &path)).await {
         Ok(Some(read)) => {
-            let mut artifact = place.kept(read.content);
+            let mut artifact = place.collected(read.content);
             artifact.entry.written = read.written;
             artifact
         }
         Ok(None) => place.absent(),
-        Err(why) => place.missed(why),
+        Err(why) => place.unavailable(why),
     }
 }
 
 /// Reads a file under the root directory; `None` if it does not exist.
-fn read_in(root: &Path, path: &Path) -> Result<Option<Read>, Why> {
+fn read_in(root: &Path, path: &Path) -> Result<Option<Read>, GapReason> {
     if root == Path::new("/") {
         return read(path);
     }
@@ -260,7 +260,7 @@ fn read_in(root: &Path, path: &Path) -> Result<Option<Read>, Why> {
 }
 
 /// Reads a file; `None` if it does not exist.
-pub(super) fn read(path: &Path) -> Result<Option<Read>, Why> {
+pub(super) fn read(path: &Path) -> Result<Option<Read>, GapReason> {
     let doing = format!("read {}", path.display());
     match open(path, flags(), Mode::empty()) {
         Ok(file) => content(file.into(), &doing).map(Some),
@@ -273,16 +273,16 @@ fn flags() -> OFlag {
     OFlag::O_RDONLY | OFlag::O_NONBLOCK | OFlag::O_NOCTTY | OFlag::O_CLOEXEC
 }
 
-fn opened(error: nix::Error, doing: &str) -> Result<Option<Read>, Why> {
+fn opened(error: nix::Error, doing: &str) -> Result<Option<Read>, GapReason> {
     match error {
         nix::Error::ENOENT | nix::Error::ENOTDIR => Ok(None),
-        nix::Error::ENXIO => Err(Why::Malformed { line: 0, what: "it is a socket, not a file".into() }),
+        nix::Error::ENXIO => Err(GapReason::Malformed { line: 0, what: "it is a socket, not a file".into() }),
         error => Err(why(&error.into(), doing)),
     }
 }
 
-fn content(file: File, doing: &str) -> Result<Read, Why> {
-    let irregular = |what: &str| Why::Malformed { line: 0, what: what.to_owned() };
+fn content(file: File, doing: &str) -> Result<Read, GapReason> {
+    let irregular = |what: &str| GapReason::Malformed { line: 0, what: what.to_owned() };
     let metadata = file.metadata().map_err(|error| why(&error, doing))?;
     let kind = metadata.file_type();
     if kind.is_dir() {
@@ -299,7 +299,7 @@ fn content(file: File, doing: &str) -> Result<Read, Why> {
     // The reported size is not used: files in /proc report none, and others may grow.
     file.take(SIZE_LIMIT + 1).read_to_end(&mut content).map_err(|error| why(&error, doing))?;
     if content.len() as u64 > SIZE_LIMIT {
-        return Err(Why::Undecidable {
+        return Err(GapReason::Undecidable {
             what: "the file is larger than the 1 MiB that swarm-doctor reads".into(),
         });
     }
@@ -434,7 +434,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = |name: &str| directory.path().join(name);
         let what = |name: &str| match read(&path(name)) {
-            Err(Why::Malformed { line: 0, what }) => what,
+            Err(GapReason::Malformed { line: 0, what }) => what,
             other => panic!("{other:?}"),
         };
         std::fs::create_dir(path("directory")).unwrap();
@@ -444,7 +444,7 @@ mod tests {
         let _listener = UnixListener::bind(path("socket")).unwrap();
         assert_eq!(what("socket"), "it is a socket, not a file");
         File::create(path("large")).unwrap().set_len(SIZE_LIMIT + 1).unwrap();
-        assert!(matches!(read(&path("large")), Err(Why::Undecidable { .. })));
+        assert!(matches!(read(&path("large")), Err(GapReason::Undecidable { .. })));
         symlink("/dev/zero", path("endless")).unwrap();
         assert_eq!(what("endless"), "it is a device, not a file");
         File::create(path("full")).unwrap().set_len(SIZE_LIMIT).unwrap();
@@ -462,7 +462,7 @@ mod tests {
             std::fs::create_dir(&closed).unwrap();
             std::fs::set_permissions(&closed, PermissionsExt::from_mode(0o000)).unwrap();
             let denied = read(&closed.join("none")).unwrap_err();
-            assert!(matches!(&denied, Why::Denied { what } if what.starts_with("read /")), "{denied}");
+            assert!(matches!(&denied, GapReason::Denied { what } if what.starts_with("read /")), "{denied}");
             std::fs::remove_dir(closed).unwrap();
         });
     }
@@ -500,12 +500,12 @@ mod tests {
                       23 22 8:1 /var/lib/docker /var/lib/docker ro,relatime master:1 - ext4 /dev/sda1 rw\n\
                       24 22 8:1 /var/lib/docker/containers/c1/hosts /etc/hosts rw - ext4 /dev/sda1 rw\n\
                       25 23 8:2 / /var/lib/docker/swarm rw - xfs /dev/sdb1 ro\n";
-        let of = |path: &str| Mount::of(mounts, Path::new(path)).unwrap();
+        let of = |path: &str| Mount::find(mounts, Path::new(path)).unwrap();
         assert_eq!((of("/etc/os-release").point, of("/etc/os-release").kind), ("/", "overlay"));
         assert!(of("/etc/hosts").of_container() && !of("/var/lib/docker/x").of_container());
         assert!(!of("/var/lib/docker/x").read_only && of("/var/lib/docker/swarm/x").read_only);
         assert_eq!(of("/var/lib/dockerd").point, "/");
-        assert_eq!(Mount::of("no mount", Path::new("/")), None);
+        assert_eq!(Mount::find("no mount", Path::new("/")), None);
     }
 
     #[test]

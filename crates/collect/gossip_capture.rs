@@ -11,7 +11,7 @@ use super::{Artifact, Session, why};
 use crate::bpf;
 use count::{Listened, count};
 use facts::gossip_capture::{GossipCapture, PeerCapture};
-use facts::{Why, artifact};
+use facts::{GapReason, artifact};
 use socket2::Type;
 use std::collections::BTreeMap;
 use std::io;
@@ -32,7 +32,7 @@ pub(super) async fn gossip_capture(session: &Session) -> Vec<Artifact> {
 }
 
 /// Listens until a ping and an ack of each peer was captured, or long enough that silence is conclusive, at most `most`.
-fn listen(peers: &[IpAddr], most: Duration) -> Result<GossipCapture, Why> {
+fn listen(peers: &[IpAddr], most: Duration) -> Result<GossipCapture, GapReason> {
     let telling = PER_PEER * u32::try_from(peers.len()).unwrap_or(u32::MAX) + CAPTURE_MARGIN;
     let heard = hear(peers, telling.min(most)).map_err(|error| why(&error, "open a packet socket"))?;
     let all = heard.peers.iter().all(|peer| peer.refused || peer.answers > 0 && peer.answered > 0);

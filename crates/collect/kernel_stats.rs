@@ -21,13 +21,13 @@ fn read() -> KernelStats {
 
 /// The neighbour table. The file exists only in the initial network namespace; the table is one for all of them.
 fn neighbour_table(text: &str) -> Option<NeighbourTable> {
-    let rows = Rows::of(text)?;
+    let rows = Rows::parse(text)?;
     Some(NeighbourTable { entries: rows.first("entries")?, table_fulls: rows.sum("table_fulls")? })
 }
 
 /// Connection tracking of a network namespace.
 pub(super) fn conntrack(text: &str) -> Option<ConntrackStats> {
-    let rows = Rows::of(text)?;
+    let rows = Rows::parse(text)?;
     Some(ConntrackStats { insert_failed: rows.sum("insert_failed")?, drop: rows.sum("drop")? })
 }
 
@@ -38,7 +38,7 @@ struct Rows<'a> {
 }
 
 impl<'a> Rows<'a> {
-    fn of(text: &'a str) -> Option<Self> {
+    fn parse(text: &'a str) -> Option<Self> {
         let mut lines = text.lines();
         let header: Vec<_> = lines.next()?.split_whitespace().collect();
         let number = |word: &str| u64::from_str_radix(word, 16).ok();

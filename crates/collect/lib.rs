@@ -47,13 +47,13 @@ mod tls;
 mod trace;
 mod usage;
 
-use concurrency::{apart, join_all, join_at_most};
+use concurrency::{join_all, join_at_most, spawn_detached};
 use facts::artifact::{self, Id};
 use facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest};
 use facts::connection::request::{Request, Url};
 use facts::link::Peer;
 use facts::redact::redacted;
-use facts::{Fact, Need, NodeName, Snapshot, Timestamp, Why};
+use facts::{Fact, FactGroup, GapReason, NodeName, Snapshot, Timestamp};
 use futures_util::future::LocalBoxFuture;
 use futures_util::future::join;
 use namespaces::{Foreign, Scope};
@@ -80,16 +80,20 @@ pub use neighbour::neighbour;
 pub use raft::raft_log;
 pub use stack::StackFile;
 
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::ArtifactLocation as Place;
+
 /// The longest chain of facts that wait for each other: answers of the engine, and the probes of the nodes that it names.
-const LONGEST_CHAIN: [Need; 8] = [
-    Need::Ping,
-    Need::Info,
-    Need::Networks,
-    Need::Containers,
-    Need::Nodes,
-    Need::Tasks,
-    Need::Probes,
-    Need::Overlays,
+const LONGEST_CHAIN: [FactGroup; 8] = [
+    FactGroup::Ping,
+    FactGroup::Info,
+    FactGroup::Networks,
+    FactGroup::Containers,
+    FactGroup::Nodes,
+    FactGroup::Tasks,
+    FactGroup::Probes,
+    FactGroup::Overlays,
 ];
 
 /// How long it is alone, so that the first answers are not read only after all other threads were started.
@@ -137,7 +141,7 @@ pub struct Options {
     /// The programs that are checks.
     pub programs: Vec<Program>,
     /// The kinds to collect, with those they depend on; all others become a gap with the reason "not asked".
-    pub needs: Vec<Need>,
+    pub needs: Vec<FactGroup>,
 }
 
 /// One run of collecting.
@@ -152,11 +156,11 @@ pub struct Session {
     kept: Vec<OnceCell<Vec<Artifact>>>,
     /// The facts that collectors have asked for, by [`Id`].
     parsed: Vec<OnceLock<Box<dyn Any + Send + Sync>>>,
-    engine: OnceCell<Result<engine_api::Engine, Why>>,
+    engine: OnceCell<Result<engine_api::Engine, GapReason>>,
     /// The engine's list of running containers.
-    running: OnceCell<Result<Vec<u8>, Why>>,
+    running: OnceCell<Result<Vec<u8>, GapReason>>,
     foreign: OnceLock<Foreign>,
-    request: OnceCell<Result<Request, Why>>,
+    request: OnceCell<Result<Request, GapReason>>,
     directory: OnceCell<std::sync::Arc<connections::Directory>>,
     secrets: secrets::KnownSecrets,
     /// The nodes to probe, and those that are not probed because the swarm is large.
@@ -174,14 +178,14 @@ pub struct Artifact {
 
 /// The place of one artifact: its kind, its path in the bundle and where it is looked for.
 #[derive(Clone, Debug)]
-pub struct Place {
-    need: Need,
+pub struct ArtifactLocation {
+    need: FactGroup,
     artifact: String,
     origin: String,
     began: Instant,
 }
 
-impl Place {
+impl ArtifactLocation {
     /// The place of the artifact that holds a fact.
     fn of<A: artifact::Artifact>(origin: impl Into<String>) -> Self {
         Self::new(A::NEED, A::PATH, origin)
@@ -193,21 +197,21 @@ impl Place {
     }
 
     /// A place, from which on the time is counted.
-    pub fn new(need: Need, artifact: impl Into<String>, origin: impl Into<String>) -> Self {
+    pub fn new(need: FactGroup, artifact: impl Into<String>, origin: impl Into<String>) -> Self {
         Self { need, artifact: artifact.into(), origin: origin.into(), began: Instant::now() }
     }
 
     /// The thing was there. No secret in it goes any further.
-    pub fn kept(self, content: Vec<u8>) -> Artifact {
+    pub fn collected(self, content: Vec<u8>) -> Artifact {
         let content = redacted(&self.artifact, content);
         Artifact { entry: self.entry(ArtifactStatus::Collected), content: Some(content) }
     }
 
     /// The thing was there, and is kept as JSON.
-    pub fn kept_as_json(self, value: &impl serde::Serialize) -> Artifact {
+    pub fn collected_as_json(self, value: &impl serde::Serialize) -> Artifact {
         match serde_json::to_vec_pretty(value) {
-            Ok(content) => self.kept(content),
-            Err(error) => self.missed(Why::Malformed { line: 0, what: error.to_string() }),
+            Ok(content) => self.collected(content),
+            Err(error) => self.unavailable(GapReason::Malformed { line: 0, what: error.to_string() }),
         }
     }
 
@@ -217,7 +221,7 @@ impl Place {
     }
 
     /// The thing could not be seen.
-    pub fn missed(self, why: Why) -> Artifact {
+    pub fn unavailable(self, why: GapReason) -> Artifact {
         Artifact { entry: self.entry(ArtifactStatus::Failed { why }), content: None }
     }
 
@@ -237,7 +241,7 @@ impl Place {
 impl Session {
     /// A run that has not begun to collect.
     pub fn new(options: Options) -> Self {
-        let kept = Need::ALL.iter().map(|_| OnceCell::new()).collect();
+        let kept = FactGroup::ALL.iter().map(|_| OnceCell::new()).collect();
         let taken = Timestamp::now();
         Self {
             utc_offset_seconds: files::utc_offset(&options.root, taken),
@@ -259,18 +263,19 @@ impl Session {
     /// The artifacts of one kind, collected at the first call.
     ///
     /// The future is boxed, because collectors call this for the facts that they need.
-    pub fn artifacts(&self, need: Need) -> LocalBoxFuture<'_, &[Artifact]> {
+    pub fn artifacts(&self, need: FactGroup) -> LocalBoxFuture<'_, &[Artifact]> {
         Box::pin(async move {
-            let cell = Need::ALL.iter().position(|other| *other == need).and_then(|at| self.kept.get(at));
+            let cell =
+                FactGroup::ALL.iter().position(|other| *other == need).and_then(|at| self.kept.get(at));
             let Some(cell) = cell else { return &[][..] };
             cell.get_or_init(|| async {
                 let place = unseen(need);
                 let deadline = match need {
-                    Need::GossipCapture => self.options.deadline.saturating_add(self.options.listen),
-                    Need::Connections if self.options.request.is_some() => {
+                    FactGroup::GossipCapture => self.options.deadline.saturating_add(self.options.listen),
+                    FactGroup::Connections if self.options.request.is_some() => {
                         self.options.deadline.saturating_add(connections::request::MAX_EXTRA_TIME)
                     }
-                    Need::Programs => {
+                    FactGroup::Programs => {
                         self.options.deadline.saturating_add(programs::limit(&self.options.programs))
                     }
                     _ => self.options.deadline,
@@ -279,7 +284,7 @@ impl Session {
                 let collected = join_all(ids.map(|id| collect(*id, self)));
                 let artifacts = match tokio::time::timeout(deadline, collected).await {
                     Ok(artifacts) => artifacts.into_iter().flatten().collect(),
-                    Err(_) => vec![place.missed(Why::TimedOut { after_ms: millis(deadline) })],
+                    Err(_) => vec![place.unavailable(GapReason::TimedOut { after_ms: millis(deadline) })],
                 };
                 artifacts.iter().for_each(log_outcome);
                 artifacts
@@ -297,7 +302,7 @@ impl Session {
     }
 
     /// A bundle with only these kinds in it.
-    pub fn partial<'a>(&'a self, needs: &'a [Need]) -> LocalBoxFuture<'a, Bundle> {
+    pub fn partial<'a>(&'a self, needs: &'a [FactGroup]) -> LocalBoxFuture<'a, Bundle> {
         Box::pin(
             async move { self.bundle_of(&join_all(needs.iter().map(|need| self.artifacts(*need))).await) },
         )
@@ -312,9 +317,15 @@ impl Session {
     }
 
     async fn sample(&self) -> &(Vec<Peer>, Vec<Peer>) {
-        let needs =
-            [Need::Info, Need::Nodes, Need::Networks, Need::SwarmState, Need::Certificates, Need::Interfaces];
-        let sample = || async { facts::sample_of(&Snapshot::of(&self.partial(&needs).await)) };
+        let needs = [
+            FactGroup::Info,
+            FactGroup::Nodes,
+            FactGroup::Networks,
+            FactGroup::SwarmState,
+            FactGroup::Certificates,
+            FactGroup::Interfaces,
+        ];
+        let sample = || async { facts::sample_of(&Snapshot::from_bundle(&self.partial(&needs).await)) };
         self.peers.get_or_init(sample).await
     }
 
@@ -337,7 +348,7 @@ impl Session {
     pub fn bundle(&self) -> LocalBoxFuture<'_, Bundle> {
         Box::pin(async move {
             let mut bundle = self.empty();
-            let (chain, others): (Vec<Need>, _) =
+            let (chain, others): (Vec<FactGroup>, _) =
                 self.options.needs.iter().partition(|need| LONGEST_CHAIN.contains(need));
             let mut chain = pin!(join_all(chain.into_iter().map(|need| self.artifacts(need))));
             // An engine that hangs delays nothing else.
@@ -348,9 +359,13 @@ impl Session {
             } else {
                 drop(join(chain, others).await);
             }
-            for (need, kept) in Need::ALL.into_iter().zip(&self.kept) {
-                let not_asked =
-                    || vec![unseen(need).missed(Why::NotAsked { reason: "not part of this run".into() })];
+            for (need, kept) in FactGroup::ALL.into_iter().zip(&self.kept) {
+                let not_asked = || {
+                    vec![
+                        unseen(need)
+                            .unavailable(GapReason::NotAsked { reason: "not part of this run".into() }),
+                    ]
+                };
                 for artifact in kept.get().cloned().unwrap_or_else(not_asked) {
                     bundle.put(artifact.entry, artifact.content);
                 }
@@ -359,7 +374,7 @@ impl Session {
             bundle.manifest.took_ms = millis(self.began.elapsed());
             // The hostname of a container is not that of the node.
             if self.foreign().files()
-                && let Some(name) = engine_hostname(self.artifacts(Need::Info).await)
+                && let Some(name) = engine_hostname(self.artifacts(FactGroup::Info).await)
             {
                 bundle.manifest.host = NodeName(name);
             }
@@ -384,15 +399,15 @@ impl Session {
     }
 
     /// The engine, once it answered.
-    async fn engine(&self) -> Result<&engine_api::Engine, Why> {
+    async fn engine(&self) -> Result<&engine_api::Engine, GapReason> {
         if self.is_elsewhere() && !self.options.engine_named {
             let root = self.options.root.display();
             let reason = format!("the engine here is not that of {root}; -H names one");
-            return Err(Why::NotApplicable { reason });
+            return Err(GapReason::NotApplicable { reason });
         }
         self.engine.get_or_init(|| engine_api::Engine::connect(&self.options)).await.as_ref().map_err(|why| {
             match why {
-                Why::Unreachable { .. } => self.foreign().no_engine().unwrap_or_else(|| why.clone()),
+                GapReason::Unreachable { .. } => self.foreign().no_engine().unwrap_or_else(|| why.clone()),
                 why => why.clone(),
             }
         })
@@ -410,21 +425,21 @@ impl Session {
     }
 
     /// Why the files of this machine are not those of the engine, where they are not.
-    fn remote(&self) -> Option<Why> {
+    fn remote(&self) -> Option<GapReason> {
         let endpoint = &self.options.endpoint;
         let reason = || format!("the engine at {endpoint} is on another machine");
-        (!endpoint.is_local()).then(|| Why::NotApplicable { reason: reason() })
+        (!endpoint.is_local()).then(|| GapReason::NotApplicable { reason: reason() })
     }
 
     /// Why the local kernel is not that of the examined host; `None` if it is.
-    fn elsewhere(&self) -> Option<Why> {
+    fn elsewhere(&self) -> Option<GapReason> {
         self.elsewhere_in(Scope::Network)
     }
 
     /// Why this host is not the one that is examined, if it is not.
-    fn other_host(&self) -> Option<Why> {
+    fn other_host(&self) -> Option<GapReason> {
         let reason = || format!("the kernel here is not that of {}", self.options.root.display());
-        self.remote().or_else(|| self.is_elsewhere().then(|| Why::NotApplicable { reason: reason() }))
+        self.remote().or_else(|| self.is_elsewhere().then(|| GapReason::NotApplicable { reason: reason() }))
     }
 
     /// The namespaces of the engine that this process is not in.
@@ -432,11 +447,11 @@ impl Session {
         if self.is_elsewhere() {
             return Foreign::default();
         }
-        *self.foreign.get_or_init(|| Foreign::of(&self.options.endpoint))
+        *self.foreign.get_or_init(|| Foreign::new(&self.options.endpoint))
     }
 
     /// Why what is read here does not belong to the node that is examined, if it does not.
-    fn elsewhere_in(&self, scope: Scope) -> Option<Why> {
+    fn elsewhere_in(&self, scope: Scope) -> Option<GapReason> {
         self.other_host().or_else(|| self.foreign().why(scope))
     }
 
@@ -444,7 +459,7 @@ impl Session {
     async fn read_here<A: artifact::Artifact>(
         &self,
         origin: &str,
-        read: impl FnOnce() -> Result<A::Value, Why> + Send + 'static,
+        read: impl FnOnce() -> Result<A::Value, GapReason> + Send + 'static,
     ) -> Vec<Artifact>
     where
         A::Value: serde::Serialize,
@@ -457,19 +472,19 @@ impl Session {
         &self,
         scope: Scope,
         origin: &str,
-        read: impl FnOnce() -> Result<A::Value, Why> + Send + 'static,
+        read: impl FnOnce() -> Result<A::Value, GapReason> + Send + 'static,
     ) -> Vec<Artifact>
     where
         A::Value: serde::Serialize,
     {
-        let place = Place::of::<A>(origin);
+        let place = ArtifactLocation::of::<A>(origin);
         let read = match self.elsewhere_in(scope) {
             Some(why) => Err(why),
-            None => apart(read).await,
+            None => spawn_detached(read).await,
         };
         match read {
-            Ok(value) => vec![place.kept_as_json(&value)],
-            Err(why) => vec![place.missed(why)],
+            Ok(value) => vec![place.collected_as_json(&value)],
+            Err(why) => vec![place.unavailable(why)],
         }
     }
 
@@ -505,8 +520,8 @@ fn engine_hostname(info: &[Artifact]) -> Option<String> {
 }
 
 /// The slot of an artifact that was not collected.
-fn unseen(need: Need) -> Place {
-    Place::new(need, format!("unseen/{}", need.name()), need.name())
+fn unseen(need: FactGroup) -> ArtifactLocation {
+    ArtifactLocation::new(need, format!("unseen/{}", need.name()), need.name())
 }
 
 /// Collects one artifact, and what belongs to it. A fact without a collector does not compile.
@@ -574,10 +589,10 @@ pub fn dockerd() -> Option<facts::engine::Process> {
 }
 
 /// A gap in words for an error of the operating system.
-fn why(error: &std::io::Error, doing: &str) -> Why {
+fn why(error: &std::io::Error, doing: &str) -> GapReason {
     match error.kind() {
-        std::io::ErrorKind::PermissionDenied => Why::Denied { what: doing.to_owned() },
-        _ => Why::Unreachable { what: format!("{doing}: {error}") },
+        std::io::ErrorKind::PermissionDenied => GapReason::Denied { what: doing.to_owned() },
+        _ => GapReason::Unreachable { what: format!("{doing}: {error}") },
     }
 }
 

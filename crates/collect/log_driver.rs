@@ -1,6 +1,6 @@
 //! Whether the engine can read the output of a container back. Asking one that cannot would leave an error in its log.
 
-use facts::Why;
+use facts::GapReason;
 use facts::service::{Service, disables_log_cache};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -14,28 +14,28 @@ pub(crate) struct LogConfig {
 }
 
 impl LogConfig {
-    pub(crate) fn ensure_readable(&self) -> Result<(), Why> {
+    pub(crate) fn ensure_readable(&self) -> Result<(), GapReason> {
         ensure_copy(&self.r#type, self.config.as_ref().is_some_and(disables_log_cache))
     }
 }
 
 /// A service that names no driver has that of each node, which only that node knows.
-pub(crate) fn ensure_readable(service: &Service) -> Result<(), Why> {
+pub(crate) fn ensure_readable(service: &Service) -> Result<(), GapReason> {
     service.log_driver.as_deref().map_or(Ok(()), |driver| ensure_copy(driver, service.log_cache_disabled))
 }
 
 /// For a driver that only sends, the engine keeps a copy (moby `daemon/container/container.go`, `StartLogger`).
-fn ensure_copy(driver: &str, is_cache_disabled: bool) -> Result<(), Why> {
+fn ensure_copy(driver: &str, is_cache_disabled: bool) -> Result<(), GapReason> {
     let what = match driver {
         "json-file" | "local" | "journald" => return Ok(()),
         "none" => "the log driver is none".to_owned(),
         _ if is_cache_disabled => format!("the log driver {driver} has the option cache-disabled"),
         _ => return Ok(()),
     };
-    Err(Why::Undecidable { what })
+    Err(GapReason::Undecidable { what })
 }
 
 /// Whether the engine refused because the container is gone, or is being removed.
-pub(crate) fn is_removed(why: &Why) -> bool {
-    matches!(why, Why::Refused { status: 404 | 409, .. })
+pub(crate) fn is_removed(why: &GapReason) -> bool {
+    matches!(why, GapReason::Refused { status: 404 | 409, .. })
 }

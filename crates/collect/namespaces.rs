@@ -2,7 +2,7 @@
 //! then the interfaces, settings and processes that it sees are not those of the node.
 
 use super::{Endpoint, engine_process, netlink};
-use facts::Why;
+use facts::GapReason;
 use netlink_packet_core::Nla as _;
 use netlink_packet_sock_diag::SockDiagMessage;
 use netlink_packet_sock_diag::unix::nlas::{Nla, UnixDiagName};
@@ -42,7 +42,7 @@ const COMMAND: &str = "docker run --rm --privileged --pid host IMAGE run";
 
 impl Foreign {
     /// Compares with the engine behind the endpoint. What cannot be compared counts as shared.
-    pub(super) fn of(endpoint: &Endpoint) -> Self {
+    pub(super) fn new(endpoint: &Endpoint) -> Self {
         let Some(socket) = endpoint.local_socket() else { return Self::default() };
         if container::is_container() && listener_pid(socket).is_none() && !engine_process::is_installed() {
             return Self { network: true, processes: true, alone: true };
@@ -56,13 +56,13 @@ impl Foreign {
     }
 
     /// Why no engine answers that this process could examine, where it is in a container without one.
-    pub(super) fn no_engine(self) -> Option<Why> {
+    pub(super) fn no_engine(self) -> Option<GapReason> {
         let what = || format!("this container cannot reach an engine; to examine its host, run: {COMMAND}");
-        self.alone.then(|| Why::Unreachable { what: what() })
+        self.alone.then(|| GapReason::Unreachable { what: what() })
     }
 
     /// Why what is read here does not belong to the node of the engine.
-    pub(super) fn why(self, scope: Scope) -> Option<Why> {
+    pub(super) fn why(self, scope: Scope) -> Option<GapReason> {
         if self.alone {
             return self.no_engine();
         }
@@ -75,7 +75,7 @@ impl Foreign {
             "this process is in another {namespace} namespace than dockerd (in a container); to see everything, run: \
              {COMMAND}"
         );
-        Some(Why::Unreachable { what })
+        Some(GapReason::Unreachable { what })
     }
 
     /// Whether the files of the node are not below `/` here: the engine is in another pid namespace.

@@ -2,7 +2,7 @@
 
 use super::{Artifact, Session, netlink};
 use facts::host::{Neighbour, NeighbourState as State};
-use facts::{Need, artifact};
+use facts::{FactGroup, artifact};
 use netlink_packet_route::RouteNetlinkMessage;
 use netlink_packet_route::neighbour::{
     NeighbourAddress, NeighbourAttribute, NeighbourMessage, NeighbourState,
@@ -18,7 +18,7 @@ const MAX_CONFIRMATION_AGE: Duration = Duration::from_secs(3);
 /// The other nodes and the routers in the neighbour table.
 pub(super) async fn neighbours(session: &Session) -> Vec<Artifact> {
     // The kernel resolves a neighbour when a packet is sent to it.
-    session.artifacts(Need::Probes).await;
+    session.artifacts(FactGroup::Probes).await;
     let mut wanted = session.peer_addresses().await;
     if wanted.is_empty() {
         // The manager of a join that failed.

@@ -5,7 +5,7 @@
 
 use super::{Artifact, Session, why};
 use facts::host::{Address, Interface, PolicyRule, Route, RouteKind, RouteTable};
-use facts::{Why, artifact};
+use facts::{GapReason, artifact};
 use netlink_packet_core::{
     DecodeError, NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage,
     NetlinkPayload, NetlinkSerializable, NlasIterator,
@@ -55,9 +55,9 @@ pub(super) async fn policy_rules(session: &Session) -> Vec<Artifact> {
     session.read_here::<artifact::PolicyRules>("netlink: RTM_GETRULE", read).await
 }
 
-pub(super) fn gap(error: &io::Error) -> Why {
+pub(super) fn gap(error: &io::Error) -> GapReason {
     match error.kind() {
-        io::ErrorKind::InvalidData => Why::Malformed { line: 0, what: error.to_string() },
+        io::ErrorKind::InvalidData => GapReason::Malformed { line: 0, what: error.to_string() },
         _ => why(error, "ask the kernel over netlink"),
     }
 }

@@ -3,7 +3,7 @@
 use super::namespaces::Scope;
 use super::{Artifact, Session, why};
 use facts::host::{Memory, Sysctls};
-use facts::{Why, artifact};
+use facts::{GapReason, artifact};
 use std::fs;
 use std::io::ErrorKind;
 
@@ -56,7 +56,7 @@ fn interface_settings() -> impl Iterator<Item = (String, String)> {
 }
 
 /// The settings that exist; a setting of a missing kernel module has no file.
-fn settings() -> Result<Sysctls, Why> {
+fn settings() -> Result<Sysctls, GapReason> {
     let mut sysctls = Sysctls::default();
     for key in SYSCTLS {
         let path = format!("/proc/sys/{}", key.replace('.', "/"));
@@ -68,7 +68,7 @@ fn settings() -> Result<Sysctls, Why> {
     }
     sysctls.0.extend(interface_settings());
     if sysctls.0.is_empty() {
-        return Err(Why::Unreachable { what: "/proc/sys is empty".into() });
+        return Err(GapReason::Unreachable { what: "/proc/sys is empty".into() });
     }
     Ok(sysctls)
 }
@@ -83,14 +83,14 @@ pub(super) async fn memory(session: &Session) -> Vec<Artifact> {
         .await
 }
 
-fn meminfo(text: &str) -> Result<Memory, Why> {
-    let bytes = |key: &str| -> Result<u64, Why> {
+fn meminfo(text: &str) -> Result<Memory, GapReason> {
+    let bytes = |key: &str| -> Result<u64, GapReason> {
         let number =
             text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(':')?.strip_suffix(" kB"));
         let kilobytes: Option<u64> = number.and_then(|number| number.trim().parse().ok());
         kilobytes
             .map(|number| number * 1024)
-            .ok_or_else(|| Why::Malformed { line: 0, what: format!("no {key}") })
+            .ok_or_else(|| GapReason::Malformed { line: 0, what: format!("no {key}") })
     };
     Ok(Memory { total_bytes: bytes("MemTotal")?, available_bytes: bytes("MemAvailable")? })
 }

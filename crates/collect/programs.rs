@@ -2,11 +2,11 @@
 //!
 //! No shell runs them. Each has a process group of its own, an empty environment, a timeout and limited output.
 
-use super::{Artifact, Place, Session, apart, millis, why};
+use super::{Artifact, ArtifactLocation, Session, millis, spawn_detached, why};
 use crate::join_at_most;
 use facts::program::{HOST, Program};
 use facts::program::{ProgramEnd, ProgramRun};
-use facts::{Fact, FactVisitor, Need, NodeName, Snapshot, Timestamp, Why, artifact};
+use facts::{Fact, FactGroup, FactVisitor, GapReason, NodeName, Snapshot, Timestamp, artifact};
 use nix::unistd::{Uid, User};
 use os::process_group::ProcessGroup;
 use serde::Serialize;
@@ -36,13 +36,13 @@ pub(super) fn limit(programs: &[Program]) -> Duration {
 }
 
 pub(super) async fn programs(session: &Session) -> Vec<Artifact> {
-    let place = Place::of::<artifact::Programs>("programs in the folders of checks");
+    let place = ArtifactLocation::of::<artifact::Programs>("programs in the folders of checks");
     if let Some(why) = session.other_host() {
-        return vec![place.missed(why)];
+        return vec![place.unavailable(why)];
     }
-    let needs: BTreeSet<Need> = session.options.programs.iter().flat_map(Program::needs).collect();
-    let needs: Vec<Need> = needs.into_iter().collect();
-    let snapshot = facts::Snapshot::of(&session.partial(&needs).await);
+    let needs: BTreeSet<FactGroup> = session.options.programs.iter().flat_map(Program::needs).collect();
+    let needs: Vec<FactGroup> = needs.into_iter().collect();
+    let snapshot = facts::Snapshot::from_bundle(&session.partial(&needs).await);
     let run = |program: &Program| {
         let (program, input) = (program.clone(), input(program, &snapshot));
         async move {
@@ -55,7 +55,7 @@ pub(super) async fn programs(session: &Session) -> Vec<Artifact> {
     };
     let runs: Vec<_> = session.options.programs.iter().map(run).collect();
     let runs: Vec<ProgramRun> = join_at_most(AT_ONCE, runs).await;
-    vec![place.kept_as_json(&runs)]
+    vec![place.collected_as_json(&runs)]
 }
 
 /// What a program reads on standard input.
@@ -69,9 +69,11 @@ struct Input<'a> {
 }
 
 /// The input of a program, or the reason why one of its facts is missing.
-fn input(program: &Program, snapshot: &Snapshot) -> Result<Vec<u8>, Why> {
-    let host =
-        snapshot.hosts.first().ok_or_else(|| Why::Undecidable { what: "no host was examined".into() })?;
+fn input(program: &Program, snapshot: &Snapshot) -> Result<Vec<u8>, GapReason> {
+    let host = snapshot
+        .hosts
+        .first()
+        .ok_or_else(|| GapReason::Undecidable { what: "no host was examined".into() })?;
     let mut wanted = Wanted { prefix: "", names: &program.facts, found: Map::new(), missing: None };
     snapshot.visit(&mut wanted);
     wanted.prefix = HOST;
@@ -80,7 +82,7 @@ fn input(program: &Program, snapshot: &Snapshot) -> Result<Vec<u8>, Why> {
         return Err(why);
     }
     let input = Input { version: VERSION, taken: snapshot.taken, node: &host.name, facts: wanted.found };
-    serde_json::to_vec(&input).map_err(|error| Why::Malformed { line: 0, what: error.to_string() })
+    serde_json::to_vec(&input).map_err(|error| GapReason::Malformed { line: 0, what: error.to_string() })
 }
 
 /// Picks facts by their names.
@@ -88,7 +90,7 @@ struct Wanted<'a> {
     prefix: &'static str,
     names: &'a [String],
     found: Map<String, Value>,
-    missing: Option<Why>,
+    missing: Option<GapReason>,
 }
 
 impl FactVisitor for Wanted<'_> {
@@ -106,21 +108,21 @@ impl FactVisitor for Wanted<'_> {
     }
 }
 
-async fn run(program: &Program, input: Vec<u8>) -> Result<ProgramEnd, Why> {
+async fn run(program: &Program, input: Vec<u8>) -> Result<ProgramEnd, GapReason> {
     let declared = program.clone();
-    let mut command = apart(move || command(&declared)).await?;
+    let mut command = spawn_detached(move || command(&declared)).await?;
     command.env_clear().env("PATH", PATH).env("LC_ALL", "C").current_dir("/");
     let mut running =
         ProcessGroup::start(command).map_err(|error| why(&error, &format!("start {}", name(program))))?;
     let ended = tokio::time::timeout(program.timeout, answer(&mut running, input)).await;
     running.kill_rest();
-    ended.map_err(|_| Why::TimedOut { after_ms: millis(program.timeout) })?
+    ended.map_err(|_| GapReason::TimedOut { after_ms: millis(program.timeout) })?
 }
 
 /// Writes the input and reads the output until the program ends.
-async fn answer(running: &mut ProcessGroup, input: Vec<u8>) -> Result<ProgramEnd, Why> {
+async fn answer(running: &mut ProcessGroup, input: Vec<u8>) -> Result<ProgramEnd, GapReason> {
     let Some((mut stdin, stdout, stderr)) = running.pipes() else {
-        return Err(Why::Undecidable { what: "the program was started without pipes".into() });
+        return Err(GapReason::Undecidable { what: "the program was started without pipes".into() });
     };
     // A program may end without reading. A task of its own writes, so that neither waits for the other.
     tokio::spawn(async move { stdin.write_all(&input).await });
@@ -137,7 +139,7 @@ async fn answer(running: &mut ProcessGroup, input: Vec<u8>) -> Result<ProgramEnd
     };
     if output.len() > MAX_OUTPUT {
         let what = format!("it wrote more than {} KiB to standard output", MAX_OUTPUT >> 10);
-        return Err(Why::Malformed { line: 0, what });
+        return Err(GapReason::Malformed { line: 0, what });
     }
     let status = match status {
         Some(status) => status,
@@ -145,7 +147,7 @@ async fn answer(running: &mut ProcessGroup, input: Vec<u8>) -> Result<ProgramEnd
     };
     let status = status.map_err(|error| why(&error, "wait for the program"))?;
     let Some(status) = status.code() else {
-        return Err(Why::Undecidable { what: format!("the program was ended by a signal ({status})") });
+        return Err(GapReason::Undecidable { what: format!("the program was ended by a signal ({status})") });
     };
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     Ok(ProgramEnd::Exited { status, output: text(&output), errors: text(&errors) })
@@ -157,7 +159,7 @@ async fn read(mut pipe: impl AsyncRead + Unpin, into: &mut Vec<u8>) {
 }
 
 /// The command of a program, if only root and the current user can change what it runs.
-fn command(program: &Program) -> Result<Command, Why> {
+fn command(program: &Program) -> Result<Command, GapReason> {
     let file = std::path::absolute(&program.file).map_err(|error| why(&error, "find the current folder"))?;
     let path = file.parent().unwrap_or(Path::new("/")).join(name(program));
     let own = Uid::effective();
@@ -170,17 +172,18 @@ fn command(program: &Program) -> Result<Command, Why> {
     if own.is_root() {
         let name = user.unwrap_or("nobody");
         let found = User::from_name(name).map_err(|error| why(&error.into(), "read the list of users"))?;
-        let found = found.ok_or_else(|| Why::Undecidable { what: format!("there is no user {name}") })?;
+        let found =
+            found.ok_or_else(|| GapReason::Undecidable { what: format!("there is no user {name}") })?;
         command.uid(found.uid.as_raw()).gid(found.gid.as_raw());
     } else if let Some(user) = user {
-        return Err(Why::Denied { what: format!("only root can run it as {user}") });
+        return Err(GapReason::Denied { what: format!("only root can run it as {user}") });
     }
     Ok(command)
 }
 
 /// Refuses an absolute path where another user than root and this one can change a part of it, or of a path that a symbolic
 /// link in it leads to.
-fn ensure_protected(path: &Path, own: Uid) -> Result<(), Why> {
+fn ensure_protected(path: &Path, own: Uid) -> Result<(), GapReason> {
     const OTHERS_MAY_WRITE: u32 = 0o022;
     const STICKY: u32 = 0o1000;
     // This also refuses a loop of links.
@@ -196,7 +199,7 @@ fn ensure_protected(path: &Path, own: Uid) -> Result<(), Why> {
         if (mode_counts && metadata.mode() & OTHERS_MAY_WRITE != 0) || (owner != 0 && owner != own.as_raw()) {
             let what =
                 format!("{} can be changed by other users than root, so it is not run", part.display());
-            return Err(Why::Denied { what });
+            return Err(GapReason::Denied { what });
         }
         if metadata.is_symlink() {
             ensure_protected(&folder.join(part.read_link().map_err(unreadable)?), own)?;
@@ -238,7 +241,7 @@ mod tests {
         (folder, program)
     }
 
-    fn answered(program: &Program, input: &[u8]) -> Result<(i32, String), Why> {
+    fn answered(program: &Program, input: &[u8]) -> Result<(i32, String), GapReason> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         match runtime.block_on(run(program, input.to_vec()))? {
             ProgramEnd::Exited { status, output, .. } => Ok((status, output)),
@@ -262,7 +265,7 @@ mod tests {
         let began = Instant::now();
         let (_folder, hanging) = written("trap '' TERM; sleep 600");
         let hanging = Program { timeout: Duration::from_millis(300), ..hanging };
-        assert_eq!(answered(&hanging, b""), Err(Why::TimedOut { after_ms: 300 }));
+        assert_eq!(answered(&hanging, b""), Err(GapReason::TimedOut { after_ms: 300 }));
         let (_folder, chattering) = written("exec yes");
         assert!(answered(&chattering, b"").unwrap_err().to_string().contains("more than 64 KiB"));
         let (folder, forking) = written("sleep 600 & echo $! > /dev/stderr; echo $!");
@@ -281,20 +284,20 @@ mod tests {
     fn is_not_run_if_others_can_change_it() {
         let (folder, program) = written("echo never");
         fs::set_permissions(folder.path().join("check.toml"), Permissions::from_mode(0o666)).unwrap();
-        assert!(matches!(answered(&program, b""), Err(Why::Denied { .. })));
+        assert!(matches!(answered(&program, b""), Err(GapReason::Denied { .. })));
         let (folder, program) = written("echo never");
         fs::set_permissions(folder.path(), Permissions::from_mode(0o777)).unwrap();
-        assert!(matches!(answered(&program, b""), Err(Why::Denied { .. })));
+        assert!(matches!(answered(&program, b""), Err(GapReason::Denied { .. })));
         let (_folder, program) = written("echo never");
         let missing = Program { command: vec!["no-such-program".into()], ..program };
-        assert!(matches!(answered(&missing, b""), Err(Why::Unreachable { .. })));
+        assert!(matches!(answered(&missing, b""), Err(GapReason::Unreachable { .. })));
     }
 
     #[test]
     fn the_sticky_bit_protects_no_file() {
         let (folder, program) = written("echo never");
         fs::set_permissions(folder.path().join("check"), Permissions::from_mode(0o1777)).unwrap();
-        assert!(matches!(answered(&program, b""), Err(Why::Denied { .. })));
+        assert!(matches!(answered(&program, b""), Err(GapReason::Denied { .. })));
     }
 
     #[test]
@@ -309,7 +312,7 @@ mod tests {
             fs::set_permissions(&links, Permissions::from_mode(0o755)).unwrap();
             assert_eq!(answered(&program, b""), Ok((0, "ran\n".to_owned())));
             fs::set_permissions(&links, Permissions::from_mode(0o777)).unwrap();
-            assert!(matches!(answered(&program, b""), Err(Why::Denied { .. })), "{link}");
+            assert!(matches!(answered(&program, b""), Err(GapReason::Denied { .. })), "{link}");
         }
         symlink("loop", folder.path().join("loop")).unwrap();
         assert!(answered(&Program { command: vec!["loop".into()], ..program }, b"").is_err());

@@ -1,9 +1,9 @@
 //! How far the raft log of a manager goes. Terms and numbers stand there in the clear; what the entries hold is
 //! encrypted, and not read.
 
-use super::{Artifact, Place, Session, apart, files, millis, why};
+use super::{Artifact, ArtifactLocation, Session, files, millis, spawn_detached, why};
 use facts::swarm::RaftLog;
-use facts::{Why, artifact};
+use facts::{GapReason, artifact};
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read as _};
 use std::path::Path;
@@ -24,17 +24,17 @@ const SNAPSHOT: u64 = 5;
 /// The end of the log of the machine that is looked at.
 pub(super) async fn log_end(session: &Session) -> Vec<Artifact> {
     let swarm = files::data_root(session).await.join("swarm");
-    let place = Place::of::<artifact::RaftLog>(swarm.join(PLACE).display().to_string());
+    let place = ArtifactLocation::of::<artifact::RaftLog>(swarm.join(PLACE).display().to_string());
     if let Some(why) = session.remote() {
-        return vec![place.missed(why)];
+        return vec![place.unavailable(why)];
     }
     let (path, doing) = (session.path(&swarm), format!("read {}", place.origin));
-    let read = apart(move || raft_log(&path).map_err(|error| why(&error, &doing)));
+    let read = spawn_detached(move || raft_log(&path).map_err(|error| why(&error, &doing)));
     vec![match tokio::time::timeout(READ_TIMEOUT, read).await {
-        Ok(Ok(Some(log))) => place.kept_as_json(&log),
+        Ok(Ok(Some(log))) => place.collected_as_json(&log),
         Ok(Ok(None)) => place.absent(),
-        Ok(Err(why)) => place.missed(why),
-        Err(_) => place.missed(Why::TimedOut { after_ms: millis(READ_TIMEOUT) }),
+        Ok(Err(why)) => place.unavailable(why),
+        Err(_) => place.unavailable(GapReason::TimedOut { after_ms: millis(READ_TIMEOUT) }),
     }]
 }
 

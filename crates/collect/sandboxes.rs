@@ -2,11 +2,11 @@
 
 use super::firewall::Reader;
 use super::netns::connect_all;
-use super::{Artifact, Place, Session, apart, files, kernel_stats, netlink, why};
+use super::{Artifact, ArtifactLocation, Session, files, kernel_stats, netlink, spawn_detached, why};
 use facts::balancer::{Backend, Rules, Sandbox};
 use facts::host::Protocol;
 use facts::network::Network;
-use facts::{Fact, Need, Why, artifact};
+use facts::{Fact, FactGroup, GapReason, artifact};
 use nix::sched::{CloneFlags, setns};
 use std::fs::{self, File};
 use std::io::ErrorKind;
@@ -27,13 +27,13 @@ const CONNECTS: (usize, usize) = (128, 8);
 pub(super) async fn sandboxes(session: &Session) -> Vec<Artifact> {
     let directory = files::exec_root(session).await.join("netns");
     let origin = format!("settings in the namespaces of {}", directory.display());
-    let place = Place::of::<artifact::Sandboxes>(origin);
+    let place = ArtifactLocation::of::<artifact::Sandboxes>(origin);
     if let Some(why) = session.elsewhere() {
-        return vec![place.missed(why)];
+        return vec![place.unavailable(why)];
     }
     let (networks, firewall) = (networks(session).await, Reader::of(session).await);
     // The thread ends in the last namespace that it entered.
-    let all = apart(move || {
+    let all = spawn_detached(move || {
         let mut sandboxes = Vec::new();
         for (name, path) in names(&directory)? {
             if enter(&path)? {
@@ -44,13 +44,13 @@ pub(super) async fn sandboxes(session: &Session) -> Vec<Artifact> {
         Ok(sandboxes.into_iter().map(|(sandbox, _)| sandbox).collect::<Vec<_>>())
     });
     vec![match all.await {
-        Ok(sandboxes) => place.kept_as_json(&sandboxes),
-        Err(why) => place.missed(why),
+        Ok(sandboxes) => place.collected_as_json(&sandboxes),
+        Err(why) => place.unavailable(why),
     }]
 }
 
 /// The namespaces of load balancers, sorted. Without the directory there are none.
-fn names(directory: &Path) -> Result<Vec<(String, PathBuf)>, Why> {
+fn names(directory: &Path) -> Result<Vec<(String, PathBuf)>, GapReason> {
     let entries = match fs::read_dir(directory) {
         Ok(entries) => entries,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
@@ -67,7 +67,7 @@ fn names(directory: &Path) -> Result<Vec<(String, PathBuf)>, Why> {
 
 /// The networks of the engine, if it lists them in time.
 async fn networks(session: &Session) -> Vec<Network> {
-    if !session.options.needs.contains(&Need::Networks) {
+    if !session.options.needs.contains(&FactGroup::Networks) {
         return Vec::new();
     }
     match tokio::time::timeout(session.options.deadline, session.fact::<artifact::Networks>()).await {
@@ -77,7 +77,7 @@ async fn networks(session: &Session) -> Vec<Network> {
 }
 
 /// Whether this thread is in the namespace now. It may be gone, or be only the file of one that was removed.
-fn enter(path: &Path) -> Result<bool, Why> {
+fn enter(path: &Path) -> Result<bool, GapReason> {
     let namespace = match File::open(path) {
         Ok(namespace) => namespace,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(false),
@@ -91,7 +91,7 @@ fn enter(path: &Path) -> Result<bool, Why> {
 }
 
 /// Reads the tables that differ from the engine's records a second time: a difference may be a change in progress.
-fn compare_again(sandboxes: &mut [(Sandbox, PathBuf)], networks: &[Network]) -> Result<(), Why> {
+fn compare_again(sandboxes: &mut [(Sandbox, PathBuf)], networks: &[Network]) -> Result<(), GapReason> {
     let differs = |sandbox: &Sandbox| {
         networks.iter().any(|network| sandbox.serves(network) && !sandbox.differences(network).is_empty())
     };
@@ -106,7 +106,7 @@ fn compare_again(sandboxes: &mut [(Sandbox, PathBuf)], networks: &[Network]) -> 
 }
 
 /// The settings of the namespace that this thread is in.
-fn read(name: String, firewall: Reader, networks: &[Network]) -> Result<Sandbox, Why> {
+fn read(name: String, firewall: Reader, networks: &[Network]) -> Result<Sandbox, GapReason> {
     let value = |key: &str| fs::read_to_string(format!("/proc/sys/net/{key}")).ok();
     let number = |key: &str| value(key)?.trim().parse::<u64>().ok();
     let stats = fs::read_to_string("/proc/thread-self/net/stat/nf_conntrack").unwrap_or_default();

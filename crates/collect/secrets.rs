@@ -1,13 +1,13 @@
 //! The secret values of each service, which are taken out of what its programs write. They stay in memory.
 
 use super::netns::Process;
-use super::{Session, apart};
+use super::{Session, spawn_detached};
 use facts::artifact::{self, Artifact as _};
 use facts::bundle::Bundle;
 use facts::connection::request::Url;
 use facts::messages;
 use facts::service::Task;
-use facts::{ContainerId, Why};
+use facts::{ContainerId, GapReason};
 use redaction::{Secrets, redact, redact_tokens};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -109,7 +109,7 @@ fn each_string(key: &str, whole: &Value, redacted: &Value, visit: &mut dyn FnMut
 
 impl Session {
     /// A container as the engine inspects it. Its secrets are learnt, and taken out of the output of its health check.
-    pub(super) async fn inspect(&self, id: &str) -> Result<Vec<u8>, Why> {
+    pub(super) async fn inspect(&self, id: &str) -> Result<Vec<u8>, GapReason> {
         let mut answer = self.engine().await?.json(&format!("/containers/{id}/json")).await?;
         let text = String::from_utf8_lossy(&answer);
         let parse = |text: &str| serde_json::from_str::<Value>(text).unwrap_or_default();
@@ -122,7 +122,8 @@ impl Session {
         let mut mounted = Secrets::default();
         if let Some(pid) = pid.filter(|pid| *pid != 0 && self.elsewhere().is_none()) {
             let container = ContainerId::from(id);
-            let read = tokio::time::timeout(READ_WITHIN, apart(move || mounted_secrets(pid, &container)));
+            let read =
+                tokio::time::timeout(READ_WITHIN, spawn_detached(move || mounted_secrets(pid, &container)));
             mounted = read.await.ok().and_then(Result::ok).unwrap_or_default();
         }
         self.secrets.learn(id, &whole, &redacted, mounted);
@@ -133,9 +134,11 @@ impl Session {
     }
 
     /// The same, read with a type that has only the fields in use.
-    pub(super) async fn inspect_as<T: DeserializeOwned>(&self, id: &str) -> Result<T, Why> {
-        serde_json::from_slice(&self.inspect(id).await?)
-            .map_err(|error| Why::Malformed { line: 0, what: format!("GET /containers/{id}/json: {error}") })
+    pub(super) async fn inspect_as<T: DeserializeOwned>(&self, id: &str) -> Result<T, GapReason> {
+        serde_json::from_slice(&self.inspect(id).await?).map_err(|error| GapReason::Malformed {
+            line: 0,
+            what: format!("GET /containers/{id}/json: {error}"),
+        })
     }
 
     /// The output of a task on any node without the secrets of its service; `None` where those are not known.
@@ -146,8 +149,8 @@ impl Session {
 }
 
 /// The secrets in the files that the swarm has mounted into a running container.
-fn mounted_secrets(pid: u32, container: &ContainerId) -> Result<Secrets, Why> {
-    let process = Process::of(pid, container)?;
+fn mounted_secrets(pid: u32, container: &ContainerId) -> Result<Secrets, GapReason> {
+    let process = Process::new(pid, container)?;
     let mut secrets = Secrets::default();
     for path in process.swarm_files().into_iter().take(MAX_FILES) {
         let Ok(Some(mut content)) = process.file(path.trim_start_matches('/')) else { continue };

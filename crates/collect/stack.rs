@@ -1,6 +1,6 @@
 //! A stack before its deployment, and the state of this node and swarm that matters to it.
 
-use super::{Artifact, Place, Session, apart, engine_api};
+use super::{Artifact, ArtifactLocation, Session, engine_api, spawn_detached};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use facts::dotenv;
 use facts::encoding::{Encoding, decode, unix_lines};
@@ -9,7 +9,7 @@ use facts::stack::{
     Compose, IN_FOLDERS, Kind, MOUNTED_FILES, OVERRIDES, STANDARD_INPUT, SURROUNDINGS, StackResource,
     Surroundings, resolved,
 };
-use facts::{Need, artifact};
+use facts::{FactGroup, artifact};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -69,13 +69,17 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
     let first = std::path::absolute(&file.path).unwrap_or_else(|_| file.path.clone());
     let directory = first.parent().unwrap_or(Path::new("/")).to_string_lossy().into_owned();
     let directory = resolved("", directory.trim_start_matches('/'));
-    let around = Place::new(Need::Stack, SURROUNDINGS, "the shell, the mounted paths, the swarm's lists");
+    let around = ArtifactLocation::new(
+        FactGroup::Stack,
+        SURROUNDINGS,
+        "the shell, the mounted paths, the swarm's lists",
+    );
     let (mut artifacts, mut texts, mut redacted) = (Vec::new(), Vec::new(), Vec::new());
     for (number, (path, content)) in file.all().enumerate() {
         let origin = if path == Path::new("-") { STANDARD_INPUT.into() } else { path.to_string_lossy() };
         let place = match number {
-            0 => Place::of::<artifact::Stack>(origin),
-            _ => Place::new(Need::Stack, format!("{OVERRIDES}{number:02}.yml"), origin),
+            0 => ArtifactLocation::of::<artifact::Stack>(origin),
+            _ => ArtifactLocation::new(FactGroup::Stack, format!("{OVERRIDES}{number:02}.yml"), origin),
         };
         let decoded = decoded(content);
         let is_text = decoded.is_ok();
@@ -85,7 +89,7 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
                 .into_owned();
         // A check reports the first byte that is not UTF-8.
         let parts: Vec<&[u8]> = clean.split('\u{fffd}').map(str::as_bytes).collect();
-        artifacts.push(place.kept(if is_text { clean.clone().into_bytes() } else { parts.join(&0xff) }));
+        artifacts.push(place.collected(if is_text { clean.clone().into_bytes() } else { parts.join(&0xff) }));
         texts.push(text);
         redacted.push(clean);
     }
@@ -119,10 +123,11 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
         offline: file.offline,
         ..Surroundings::default()
     };
-    let mounted = apart(move || Ok(look(paths, configs, env_files, &secrets))).await.unwrap_or_default();
+    let mounted =
+        spawn_detached(move || Ok(look(paths, configs, env_files, &secrets))).await.unwrap_or_default();
     surroundings.paths = mounted.there;
     let dotenv = format!("{}/.env", surroundings.directory);
-    let dotenv = apart(move || Ok(content(&dotenv))).await.ok().flatten().unwrap_or_default();
+    let dotenv = spawn_detached(move || Ok(content(&dotenv))).await.ok().flatten().unwrap_or_default();
     let defined = dotenv::names(&dotenv);
     surroundings.dotenv_flaw = dotenv::flaw(&dotenv);
     let unset =
@@ -133,7 +138,10 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
     }
     surroundings.sizes = mounted.sizes;
     for (number, (path, content)) in mounted.files.into_iter().enumerate() {
-        artifacts.push(Place::new(Need::Stack, format!("{MOUNTED_FILES}{number}"), path).kept(content));
+        artifacts.push(
+            ArtifactLocation::new(FactGroup::Stack, format!("{MOUNTED_FILES}{number}"), path)
+                .collected(content),
+        );
     }
     if is_node {
         let volumes = compose.resources.iter().filter_map(|it| it.server());
@@ -145,7 +153,7 @@ pub(super) async fn stack(session: &Session) -> Vec<Artifact> {
     surroundings.secrets = secrets;
     surroundings.changed_configs = changed(&compose, &file.name, &surroundings.directory, configs.as_ref());
     surroundings.configs = configs.map(|configs| configs.into_keys().collect());
-    artifacts.push(around.kept_as_json(&surroundings));
+    artifacts.push(around.collected_as_json(&surroundings));
     artifacts
 }
 

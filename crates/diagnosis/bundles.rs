@@ -101,7 +101,7 @@ pub fn diagnose(bundle: &Bundle) -> Diagnosis {
 
 /// Judges a bundle by a policy.
 pub fn diagnose_by(bundle: &Bundle, policy: &Policy) -> Diagnosis {
-    judged(&facts::Snapshot::of(bundle), &bundle.manifest, policy)
+    judged(&facts::Snapshot::from_bundle(bundle), &bundle.manifest, policy)
 }
 
 /// Judges the facts of one node.

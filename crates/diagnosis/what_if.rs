@@ -5,7 +5,7 @@ use crate::judge::{Diagnosis, judge};
 use crate::policy::Policy;
 use checks::what_if::Change;
 use facts::{NodeId, Snapshot};
-use model::{Check, Finding, Severity, View};
+use model::{Check, CheckContext, Finding, Severity};
 use terminal::error::ExpectedError;
 use terminal::spelling::hint;
 
@@ -32,7 +32,7 @@ pub fn predict(
     diagnosis.services = None;
     diagnosis.header = now.header.clone();
     if diagnosis.all_findings().all(|finding| finding.severity < Severity::Error) {
-        diagnosis.next = change.steps(&View::of(snapshot));
+        diagnosis.next = change.steps(&CheckContext::new(snapshot));
     }
     Ok(diagnosis)
 }

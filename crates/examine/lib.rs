@@ -7,7 +7,7 @@ mod urls;
 pub mod version;
 
 use crate::fleet::Login;
-use catalogue::Place;
+use catalogue::ErrorSource;
 use diagnosis::judge::{Diagnosis, Member, Profile};
 use diagnosis::matrix::Matrix;
 use diagnosis::policy::Policy;
@@ -19,10 +19,14 @@ use std::time::Duration;
 use terminal::error::ExpectedError;
 
 pub use crate::fleet::collect;
-pub use crate::request::Asked;
+pub use crate::request::ExtraFacts;
 pub use diagnosis::{diagnose, diagnose_by, members, offline, together};
 pub use question::{asking, examination};
 pub use urls::{masking_listed, request_listed};
+
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::ExtraFacts as Asked;
 
 /// How long the matrix captures packets, unless --listen is given.
 const MATRIX_LISTENS: Duration = Duration::from_secs(30);
@@ -33,7 +37,7 @@ const MAX_LISTED: usize = 5;
 pub async fn examine(
     run: &Run,
     policy: &Policy,
-    asked: Asked,
+    asked: ExtraFacts,
 ) -> Result<(Snapshot, Diagnosis), ExpectedError> {
     if !run.bundle.is_empty() {
         return offline(&run.bundle, policy);
@@ -51,7 +55,7 @@ pub async fn examine(
 pub async fn this_host(
     run: &Run,
     policy: &Policy,
-    asked: Asked,
+    asked: ExtraFacts,
     further: Option<&dyn Check>,
 ) -> Result<(Snapshot, Diagnosis), ExpectedError> {
     let member = live(&run.source, run.save.as_deref(), policy, asked).await?;
@@ -70,7 +74,7 @@ pub fn is_live(run: &Run) -> bool {
 pub async fn gather(run: &Run) -> Result<fleet::Gathered, ExpectedError> {
     let progress = run.output.wants_progress();
     let wanted = fleet::Wanted { save: run.save.as_deref(), progress, ..fleet::Wanted::default() };
-    fleet::gather(&run.source, &run.fleet, Asked { clocks: true, ..Asked::default() }, wanted).await
+    fleet::gather(&run.source, &run.fleet, ExtraFacts { clocks: true, ..ExtraFacts::default() }, wanted).await
 }
 
 /// The facts of this host. They are saved where a path is given.
@@ -78,10 +82,13 @@ pub async fn live(
     source: &Source,
     save: Option<&Path>,
     policy: &Policy,
-    asked: Asked,
+    asked: ExtraFacts,
 ) -> Result<Member, ExpectedError> {
     // All checks would wait for these rows, and now only the engine is waited for. Without a thread they are read later.
-    drop(std::thread::Builder::new().spawn(|| [Place::Sign, Place::EngineLog].map(Place::rows)));
+    drop(
+        std::thread::Builder::new()
+            .spawn(|| [ErrorSource::Sign, ErrorSource::EngineLog].map(ErrorSource::rows)),
+    );
     let bundle = collect(source, policy, asked).await?;
     if let Some(path) = save {
         bundle::write(&bundle, path)?;
@@ -108,7 +115,7 @@ pub async fn matrix(matrix: &options::Matrix) -> Result<Vec<Matrix>, ExpectedErr
         return Ok(matrices(members(&matrix.bundle)?));
     }
     let listen = matrix.source.listen.or(Some(MATRIX_LISTENS));
-    let asked = Asked { clocks: true, ..Asked::default() };
+    let asked = ExtraFacts { clocks: true, ..ExtraFacts::default() };
     let source = options::Source { listen, ..matrix.source.clone() };
     if matrix.fleet.all_nodes {
         let progress = matrix.output.format == options::Layout::Table;
@@ -120,7 +127,7 @@ pub async fn matrix(matrix: &options::Matrix) -> Result<Vec<Matrix>, ExpectedErr
         return Ok(all);
     }
     let bundle = collect(&source, &Policy::default(), asked).await?;
-    Ok(vec![Matrix::of(&facts::Snapshot::of(&bundle), bundle.manifest.took_ms)])
+    Ok(vec![Matrix::of(&facts::Snapshot::from_bundle(&bundle), bundle.manifest.took_ms)])
 }
 
 /// The paths between these nodes.

@@ -1,6 +1,6 @@
 //! Collects the facts that a question needs.
 
-use crate::{Asked, fleet, request};
+use crate::{ExtraFacts, fleet, request};
 use diagnosis::Examination;
 use diagnosis::policy::Policy;
 use diagnosis::why::Question;
@@ -24,16 +24,16 @@ async fn examine(scope: &Scope, save: Option<&Path>) -> Result<Examination, Expe
     }
     if !scope.fleet.all_nodes {
         return Examination::of(vec![
-            crate::live(&scope.source, save, &Policy::default(), Asked::default()).await?,
+            crate::live(&scope.source, save, &Policy::default(), ExtraFacts::default()).await?,
         ]);
     }
     let mut source = scope.source.clone();
-    if let Ok(options) = request::options(&source, Asked::default()) {
+    if let Ok(options) = request::options(&source, ExtraFacts::default()) {
         source.request_at = collect::entrance(&collect::Session::new(options)).await;
     }
     let wanted = fleet::Wanted { save, ..fleet::Wanted::default() };
     let fleet::Gathered { members, missing, .. } =
-        fleet::gather(&source, &scope.fleet, Asked::default(), wanted).await?;
+        fleet::gather(&source, &scope.fleet, ExtraFacts::default(), wanted).await?;
     let mut examination = Examination::of(members).map_err(|_| crate::none_examined(&missing))?;
     fleet::report(&mut examination.diagnosis, &missing);
     Ok(examination)

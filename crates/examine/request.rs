@@ -2,12 +2,16 @@
 
 use collect::{Endpoint, EndpointError, Options, Session, StackFile, Target};
 use diagnosis::policy::Policy;
-use facts::Need;
+use facts::FactGroup;
 use facts::bundle::Bundle;
 use model::Check as _;
 use options::Source;
 use std::time::Duration;
 use terminal::error::ExpectedError;
+
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::ExtraFacts as Asked;
 
 /// Timeout of one probe of another node.
 const PROBE_DEADLINE: Duration = Duration::from_secs(1);
@@ -16,7 +20,7 @@ const COLLECTOR_MARGIN: Duration = Duration::from_secs(4);
 
 /// What is examined beyond what every run examines.
 #[derive(Clone, Debug, Default)]
-pub struct Asked {
+pub struct ExtraFacts {
     /// The swarm to join.
     pub join: Option<Target>,
     /// The stack to deploy.
@@ -25,31 +29,31 @@ pub struct Asked {
     pub clocks: bool,
 }
 
-impl Asked {
+impl ExtraFacts {
     /// Whether only the files of a stack are examined.
     pub fn is_offline(&self) -> bool {
         self.stack.as_ref().is_some_and(|stack| stack.offline)
     }
 
     /// Whether a kind of artifact is collected.
-    fn wants(&self, need: Need) -> bool {
+    fn wants(&self, need: FactGroup) -> bool {
         match need {
-            _ if self.is_offline() => need == Need::Stack,
-            Need::Join => self.join.is_some(),
-            Need::Stack => self.stack.is_some(),
-            Need::Clocks => self.clocks,
+            _ if self.is_offline() => need == FactGroup::Stack,
+            FactGroup::Join => self.join.is_some(),
+            FactGroup::Stack => self.stack.is_some(),
+            FactGroup::Clocks => self.clocks,
             _ => true,
         }
     }
 }
 
 /// Collects the facts that a run needs.
-pub async fn collect(source: &Source, policy: &Policy, asked: Asked) -> Result<Bundle, ExpectedError> {
+pub async fn collect(source: &Source, policy: &Policy, asked: ExtraFacts) -> Result<Bundle, ExpectedError> {
     let mut options = options(source, asked)?;
     let programs = policy.catalogue.programs().filter(|check| policy.selection.judges(check.meta()));
     options.programs = programs.map(|check| check.program.clone()).collect();
     options.needs.retain(|need| match need {
-        Need::Programs => !options.programs.is_empty(),
+        FactGroup::Programs => !options.programs.is_empty(),
         need => policy.selection.needs(*need),
     });
     Ok(Session::new(options).bundle().await)
@@ -65,7 +69,7 @@ pub fn endpoint(source: &Source) -> Result<Endpoint, EndpointError> {
 }
 
 /// The options of collecting, from those of the command line.
-pub fn options(source: &Source, asked: Asked) -> Result<Options, ExpectedError> {
+pub fn options(source: &Source, asked: ExtraFacts) -> Result<Options, ExpectedError> {
     // An offline run connects to no engine, so a broken docker context must not stop it.
     let endpoint = if asked.is_offline() {
         Endpoint::resolve(None, Some("default"), &|_| None)?
@@ -89,9 +93,11 @@ pub fn options(source: &Source, asked: Asked) -> Result<Options, ExpectedError> 
         probe_deadline: PROBE_DEADLINE,
         listen: source.listen.unwrap_or_default(),
         deadline: source.check_timeout.unwrap_or(source.timeout.saturating_add(COLLECTOR_MARGIN)),
-        needs: Need::ALL
+        needs: FactGroup::ALL
             .into_iter()
-            .filter(|need| asked.wants(*need) && (*need != Need::GossipCapture || source.listen.is_some()))
+            .filter(|need| {
+                asked.wants(*need) && (*need != FactGroup::GossipCapture || source.listen.is_some())
+            })
             .collect(),
         join: asked.join,
         apps: source.apps.iter().map(|app| (app.service.clone(), app.program.clone())).collect(),

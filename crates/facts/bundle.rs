@@ -1,6 +1,6 @@
 //! What was collected, before it is read.
 
-use crate::{ContainerId, Fact, Need, NodeName, Why};
+use crate::{ContainerId, Fact, FactGroup, GapReason, NodeName};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -47,7 +47,7 @@ pub struct Manifest {
 #[serde(deny_unknown_fields)]
 pub struct Entry {
     /// Its kind.
-    pub need: Need,
+    pub need: FactGroup,
     /// Its path in the bundle.
     pub artifact: String,
     /// Its source, such as `GET /info` or `/etc/docker/daemon.json`.
@@ -72,13 +72,13 @@ pub enum ArtifactStatus {
     /// It could not be seen.
     Failed {
         /// Why.
-        why: Why,
+        why: GapReason,
     },
 }
 
 impl Bundle {
     /// The entries of one kind.
-    pub fn entries(&self, need: Need) -> impl Iterator<Item = &Entry> {
+    pub fn entries(&self, need: FactGroup) -> impl Iterator<Item = &Entry> {
         self.manifest.entries.iter().filter(move |entry| entry.need == need)
     }
 
@@ -100,7 +100,7 @@ pub trait Artifact {
     /// Which of the artifacts it is.
     const ID: crate::artifact::Id;
     /// The kind that it belongs to.
-    const NEED: Need;
+    const NEED: FactGroup;
     /// Its path in a bundle.
     const PATH: &'static str;
 

@@ -10,6 +10,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::DnsAnswer as Answer;
+
 /// A container of a task on this node.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 pub struct Container {
@@ -81,7 +85,7 @@ pub struct Netns {
     /// Listening sockets.
     pub listeners: Vec<Listener>,
     /// The answers of the embedded DNS server.
-    pub answers: Vec<Answer>,
+    pub answers: Vec<DnsAnswer>,
     /// A TCP connection to the embedded DNS server, 127.0.0.11:53. Older bundles lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resolver: Option<Outcome>,
@@ -154,7 +158,8 @@ pub fn dns_query() -> Packet {
 
 /// One question to the embedded DNS server, 127.0.0.11, and its answer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Answer {
+#[schemars(rename = "Answer")]
+pub struct DnsAnswer {
     /// The name in the question.
     pub name: String,
     /// The addresses, sorted, or the reason why there are none.
@@ -163,7 +168,7 @@ pub struct Answer {
     pub took_us: u64,
 }
 
-impl Answer {
+impl DnsAnswer {
     /// How the stored reason begins where the server is silent.
     pub const SILENT: &str = "no answer";
     /// The stored reason where the name exists and has no address.

@@ -6,6 +6,10 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::ParseError as Fault;
+
 /// The answer to `GET /_ping`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Ping {
@@ -87,7 +91,7 @@ pub struct DaemonJson {
     /// When it was last written or moved to its path, if known.
     pub written: Option<Timestamp>,
     /// The configuration, or the first syntax error.
-    pub parsed: Result<serde_json::Map<String, serde_json::Value>, Fault>,
+    pub parsed: Result<serde_json::Map<String, serde_json::Value>, ParseError>,
 }
 
 impl DaemonJson {
@@ -99,7 +103,8 @@ impl DaemonJson {
 
 /// Where a text is not valid JSON, or valid JSON is not an object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-pub struct Fault {
+#[schemars(rename = "Fault")]
+pub struct ParseError {
     /// The line, from 1.
     pub line: u32,
     /// The column, from 1, or 0 for the whole line.

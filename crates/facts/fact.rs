@@ -10,14 +10,14 @@ use std::ops::Deref;
 #[derive(Clone, Debug, PartialEq)]
 pub enum Fact<T> {
     /// It was seen.
-    Seen(Seen<T>),
+    Seen(Sourced<T>),
     /// It could not be seen, for the reason given.
     Unseen(Gap),
 }
 
 /// A value with the place it was read from.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Seen<T> {
+pub struct Sourced<T> {
     /// What was seen.
     pub value: T,
     /// Where it was seen.
@@ -44,29 +44,29 @@ impl<T: Serialize> Serialize for Fact<T> {
     }
 }
 
-impl<T> Seen<T> {
+impl<T> Sourced<T> {
     /// The gap where it does not decide a question.
     pub fn undecidable(&self, what: impl Into<String>) -> Gap {
-        Gap { source: self.source.clone(), why: Why::Undecidable { what: what.into() } }
+        Gap { source: self.source.clone(), why: GapReason::Undecidable { what: what.into() } }
     }
 
     /// The gap where it shows that something is still starting.
     pub fn starting(&self, what: impl Into<String>) -> Gap {
-        Gap { source: self.source.clone(), why: Why::Starting { what: what.into() } }
+        Gap { source: self.source.clone(), why: GapReason::Starting { what: what.into() } }
     }
 
     /// The gap where it shows that a question does not arise.
     pub fn not_applicable(&self, reason: impl Into<String>) -> Gap {
-        Gap { source: self.source.clone(), why: Why::NotApplicable { reason: reason.into() } }
+        Gap { source: self.source.clone(), why: GapReason::NotApplicable { reason: reason.into() } }
     }
 
     /// The gap where a question needs more than this run collected.
     pub fn not_asked(&self, reason: impl Into<String>) -> Gap {
-        Gap { source: self.source.clone(), why: Why::NotAsked { reason: reason.into() } }
+        Gap { source: self.source.clone(), why: GapReason::NotAsked { reason: reason.into() } }
     }
 }
 
-impl<T> Deref for Seen<T> {
+impl<T> Deref for Sourced<T> {
     type Target = T;
     fn deref(&self) -> &T {
         &self.value
@@ -77,7 +77,7 @@ impl<T> Deref for Seen<T> {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub struct Source {
     /// The kind of artifact.
-    pub need: Need,
+    pub need: FactGroup,
     /// The path of the artifact in the bundle, such as `engine/info.json`.
     pub artifact: String,
     /// Where the artifact was taken from, such as `GET /info` or `/etc/docker/daemon.json`.
@@ -90,13 +90,14 @@ pub struct Gap {
     /// Where it was looked for.
     pub source: Source,
     /// Why it was not seen.
-    pub why: Why,
+    pub why: GapReason,
 }
 
 /// Why a fact is missing.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
-pub enum Why {
+#[schemars(rename = "Why")]
+pub enum GapReason {
     /// This run did not collect it.
     NotAsked {
         /// Why it was not collected.
@@ -148,7 +149,7 @@ pub enum Why {
     },
 }
 
-impl fmt::Display for Why {
+impl fmt::Display for GapReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NotAsked { reason } => write!(f, "not collected: {reason}"),
@@ -165,10 +166,10 @@ impl fmt::Display for Why {
     }
 }
 
-impl Why {
+impl GapReason {
     /// Whether the gap leaves a question open that this run was meant to answer. The other gaps are
     /// shown, and never change the exit code.
-    pub fn leaves_open(&self) -> bool {
+    pub fn is_inconclusive(&self) -> bool {
         !matches!(self, Self::NotAsked { .. } | Self::NotApplicable { .. })
     }
 
@@ -188,11 +189,11 @@ macro_rules! needs {
         /// One kind of artifact, as checks declare what they need.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
         #[serde(rename_all = "kebab-case")]
-        pub enum Need {
+        pub enum FactGroup {
             $($(#[$doc])* $need,)*
         }
 
-        impl Need {
+        impl FactGroup {
             /// All of them, in the order they are collected and shown.
             pub const ALL: [Self; [$($name),*].len()] = [$(Self::$need),*];
 
@@ -294,7 +295,7 @@ impl<T> Fact<Vec<T>> {
 
 impl<T> Fact<T> {
     /// The fact, or the gap in its place.
-    pub fn get(&self) -> Result<&Seen<T>, Gap> {
+    pub fn get(&self) -> Result<&Sourced<T>, Gap> {
         match self {
             Self::Seen(seen) => {
                 trace_read(seen.source.need);
@@ -326,7 +327,7 @@ impl<T> Fact<T> {
     /// Drops the value, to free its memory; the source stays.
     pub(crate) fn forget(&mut self) {
         if let Self::Seen(seen) = self {
-            let why = Why::NotAsked { reason: "only the checks of the node itself read it".into() };
+            let why = GapReason::NotAsked { reason: "only the checks of the node itself read it".into() };
             *self = Self::Unseen(Gap { source: seen.source.clone(), why });
         }
     }
@@ -334,13 +335,13 @@ impl<T> Fact<T> {
     /// The fact in another shape; the source stays.
     pub fn map<U>(self, change: impl FnOnce(T) -> U) -> Fact<U> {
         match self {
-            Self::Seen(seen) => Fact::Seen(Seen { value: change(seen.value), source: seen.source }),
+            Self::Seen(seen) => Fact::Seen(Sourced { value: change(seen.value), source: seen.source }),
             Self::Unseen(gap) => Fact::Unseen(gap),
         }
     }
 }
 
 /// A test subscribes to this event, to hold each check to the needs that it declares.
-fn trace_read(need: Need) {
+fn trace_read(need: FactGroup) {
     tracing::trace!(fact = need.name());
 }

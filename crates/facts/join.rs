@@ -5,6 +5,10 @@ use crate::swarm::Certificate;
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, SocketAddr};
 
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::{Resolution as Found, TlsHandshake as Greeting};
+
 /// The manager to join through, and the token without its secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Join {
@@ -13,13 +17,13 @@ pub struct Join {
     /// `None` if no token was given.
     pub token: Option<Token>,
     /// The result of resolving and probing the manager.
-    pub found: Found,
+    pub found: Resolution,
 }
 
 /// The result of resolving the hostname of a manager.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
-pub enum Found {
+pub enum Resolution {
     /// The hostname cannot be resolved.
     Unresolved {
         /// The error of the resolver.
@@ -41,13 +45,13 @@ pub struct Manager {
     /// A TCP connection to its port 7946.
     pub gossip: Outcome,
     /// The TLS handshake on the manager port; `None` if the port is not open, or is 7946.
-    pub greeting: Option<Greeting>,
+    pub greeting: Option<TlsHandshake>,
 }
 
 /// The result of a TLS handshake on the manager port, without a client certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
-pub enum Greeting {
+pub enum TlsHandshake {
     /// The handshake failed.
     NoTls {
         /// The error.

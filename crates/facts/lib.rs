@@ -1,6 +1,6 @@
 //! Facts about a swarm and its nodes: the collected value, or the reason why it could not be collected.
 //!
-//! This crate performs no I/O. [`Snapshot::of`] turns a [`bundle::Bundle`] of collected artifacts
+//! This crate performs no I/O. [`Snapshot::from_bundle`] turns a [`bundle::Bundle`] of collected artifacts
 //! into a [`Snapshot`]; checks read the snapshot.
 
 pub mod app;
@@ -44,7 +44,7 @@ pub mod swarm;
 mod text;
 pub mod usage;
 
-pub use fact::{FACT_KEYWORD, Fact, GAP_KEY, Gap, Need, Seen, Source, Why};
+pub use fact::{FACT_KEYWORD, Fact, FactGroup, GAP_KEY, Gap, GapReason, Source, Sourced};
 pub use ids::{ContainerId, NetworkId, NodeId, NodeName, ServiceId, TaskId};
 pub use jiff::{SignedDuration, Timestamp};
 pub use json_repair::{JsonRepair, JsonRepairKind, repair_json};
@@ -55,3 +55,7 @@ pub use snapshot::declared as artifact;
 pub use snapshot::{FactVisitor, Host, Snapshot};
 pub use states::{Availability, TaskState};
 pub use text::Text;
+
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::{FactGroup as Need, GapReason as Why, Sourced as Seen};

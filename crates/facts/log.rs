@@ -2,7 +2,7 @@
 
 pub use rows::has_part;
 
-use crate::{Gap, Seen, Why};
+use crate::{Gap, GapReason, Sourced};
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -69,18 +69,18 @@ impl Log {
     }
 
     /// The reason for which a line that is absent since a time proves nothing, if lines of that time may be missing.
-    pub fn gap_since(seen: &Seen<Self>, since: Option<Timestamp>) -> Result<(), Gap> {
+    pub fn gap_since(seen: &Sourced<Self>, since: Option<Timestamp>) -> Result<(), Gap> {
         match seen.lost_since(since) {
             Some(lost) => {
                 let what = format!("the engine log is incomplete: {}", lost.text);
-                Err(Gap { source: seen.source.clone(), why: Why::Undecidable { what } })
+                Err(Gap { source: seen.source.clone(), why: GapReason::Undecidable { what } })
             }
             None => Ok(()),
         }
     }
 
     /// A gap where lines of the last hour may be missing: then a check that found nothing in the log has not seen all of it.
-    pub fn recent_gap(seen: &Seen<Self>, taken: Timestamp) -> Result<(), Gap> {
+    pub fn recent_gap(seen: &Sourced<Self>, taken: Timestamp) -> Result<(), Gap> {
         Self::gap_since(seen, seen.now(taken).checked_sub(jiff::SignedDuration::from_hours(1)).ok())
     }
 }

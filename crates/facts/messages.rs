@@ -1,6 +1,6 @@
 //! Where a bundle has free text, which may repeat a value: errors of the engine, and what programs wrote.
 
-use crate::Need;
+use crate::FactGroup;
 use crate::bundle::Bundle;
 use crate::json_strings::{Editor, edited};
 use crate::redact::edit_text;
@@ -23,15 +23,21 @@ pub const OF_PROGRAMS: [&str; 12] = [
     "stdout",
 ];
 /// The kinds of JSON artifacts that have them.
-const WITH_MESSAGES: [Need; 6] =
-    [Need::Services, Need::Tasks, Need::Containers, Need::Connections, Need::Apps, Need::Programs];
+const WITH_MESSAGES: [FactGroup; 6] = [
+    FactGroup::Services,
+    FactGroup::Tasks,
+    FactGroup::Containers,
+    FactGroup::Connections,
+    FactGroup::Apps,
+    FactGroup::Programs,
+];
 
 /// Changes the log and each message, in the artifacts whose text is affected.
 pub fn edit_all(bundle: &mut Bundle, is_affected: &dyn Fn(&str) -> bool, edit: &dyn Fn(&str) -> String) {
     let keys = [&OF_ENGINE[..], &OF_PROGRAMS].concat();
     for entry in &bundle.manifest.entries {
         let Some(content) = bundle.artifacts.get_mut(&entry.artifact) else { continue };
-        if entry.need == Need::EngineLog {
+        if entry.need == FactGroup::EngineLog {
             edit_text(content, edit);
         } else if WITH_MESSAGES.contains(&entry.need) && is_affected(&String::from_utf8_lossy(content)) {
             edit_under(&keys, content, edit);

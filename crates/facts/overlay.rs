@@ -3,7 +3,7 @@
 use crate::firewall::Ruleset;
 use crate::link::{Burst, Outcome};
 use crate::network::Network;
-use crate::{NetworkId, Why};
+use crate::{GapReason, NetworkId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr};
@@ -20,7 +20,7 @@ pub struct Overlay {
     /// Whether it is encrypted: between the nodes its packets are ESP instead of UDP.
     pub encrypted: bool,
     /// Its data plane, or why it could not be read.
-    pub data_plane: Result<DataPlane, Why>,
+    pub data_plane: Result<DataPlane, GapReason>,
 }
 
 /// The kernel's state of an overlay.

@@ -1,7 +1,7 @@
 //! What programs answered that the user installed as checks.
 
-use crate::Why;
-use crate::{Host, Need, Snapshot};
+use crate::GapReason;
+use crate::{FactGroup, Host, Snapshot};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -33,7 +33,7 @@ pub enum ProgramEnd {
     /// It was not started, or it was killed.
     Failed {
         /// The reason.
-        why: Why,
+        why: GapReason,
     },
 }
 
@@ -59,13 +59,13 @@ pub struct Program {
 
 impl Program {
     /// The facts that a program may read, each with the kind of artifact it comes from.
-    pub fn readable() -> impl Iterator<Item = (String, Need)> {
+    pub fn readable() -> impl Iterator<Item = (String, FactGroup)> {
         let swarm = Snapshot::FACTS.iter().map(|(name, need)| ((*name).to_owned(), *need));
         swarm.chain(Host::FACTS.iter().map(|(name, need)| (format!("{HOST}{name}"), *need)))
     }
 
     /// The kinds of artifacts that it reads.
-    pub fn needs(&self) -> BTreeSet<Need> {
+    pub fn needs(&self) -> BTreeSet<FactGroup> {
         Self::readable().filter(|(name, _)| self.facts.contains(name)).map(|(_, need)| need).collect()
     }
 }

@@ -1,6 +1,8 @@
-//! What only programs that were written against release f96f04d3 use.
+//! What only programs that were written against earlier releases use.
 
+use crate::bundle::Bundle;
 use crate::engine::{EngineAction, EngineService};
+use crate::{GapReason, Snapshot};
 
 fn action_named(word: &str) -> Option<EngineAction> {
     use EngineAction::{Reload, Restart, Start, Status, Stop};
@@ -25,5 +27,19 @@ impl EngineService {
             _ => None,
         };
         action.map_or_else(|| command.to_owned(), |action| self.command(action))
+    }
+}
+
+impl GapReason {
+    #[doc(hidden)]
+    pub fn leaves_open(&self) -> bool {
+        self.is_inconclusive()
+    }
+}
+
+impl Snapshot {
+    #[doc(hidden)]
+    pub fn of(bundle: &Bundle) -> Self {
+        Self::from_bundle(bundle)
     }
 }

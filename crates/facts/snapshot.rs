@@ -20,13 +20,13 @@ use crate::log::Log;
 use crate::loss::Loss;
 use crate::network::Network;
 use crate::overlay::{EngineNamespaces, Overlay};
-use crate::parse::{self, Stored};
+use crate::parse::{self, RawArtifact};
 use crate::program::ProgramRun;
 use crate::service::{Service, Task};
 use crate::stack::Stack;
 use crate::swarm::{Certificate, Cluster, LocalState, Node, RaftLog, RemoteManager, SwarmState};
 use crate::usage::Usage;
-use crate::{Fact, Gap, Need, NodeId, NodeName, parallel};
+use crate::{Fact, FactGroup, Gap, NodeId, NodeName, parallel};
 use jiff::Timestamp;
 use netfilter::Ruleset;
 use schemars::JsonSchema;
@@ -67,7 +67,7 @@ macro_rules! declare {
 
             impl $owner {
                 /// The names of the facts that [`Self::visit`] shows, each with the kind of artifact it comes from.
-                pub const FACTS: &'static [(&'static str, Need)] = &[$((stringify!($field), Need::$need)),*];
+                pub const FACTS: &'static [(&'static str, FactGroup)] = &[$((stringify!($field), FactGroup::$need)),*];
 
                 /// Shows the facts, without those that only a preflight or a capture collects, the log and the firewall rules.
                 pub fn visit(&self, visitor: &mut impl FactVisitor) {
@@ -75,9 +75,9 @@ macro_rules! declare {
                 }
 
                 /// Drops the facts of all other kinds.
-                fn keep_own(&mut self, kept: &BTreeSet<Need>) {
-                    $(if !kept.contains(&Need::$need) { self.$field.forget(); })*
-                    $(if !kept.contains(&Need::$hidden_need) { self.$hidden.forget(); })*
+                fn keep_own(&mut self, kept: &BTreeSet<FactGroup>) {
+                    $(if !kept.contains(&FactGroup::$need) { self.$field.forget(); })*
+                    $(if !kept.contains(&FactGroup::$hidden_need) { self.$hidden.forget(); })*
                 }
 
                 /// Reads the facts from a bundle.
@@ -98,14 +98,14 @@ macro_rules! declare {
         impl Artifact for declared::$name {
             type Value = $value;
             const ID: declared::Id = declared::Id::$name;
-            const NEED: Need = Need::$need;
+            const NEED: FactGroup = FactGroup::$need;
             const PATH: &'static str = $path;
 
             fn read(bundle: &Bundle) -> Fact<$value> {
-                fn typed<'a, T>(read: fn(Stored<'a>) -> Fact<T>, stored: Stored<'a>) -> Fact<T> {
+                fn typed<'a, T>(read: fn(RawArtifact<'a>) -> Fact<T>, stored: RawArtifact<'a>) -> Fact<T> {
                     read(stored)
                 }
-                typed($read, Stored::of::<Self>(bundle))
+                typed($read, RawArtifact::new::<Self>(bundle))
             }
         }
     };
@@ -113,7 +113,7 @@ macro_rules! declare {
         pub mod declared {
             //! The artifacts that hold facts, one type for each.
 
-            use crate::Need;
+            use crate::FactGroup;
 
             pub use crate::bundle::{Artifact, in_task, member};
 
@@ -132,10 +132,10 @@ macro_rules! declare {
                 pub const ALL: &'static [Self] = &[$(Self::$name,)* Self::TaskNetns];
 
                 /// The kind that it belongs to.
-                pub fn need(self) -> Need {
+                pub fn need(self) -> FactGroup {
                     match self {
-                        $(Self::$name => Need::$need,)*
-                        Self::TaskNetns => Need::TaskNetns,
+                        $(Self::$name => FactGroup::$need,)*
+                        Self::TaskNetns => FactGroup::TaskNetns,
                     }
                 }
             }
@@ -179,9 +179,9 @@ declare! {
     }
     facts {
         /// The operating system.
-        os: OsRelease = OsRelease(OsRelease, "host/os-release.json", Stored::json);
+        os: OsRelease = OsRelease(OsRelease, "host/os-release.json", RawArtifact::json);
         /// Whether its engine answers.
-        ping: Ping = Ping(Ping, "engine/ping.json", Stored::json);
+        ping: Ping = Ping(Ping, "engine/ping.json", RawArtifact::json);
         /// What its engine says of itself.
         info: Info = Info(Info, "engine/info.json", |it| it.json().map(parse::engine::info));
         /// Its engine's version.
@@ -190,7 +190,7 @@ declare! {
         daemon_json: Option<DaemonJson> =
             DaemonJson(DaemonJson, "files/daemon.json", parse::daemon_json::daemon_json);
         /// Its engine as the operating system sees it.
-        engine: EngineProcess = EngineProcess(EngineProcess, "host/engine-process.json", Stored::json);
+        engine: EngineProcess = EngineProcess(EngineProcess, "host/engine-process.json", RawArtifact::json);
         /// What it remembers of how it came into the swarm.
         swarm_state: Option<SwarmState> = DockerState(SwarmState, "files/docker-state.json", |it| {
             it.optional_json().map(|state| state.map(parse::swarm::swarm_state))
@@ -200,7 +200,7 @@ declare! {
             it.optional_json().map(|managers| managers.map(parse::engine::remote_managers).unwrap_or_default())
         });
         /// How far its raft log goes, where it is a manager.
-        raft_log: Option<RaftLog> = RaftLog(SwarmState, "host/raft-log.json", Stored::optional_json);
+        raft_log: Option<RaftLog> = RaftLog(SwarmState, "host/raft-log.json", RawArtifact::optional_json);
         /// Its certificate.
         certificate: Option<Certificate> =
             NodeCertificate(Certificates, "files/swarm-node.crt", parse::certificate::certificate);
@@ -215,82 +215,82 @@ declare! {
             it.text().map(|text| parse::resolv_conf::resolv_conf(&text))
         });
         /// Its interfaces.
-        interfaces: Vec<Interface> = Interfaces(Interfaces, "host/interfaces.json", Stored::json);
+        interfaces: Vec<Interface> = Interfaces(Interfaces, "host/interfaces.json", RawArtifact::json);
         /// Its routes.
-        routes: Vec<Route> = Routes(Routes, "host/routes.json", Stored::json);
+        routes: Vec<Route> = Routes(Routes, "host/routes.json", RawArtifact::json);
         /// Policy rules that reject packets. Absent in bundles of older versions.
-        policy_rules: Vec<PolicyRule> = PolicyRules(Routes, "host/policy-rules.json", Stored::json);
+        policy_rules: Vec<PolicyRule> = PolicyRules(Routes, "host/policy-rules.json", RawArtifact::json);
         /// Its listening sockets on the ports that matter to a swarm.
-        listeners: Vec<Listener> = Listeners(Sockets, "host/listeners.json", Stored::json);
+        listeners: Vec<Listener> = Listeners(Sockets, "host/listeners.json", RawArtifact::json);
         /// The addresses with a connection to its manager port.
         manager_connections: BTreeSet<IpAddr> =
-            ManagerConnections(Sockets, "host/manager-connections.json", Stored::json);
+            ManagerConnections(Sockets, "host/manager-connections.json", RawArtifact::json);
         /// Its kernel settings.
-        sysctls: Sysctls = Sysctls(Sysctls, "host/sysctls.json", Stored::json);
+        sysctls: Sysctls = Sysctls(Sysctls, "host/sysctls.json", RawArtifact::json);
         /// Counters of its kernel.
-        kernel_stats: KernelStats = KernelStats(Sysctls, "host/kernel-stats.json", Stored::json);
+        kernel_stats: KernelStats = KernelStats(Sysctls, "host/kernel-stats.json", RawArtifact::json);
         /// Its network namespaces for load balancing.
-        sandboxes: Vec<Sandbox> = Sandboxes(Sysctls, "host/sandboxes.json", Stored::json);
+        sandboxes: Vec<Sandbox> = Sandboxes(Sysctls, "host/sandboxes.json", RawArtifact::json);
         /// Its kernel modules.
-        modules: Modules = Modules(Modules, "host/modules.json", Stored::json);
+        modules: Modules = Modules(Modules, "host/modules.json", RawArtifact::json);
         /// Its clock.
-        clock: Clock = Clock(Clock, "host/clock.json", Stored::json);
+        clock: Clock = Clock(Clock, "host/clock.json", RawArtifact::json);
         /// Room on its disks.
-        disk: Disk = Disk(Disk, "host/disk.json", Stored::json);
+        disk: Disk = Disk(Disk, "host/disk.json", RawArtifact::json);
         /// Other file systems that the engine and the host write to.
-        other_disks: Vec<Disk> = OtherDisks(Disk, "host/disks.json", Stored::json);
+        other_disks: Vec<Disk> = OtherDisks(Disk, "host/disks.json", RawArtifact::json);
         /// Its memory.
-        memory: Memory = Memory(Memory, "host/memory.json", Stored::json);
+        memory: Memory = Memory(Memory, "host/memory.json", RawArtifact::json);
         /// Probes of the other nodes.
-        probes: Vec<Probe> = Probes(Probes, "probes.json", Stored::json);
+        probes: Vec<Probe> = Probes(Probes, "probes.json", RawArtifact::json);
         /// Other nodes and routers on directly connected networks.
-        neighbours: Vec<Neighbour> = Neighbours(Neighbours, "host/neighbours.json", Stored::json);
+        neighbours: Vec<Neighbour> = Neighbours(Neighbours, "host/neighbours.json", RawArtifact::json);
         /// The networks its engine lists.
         networks: Vec<Network> = Networks(Networks, "engine/networks.json", parse::networks::networks);
         /// The containers on it that run tasks.
         containers: Vec<Container> =
             Containers(Containers, "engine/containers.json", parse::containers::containers);
         /// Its running containers with what they connect to, one for each service. Absent in bundles of older versions.
-        clients: Vec<Client> = Clients(Connections, "connections.json", Stored::json);
+        clients: Vec<Client> = Clients(Connections, "connections.json", RawArtifact::json);
         /// Applications in containers that form clusters.
-        apps: Apps = Apps(Apps, "apps.json", Stored::json);
+        apps: Apps = Apps(Apps, "apps.json", RawArtifact::json);
         /// The overlays it has an endpoint on.
-        overlays: Vec<Overlay> = Overlays(Overlays, "overlays.json", Stored::json);
+        overlays: Vec<Overlay> = Overlays(Overlays, "overlays.json", RawArtifact::json);
         /// The network namespaces of its engine. Absent in bundles of older versions.
         engine_namespaces: EngineNamespaces =
-            EngineNamespaces(Overlays, "host/engine-namespaces.json", Stored::json);
+            EngineNamespaces(Overlays, "host/engine-namespaces.json", RawArtifact::json);
         /// The clocks of the other nodes, for the matrix.
-        clocks: Vec<PeerClock> = Clocks(Clocks, "clocks.json", Stored::json);
+        clocks: Vec<PeerClock> = Clocks(Clocks, "clocks.json", RawArtifact::json);
     }
     hidden {
         /// Its firewall rules.
-        firewall: Ruleset = Firewall(Firewall, "host/firewall.json", Stored::json);
+        firewall: Ruleset = Firewall(Firewall, "host/firewall.json", RawArtifact::json);
         /// The log of its engine.
         log: Log = EngineLog(EngineLog, "log", parse::engine_log::engine_log);
         /// The past events of its engine, which add to the history of tasks. Absent in bundles of older versions.
-        events: Events = Events(Tasks, "events.json", Stored::json);
+        events: Events = Events(Tasks, "events.json", RawArtifact::json);
         /// The addresses that completed a connection to its 7946/tcp within the last two minutes.
-        gossip_clients: BTreeSet<IpAddr> = GossipClients(Conntrack, "host/gossip-clients.json", Stored::json);
+        gossip_clients: BTreeSet<IpAddr> = GossipClients(Conntrack, "host/gossip-clients.json", RawArtifact::json);
         /// The swarm that it would join, for `preflight --join`.
-        join: Join = Join(Join, "join.json", Stored::json);
+        join: Join = Join(Join, "join.json", RawArtifact::json);
         /// The request of `why URL`.
-        request: Request = Request(Connections, "request.json", Stored::json);
+        request: Request = Request(Connections, "request.json", RawArtifact::json);
         /// What its tasks use, beside their limits.
-        usage: Vec<Usage> = Usage(Connections, "usage.json", Stored::json);
+        usage: Vec<Usage> = Usage(Connections, "usage.json", RawArtifact::json);
         /// Where its unanswered probes end.
-        losses: Vec<Loss> = Losses(Connections, "losses.json", Stored::json);
+        losses: Vec<Loss> = Losses(Connections, "losses.json", RawArtifact::json);
         /// The logs, configs and data of single services.
-        details: Vec<Detail> = Details(Connections, "details.json", Stored::json);
+        details: Vec<Detail> = Details(Connections, "details.json", RawArtifact::json);
         /// Captured packets, with `--listen`.
-        gossip_capture: GossipCapture = GossipCapture(GossipCapture, "gossip-capture.json", Stored::json);
+        gossip_capture: GossipCapture = GossipCapture(GossipCapture, "gossip-capture.json", RawArtifact::json);
         /// The answers of programs that are checks.
-        programs: Vec<ProgramRun> = Programs(Programs, "programs.json", Stored::json);
+        programs: Vec<ProgramRun> = Programs(Programs, "programs.json", RawArtifact::json);
     }
 }
 
 impl Snapshot {
     /// The facts of a bundle.
-    pub fn of(bundle: &Bundle) -> Self {
+    pub fn from_bundle(bundle: &Bundle) -> Self {
         let taken = bundle.manifest.taken;
         let (host, mut snapshot) = parallel::both(
             || Host::read(bundle, bundle.manifest.host.clone(), taken, Default::default()),
@@ -301,7 +301,7 @@ impl Snapshot {
     }
 
     /// Drops the facts of all other kinds, here and in each host. Each leaves a gap.
-    pub fn keep(&mut self, kept: &BTreeSet<Need>) {
+    pub fn keep(&mut self, kept: &BTreeSet<FactGroup>) {
         self.keep_own(kept);
         self.hosts.iter_mut().for_each(|host| host.keep_own(kept));
     }
@@ -352,7 +352,7 @@ impl Host {
         let parsed = seen.value.as_ref().map(|file| file.parsed.as_ref()).transpose();
         parsed.map_err(|fault| Gap {
             source: seen.source.clone(),
-            why: crate::Why::Malformed { line: fault.line, what: fault.what.clone() },
+            why: crate::GapReason::Malformed { line: fault.line, what: fault.what.clone() },
         })
     }
 

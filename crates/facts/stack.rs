@@ -1,12 +1,16 @@
 //! A stack before its deployment: the content of its file, with the line of each value.
 
-use crate::engine::Fault;
+use crate::engine::ParseError;
 use crate::host::Protocol;
 use crate::service::Resources;
-use crate::{Fact, Seen, Source, Text};
+use crate::{Fact, Source, Sourced, Text};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
+
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::WithLine as At;
 
 /// The artifact that holds the [`Surroundings`].
 pub const SURROUNDINGS: &str = "stack/surroundings.json";
@@ -28,13 +32,13 @@ pub struct Stack {
     /// Its files, one after the other. Each line number of a stack counts in this text; [`Self::locate`] finds the file.
     pub text: Text,
     /// Its files in the order of the command line, each with the number of lines before it.
-    pub parts: Vec<Seen<u32>>,
+    pub parts: Vec<Sourced<u32>>,
     /// The content of the file, or why it cannot be parsed.
-    pub parsed: Result<Compose, Fault>,
+    pub parsed: Result<Compose, ParseError>,
     /// What was collected for it.
     pub surroundings: Fact<Surroundings>,
     /// The configuration files on this node that it mounts, where they could be read.
-    pub files: Vec<Seen<MountedFile>>,
+    pub files: Vec<Sourced<MountedFile>>,
 }
 
 impl Stack {
@@ -155,7 +159,7 @@ pub const SINGLE_DOLLAR_SECRET: &str = "SINGLE_DOLLAR_SECRET";
 
 /// A value and the line it stands on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct At<T> {
+pub struct WithLine<T> {
     /// The line, from 1.
     pub line: u32,
     /// The value.
@@ -227,7 +231,7 @@ impl fmt::Display for Ignored {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Compose {
     /// `version`.
-    pub version: Option<At<String>>,
+    pub version: Option<WithLine<String>>,
     /// Whether `version` is a number.
     pub version_is_number: bool,
     /// Its services, in their order.
@@ -237,13 +241,13 @@ pub struct Compose {
     /// What docker refuses in it, whatever its version.
     pub faults: Vec<Refused>,
     /// What needs a version of the file above 3.0: the version, and what it is for.
-    pub since: Vec<At<(u32, String)>>,
+    pub since: Vec<WithLine<(u32, String)>>,
     /// What engines refuse from a major version on: that version, and what it is.
-    pub refused_from: Vec<At<(u32, String)>>,
+    pub refused_from: Vec<WithLine<(u32, String)>>,
     /// What docker refuses before a major version: that version, and what it is.
-    pub refused_before: Vec<At<(u32, String)>>,
+    pub refused_before: Vec<WithLine<(u32, String)>>,
     /// The keys that stand twice in one mapping, which docker refuses from 28 on.
-    pub repeated: Vec<At<String>>,
+    pub repeated: Vec<WithLine<String>>,
     /// The variables it names.
     pub variables: Vec<Variable>,
 }
@@ -303,94 +307,94 @@ pub struct StackResource {
     /// What it is.
     pub kind: Kind,
     /// The name it has in the file.
-    pub key: At<String>,
+    pub key: WithLine<String>,
     /// Its name in the swarm, where that differs.
     pub name: Option<String>,
     /// Whether it must exist already.
     pub external: bool,
     /// The file that a secret or config is read from.
-    pub file: Option<At<String>>,
+    pub file: Option<WithLine<String>>,
     /// The driver of a network or volume.
     pub driver: Option<String>,
     /// The options of a volume's driver.
-    pub driver_opts: BTreeMap<String, At<String>>,
+    pub driver_opts: BTreeMap<String, WithLine<String>>,
 }
 
 /// A service of the stack.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct StackService {
     /// Its name.
-    pub name: At<String>,
+    pub name: WithLine<String>,
     /// Its image.
-    pub image: Option<At<String>>,
+    pub image: Option<WithLine<String>>,
     /// The hostname of its containers.
-    pub hostname: Option<At<String>>,
+    pub hostname: Option<WithLine<String>>,
     /// Its other names on its networks.
     pub aliases: Vec<String>,
     /// The names in its `extra_hosts`.
     pub hosts: Vec<String>,
     /// The labels of the service (`deploy.labels`).
-    pub labels: BTreeMap<String, At<String>>,
+    pub labels: BTreeMap<String, WithLine<String>>,
     /// The labels of its containers (`labels`).
-    pub container_labels: BTreeMap<String, At<String>>,
+    pub container_labels: BTreeMap<String, WithLine<String>>,
     /// Whether it is global.
     pub global: bool,
     /// Its tasks; 1 is the default.
-    pub replicas: At<u64>,
+    pub replicas: WithLine<u64>,
     /// Whether its name resolves to its tasks (`endpoint_mode: dnsrr`) instead of a VIP.
     pub dnsrr: bool,
     /// The words of its entry point and its command.
     pub command: Vec<String>,
     /// Its environment, with what its `env_file`s hold.
-    pub env: BTreeMap<String, At<String>>,
+    pub env: BTreeMap<String, WithLine<String>>,
     /// Its `env_file`s, as written.
-    pub env_files: Vec<At<String>>,
+    pub env_files: Vec<WithLine<String>>,
     /// The addresses that it wants on its networks, which swarm ignores.
-    pub fixed_addresses: Vec<At<String>>,
+    pub fixed_addresses: Vec<WithLine<String>>,
     /// What its health check runs, where the file sets one.
-    pub health_test: Option<At<String>>,
+    pub health_test: Option<WithLine<String>>,
     /// The first item of its health check, where that is a list.
-    pub health_kind: Option<At<String>>,
+    pub health_kind: Option<WithLine<String>>,
     /// The variables whose value ends with blanks, which an `env_file` keeps.
-    pub blank_ends: Vec<At<String>>,
+    pub blank_ends: Vec<WithLine<String>>,
     /// The variables of an `env_file` whose value has a comment or a reference, which only Compose interprets.
-    pub literal: Vec<At<String>>,
+    pub literal: Vec<WithLine<String>>,
     /// Whether swarm starts a task again that has ended without an error.
     pub always_restarts: bool,
     /// The server that its log driver sends to, where an option names one.
-    pub log_server: Option<At<LogServer>>,
+    pub log_server: Option<WithLine<LogServer>>,
     /// The variables whose value keeps its quotes: in a list and in an `env_file` they belong to the value.
-    pub quoted: Vec<At<String>>,
+    pub quoted: Vec<WithLine<String>>,
     /// The kernel settings of its containers (`sysctls`), by name.
-    pub sysctls: Vec<At<String>>,
+    pub sysctls: Vec<WithLine<String>>,
     /// The names of its `ulimits`.
     pub ulimits: Vec<String>,
     /// The ports it publishes.
-    pub ports: Vec<At<StackPort>>,
+    pub ports: Vec<WithLine<StackPort>>,
     /// What it mounts.
-    pub mounts: Vec<At<StackMount>>,
+    pub mounts: Vec<WithLine<StackMount>>,
     /// Its constraints.
-    pub constraints: Vec<At<String>>,
+    pub constraints: Vec<WithLine<String>>,
     /// The most tasks on one node; 0 is no limit.
-    pub max_replicas: At<u64>,
+    pub max_replicas: WithLine<u64>,
     /// What each task reserves.
-    pub reserved: At<Resources>,
+    pub reserved: WithLine<Resources>,
     /// What each task may use; 0 is no limit.
-    pub limits: At<Resources>,
+    pub limits: WithLine<Resources>,
     /// How long a task may take to stop, in seconds; `None` is the engine's default of 10 s.
     pub stop_grace: Option<u64>,
     /// Whether an update starts the new task before it stops the old one.
-    pub start_first: Option<At<()>>,
+    pub start_first: Option<WithLine<()>>,
     /// The networks, secrets and configs it names.
-    pub uses: Vec<(Kind, At<String>)>,
+    pub uses: Vec<(Kind, WithLine<String>)>,
     /// The names of the files in `/run/secrets` of its containers.
     pub secret_files: Vec<String>,
     /// The names of its secrets that others than their owner may read.
-    pub open_secrets: Vec<At<String>>,
+    pub open_secrets: Vec<WithLine<String>>,
     /// The modes of secrets and configs that are written as decimal numbers and mean octal ones.
-    pub decimal_modes: Vec<At<u32>>,
+    pub decimal_modes: Vec<WithLine<u32>>,
     /// Options that swarm ignores.
-    pub ignored: Vec<At<Ignored>>,
+    pub ignored: Vec<WithLine<Ignored>>,
 }
 
 impl StackResource {
@@ -433,7 +437,7 @@ impl StackService {
 
     /// Whether a constraint names the one node on which it may run.
     fn is_pinned(&self) -> bool {
-        let names_node = |constraint: &At<String>| {
+        let names_node = |constraint: &WithLine<String>| {
             let constraint = constraint.value.replace(' ', "");
             constraint.starts_with("node.hostname==") || constraint.starts_with("node.id==")
         };

@@ -1,6 +1,6 @@
 //! What the tasks of a node use, beside their limits.
 
-use crate::{ContainerId, Why};
+use crate::{ContainerId, GapReason};
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
@@ -25,7 +25,7 @@ pub struct Usage {
     pub connections: Vec<Connections>,
     /// Why some of its limits could not be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub unread: Option<Why>,
+    pub unread: Option<GapReason>,
 }
 
 /// A limit, and how close a task is to it.

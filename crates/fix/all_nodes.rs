@@ -4,7 +4,7 @@
 use super::plan::note_open_steps;
 use super::unsettled::OutOfSight;
 use super::{Ended, Interrupts, Level, Plan, ensure_answerable, fix};
-use diagnosis::judge::{Diagnosis, NOT_EXAMINED, Role, Spot};
+use diagnosis::judge::{Diagnosis, MapNode, NOT_EXAMINED, Role};
 use diagnosis::policy::Policy;
 use examine::fleet::Reach;
 use facts::NodeName;
@@ -206,7 +206,7 @@ impl Swarm {
 }
 
 /// Whether the node is a working manager while another manager does not work: its restart would make two.
-fn is_needed_for_quorum(node: &NodeName, spots: &[Spot]) -> bool {
+fn is_needed_for_quorum(node: &NodeName, spots: &[MapNode]) -> bool {
     let managers = spots.iter().filter(|spot| spot.role <= Role::Manager);
     let ready = Some(NodeState::Ready.as_str());
     let (working, others): (Vec<_>, Vec<_>) =
@@ -221,7 +221,7 @@ mod tests {
     #[test]
     fn no_manager_restarts_while_another_is_down_or_not_examined() {
         let needed = |state: &str, looked_at| {
-            let spot = |label: &str, role, state: &str, looked_at| Spot {
+            let spot = |label: &str, role, state: &str, looked_at| MapNode {
                 label: label.into(),
                 addr: None,
                 role,

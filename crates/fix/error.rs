@@ -1,6 +1,6 @@
 //! Why a fix did not go on. Decisions match on the variant and never on a message.
 
-use facts::Why;
+use facts::GapReason;
 use std::io;
 use std::path::PathBuf;
 use thiserror::Error;
@@ -45,14 +45,14 @@ pub enum FixError {
     },
     /// The engine does not answer at all.
     #[error("the engine does not answer: {0}")]
-    NoEngine(Why),
+    NoEngine(GapReason),
     /// The engine refused a request or did not answer it in time.
     #[error("{request}: {why}")]
     Api {
         /// Method and path.
         request: String,
         /// Its answer.
-        why: Why,
+        why: GapReason,
     },
     /// It would be wrong or dangerous here.
     #[error("{0}")]
@@ -93,7 +93,7 @@ impl FixError {
 
     /// The HTTP status with which the engine refused a request.
     pub(super) fn refused_by_engine(&self) -> bool {
-        matches!(self, Self::Api { why: Why::Refused { .. }, .. })
+        matches!(self, Self::Api { why: GapReason::Refused { .. }, .. })
     }
 
     /// Whether a program ran and answered with this exit status.

@@ -36,7 +36,7 @@ use consent::{Consent, Permission};
 use diagnosis::judge::Diagnosis;
 use diagnosis::policy::Policy;
 use error::{FixError, Result};
-use examine::request::{Asked, options};
+use examine::request::{ExtraFacts, options};
 use facts::NodeName;
 use hyper::Method;
 use journal::Outcome;
@@ -187,7 +187,7 @@ pub async fn fix(
     let interrupts = Interrupts::default();
     let plans_only = fixing.dry_run || fixing.emit_script.is_some();
     let work = async {
-        let system = RealSystem::new(options(&run.source, Asked::default())?);
+        let system = RealSystem::new(options(&run.source, ExtraFacts::default())?);
         if !plans_only {
             ensure_here(!run.bundle.is_empty(), &system)?;
             ensure_answerable(fixing.yes, "--fix=safe --yes applies what is safe, --dry-run shows it")?;
@@ -241,7 +241,7 @@ pub async fn undo(
     };
     let interrupts = Interrupts::default();
     let work = async {
-        let system = RealSystem::new(options(source, Asked::default())?);
+        let system = RealSystem::new(options(source, ExtraFacts::default())?);
         ensure_here(false, &system)?;
         let state = State::lock(&kept.state_dir)?;
         let context = FixContext::new(&system, system.hostname(), interrupts.clone()).await;

@@ -3,7 +3,7 @@
 //! The caller has the user's consent, and supplies the verification.
 
 use crate::error::{FixError, Result};
-use crate::journal::{self, Begun, Receipt};
+use crate::journal::{self, Receipt, ReceiptHeader};
 use crate::ops::{Operation, show_aftermath};
 use crate::run::{self, Interrupted};
 use crate::{FixContext, workload};
@@ -50,7 +50,7 @@ pub struct Attempt {
 /// # Errors
 /// Where a precondition does not hold. Nothing has been changed then.
 pub async fn prepare(steps: &[Step], backups: &Path, context: &FixContext<'_>) -> Result<Planned> {
-    let planned = Planned::of(steps, context).await?;
+    let planned = Planned::new(steps, context).await?;
     planned.ensure_room(backups, context)?;
     Ok(planned)
 }
@@ -75,7 +75,7 @@ impl<'a> Sequence<'a> {
         let Purpose { check, subject, title, is_shared } = *purpose;
         let identity = context.ensure_same_engine().await?;
         let header =
-            Begun::new(check, subject, title, planned.operations.len(), is_shared, identity, context);
+            ReceiptHeader::new(check, subject, title, planned.operations.len(), is_shared, identity, context);
         let mut receipt = Receipt::begin(self.receipts, header, context.system)?;
 
         if let Err(error) = run::apply_all(&mut planned.operations, &mut receipt, context, console).await {

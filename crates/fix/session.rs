@@ -16,7 +16,7 @@ use crate::unsettled::OutOfSight;
 use crate::{Ended, FixContext, Interrupts, Level, Plan, script, show};
 use diagnosis::judge::Diagnosis;
 use diagnosis::policy::Policy;
-use dialogue::Answer;
+use dialogue::Decision;
 use facts::NodeName;
 use model::remedies::rejoin::promote_again;
 use model::remedy::Relocation;
@@ -110,13 +110,13 @@ impl Session<'_> {
         while let Some(plan) = self.next(&diagnosis, &context, &tally) {
             tally.tried.insert(plan.key());
             match self.ask(plan, &tally, &mut context).await? {
-                Answer::Apply(plan, planned) => {
+                Decision::Apply(plan, planned) => {
                     self.apply(&plan, planned, &state.receipts, &context, &mut tally).await?;
                     diagnosis = self.settled(&familiar, &tally, &context).await?;
                     context.renew(&diagnosis).await;
                 }
-                Answer::Skip => {}
-                Answer::Quit => break,
+                Decision::Skip => {}
+                Decision::Quit => break,
             }
         }
         Ok(self.ended(diagnosis, &context, &tally).await)
@@ -182,7 +182,7 @@ impl Session<'_> {
             // Only file changes are prepared: the others ask programs, and a dry run starts none.
             let of_files = |step: &&Step| matches!(step, Step::EditJson { .. } | Step::RepairJson { .. });
             let steps: Vec<Step> = plan.here.iter().filter(of_files).cloned().collect();
-            let (diff, why) = match Planned::of(&steps, context).await {
+            let (diff, why) = match Planned::new(&steps, context).await {
                 Ok(planned) => (planned.files().flat_map(FileEdit::diff).collect(), None),
                 Err(why) => (Vec::new(), Some(why)),
             };

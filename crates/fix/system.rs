@@ -9,7 +9,7 @@ pub mod real;
 
 use super::error::Result;
 use facts::Timestamp;
-use facts::join::Greeting;
+use facts::join::TlsHandshake;
 use facts::log::Log;
 use facts::swarm::RaftLog;
 use futures_util::future::LocalBoxFuture;
@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// A result that has to be waited for.
-pub type Answer<'a, T> = LocalBoxFuture<'a, T>;
+pub type Pending<'a, T> = LocalBoxFuture<'a, T>;
 
 /// The host and its engine.
 pub trait System {
@@ -158,22 +158,22 @@ pub trait System {
     fn reload_engine(&self, pid: u32) -> Result<()>;
 
     /// Who and where the engine and this host are.
-    fn identity(&self) -> Answer<'_, Identity>;
+    fn identity(&self) -> Pending<'_, Identity>;
 
     /// Why changes by this process would not reach the host of the engine.
     fn foreign(&self) -> Option<String>;
 
     /// A request to the engine; null where the answer has no body.
-    fn api<'a>(&'a self, method: Method, path: &'a str, body: &'a Value) -> Answer<'a, Result<Value>>;
+    fn api<'a>(&'a self, method: Method, path: &'a str, body: &'a Value) -> Pending<'a, Result<Value>>;
 
     /// Whether the engine answers.
-    fn ping(&self) -> Answer<'_, Result<()>>;
+    fn ping(&self) -> Pending<'_, Result<()>>;
 
     /// Tries to connect to a TCP port.
-    fn connect(&self, addr: SocketAddr, limit: Duration) -> Answer<'_, io::Result<()>>;
+    fn connect(&self, addr: SocketAddr, limit: Duration) -> Pending<'_, io::Result<()>>;
 
     /// Asks a manager for the root CA of its swarm.
-    fn greet(&self, addr: SocketAddr, limit: Duration) -> Answer<'_, Greeting>;
+    fn greet(&self, addr: SocketAddr, limit: Duration) -> Pending<'_, TlsHandshake>;
 
     /// The end of the raft log below the swarm state of an engine; none where there is no log.
     ///
@@ -188,7 +188,7 @@ pub trait System {
     fn forced_rotations(&self, state: &Path) -> Result<u64>;
 
     /// The log of the engine, as far as it can be read.
-    fn engine_log(&self) -> Answer<'_, Option<Log>>;
+    fn engine_log(&self) -> Pending<'_, Option<Log>>;
 
     /// The time.
     fn now(&self) -> Timestamp;
@@ -197,7 +197,7 @@ pub trait System {
     fn uptime(&self) -> Duration;
 
     /// Waits.
-    fn sleep(&self, time: Duration) -> Answer<'_, ()>;
+    fn sleep(&self, time: Duration) -> Pending<'_, ()>;
 }
 
 /// What the kernel's neighbour table says about an address.

@@ -3,7 +3,7 @@
 use crate::FixContext;
 use crate::workload::{self, Outage};
 use diagnosis::judge::{Diagnosis, Status, Verdict};
-use facts::{Gap, Need, Source, Why};
+use facts::{FactGroup, Gap, GapReason, Source};
 use model::{Finding, Severity, Subject};
 use std::time::Duration;
 
@@ -103,8 +103,8 @@ fn leave_open(finding: &Finding, what: String, diagnosis: &mut Diagnosis) {
 
 fn gap(what: String) -> Gap {
     let source =
-        Source { need: Need::Tasks, artifact: String::new(), origin: "the tasks after the fix".into() };
-    Gap { source, why: Why::Undecidable { what } }
+        Source { need: FactGroup::Tasks, artifact: String::new(), origin: "the tasks after the fix".into() };
+    Gap { source, why: GapReason::Undecidable { what } }
 }
 
 #[cfg(test)]

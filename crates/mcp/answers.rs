@@ -8,7 +8,7 @@ use diagnosis::why::{Question, explain};
 use diagnosis::{Examination, show};
 use examine::asking;
 use jiff::tz::TimeZone;
-use model::View;
+use model::CheckContext;
 use options::{Moment, Scope};
 use report::{Format as _, Human, Page};
 use std::sync::Arc;
@@ -117,14 +117,14 @@ impl Answers {
             _ if self.recorded.is_some() => None,
             Question::Connection { client, host, port } => {
                 let seen = self.examine(None).await?;
-                let view = View::of(&seen.snapshot);
+                let ctx = CheckContext::new(&seen.snapshot);
                 let settings =
-                    view.service_meant(client).into_iter().flat_map(|service| service.named_servers());
+                    ctx.service_meant(client).into_iter().flat_map(|service| service.named_servers());
                 let is_set = settings
                     .into_iter()
                     .any(|set| set.host == *host && (set.port == *port || set.port.is_none()));
-                let is_of_swarm = view.services_called(host).next().is_some()
-                    || host.parse().is_ok_and(|addr| view.known_name(addr).is_some());
+                let is_of_swarm = ctx.services_called(host).next().is_some()
+                    || host.parse().is_ok_and(|addr| ctx.known_name(addr).is_some());
                 (!is_set && !is_of_swarm).then(|| {
                     format!(
                         "{host} is neither in this swarm nor in the settings of {client} ({})",

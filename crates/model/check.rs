@@ -1,8 +1,8 @@
 //! What a check is.
 
-use crate::{Finding, Findings, Role, Severity, Subject, View};
+use crate::{CheckContext, Finding, Findings, Role, Severity, Subject};
 use facts::swarm::Node;
-use facts::{Gap, Host, Need};
+use facts::{FactGroup, Gap, Host};
 use std::borrow::Cow;
 
 /// Text that is static in a built-in check and owned in a user's.
@@ -13,10 +13,10 @@ pub trait Check: Send + Sync {
     /// What is known of the check before it runs.
     fn meta(&self) -> &Meta;
     /// Looks, and reports.
-    fn judge(&self, view: &View<'_>, out: &mut Findings<'_>);
+    fn judge(&self, ctx: &CheckContext<'_>, out: &mut Findings<'_>);
     /// The same with the findings of the checks that ran before.
-    fn judge_after(&self, view: &View<'_>, _found: &[Finding], out: &mut Findings<'_>) {
-        self.judge(view, out);
+    fn judge_after(&self, ctx: &CheckContext<'_>, _found: &[Finding], out: &mut Findings<'_>) {
+        self.judge(ctx, out);
     }
     /// Whether it looks at each machine for itself, from where that machine stands; else it looks at the swarm.
     fn each_host(&self) -> bool {
@@ -40,7 +40,7 @@ pub struct Meta {
     /// The doc comment, shown by `explain`.
     pub explain: Str,
     /// The artifacts it reads.
-    pub needs: Cow<'static, [Need]>,
+    pub needs: Cow<'static, [FactGroup]>,
     /// What its findings say about conditions.
     pub role: Role,
     /// In a rule of a user: checks whose finding on the same subject makes this one a consequence.
@@ -62,17 +62,17 @@ pub struct BuiltIn {
 /// What a built-in check is run on, and so how often.
 pub enum Run {
     /// Once for the whole swarm.
-    Cluster(fn(&View<'_>, &mut Findings<'_>) -> Judged),
+    Cluster(fn(&CheckContext<'_>, &mut Findings<'_>) -> CheckResult),
     /// Once for every machine that was looked at.
-    Host(fn(&Host, &View<'_>, &mut Findings<'_>) -> Judged),
+    Host(fn(&Host, &CheckContext<'_>, &mut Findings<'_>) -> CheckResult),
     /// Once for every entry of the node list.
-    Node(fn(&Node, &View<'_>, &mut Findings<'_>) -> Judged),
+    Node(fn(&Node, &CheckContext<'_>, &mut Findings<'_>) -> CheckResult),
     /// Once for every host, after all other checks and with their findings.
-    Remaining(fn(&Host, &View<'_>, &[Finding], &mut Findings<'_>) -> Judged),
+    Remaining(fn(&Host, &CheckContext<'_>, &[Finding], &mut Findings<'_>) -> CheckResult),
 }
 
 /// An `Err` makes the verdict on this subject "unknown". It never makes it "healthy".
-pub type Judged = Result<(), Gap>;
+pub type CheckResult = Result<(), Gap>;
 
 impl Check for BuiltIn {
     fn meta(&self) -> &Meta {
@@ -83,38 +83,38 @@ impl Check for BuiltIn {
         matches!(self.run, Run::Host(_) | Run::Remaining(_))
     }
 
-    fn judge_after(&self, view: &View<'_>, found: &[Finding], out: &mut Findings<'_>) {
+    fn judge_after(&self, ctx: &CheckContext<'_>, found: &[Finding], out: &mut Findings<'_>) {
         match self.run {
             Run::Remaining(run) => {
-                for host in &view.snapshot.hosts {
-                    note(Subject::Node(host.name.clone()), run(host, view, found, out), out);
+                for host in &ctx.snapshot.hosts {
+                    note(Subject::Node(host.name.clone()), run(host, ctx, found, out), out);
                 }
             }
-            Run::Cluster(_) | Run::Host(_) | Run::Node(_) => self.judge(view, out),
+            Run::Cluster(_) | Run::Host(_) | Run::Node(_) => self.judge(ctx, out),
         }
     }
 
-    fn judge(&self, view: &View<'_>, out: &mut Findings<'_>) {
+    fn judge(&self, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
         match self.run {
-            Run::Cluster(run) => note(Subject::Cluster, run(view, out), out),
+            Run::Cluster(run) => note(Subject::Cluster, run(ctx, out), out),
             Run::Host(run) => {
-                for host in &view.snapshot.hosts {
-                    note(Subject::Node(host.name.clone()), run(host, view, out), out);
+                for host in &ctx.snapshot.hosts {
+                    note(Subject::Node(host.name.clone()), run(host, ctx, out), out);
                 }
             }
-            Run::Node(run) => match view.snapshot.nodes.get() {
+            Run::Node(run) => match ctx.snapshot.nodes.get() {
                 Ok(nodes) => {
                     for node in &nodes.value {
-                        note(Subject::Node(node.name.clone()), run(node, view, out), out);
+                        note(Subject::Node(node.name.clone()), run(node, ctx, out), out);
                     }
                 }
                 Err(gap) => out.inconclusive(Subject::Cluster, gap),
             },
-            Run::Remaining(_) => self.judge_after(view, &[], out),
+            Run::Remaining(_) => self.judge_after(ctx, &[], out),
         }
         // What was not found may be in the lines that are missing.
-        if self.meta.needs.contains(&Need::EngineLog) && out.found.is_empty() && out.unknown.is_empty() {
-            for host in &view.snapshot.hosts {
+        if self.meta.needs.contains(&FactGroup::EngineLog) && out.found.is_empty() && out.unknown.is_empty() {
+            for host in &ctx.snapshot.hosts {
                 let whole = host.log.get().map_or(Ok(()), |log| facts::log::Log::recent_gap(log, host.taken));
                 note(Subject::Node(host.name.clone()), whole, out);
             }
@@ -122,7 +122,7 @@ impl Check for BuiltIn {
     }
 }
 
-fn note(subject: Subject, judged: Judged, out: &mut Findings<'_>) {
+fn note(subject: Subject, judged: CheckResult, out: &mut Findings<'_>) {
     if let Err(gap) = judged {
         out.inconclusive(subject, gap);
     }
@@ -149,7 +149,7 @@ macro_rules! check {
                 healthy: std::borrow::Cow::Borrowed(concat!($($healthy)?)),
                 severity: $crate::Severity::$severity,
                 explain: std::borrow::Cow::Borrowed(concat!($($doc, "\n"),+)),
-                needs: std::borrow::Cow::Borrowed(&[$(facts::Need::$need),+]),
+                needs: std::borrow::Cow::Borrowed(&[$(facts::FactGroup::$need),+]),
                 role: $crate::Role {
                     shows: &[$($($crate::Condition::$shown),+)?],
                     explains: &[$($($crate::Condition::$explained),+)?],

@@ -8,7 +8,7 @@ mod output;
 mod subject;
 
 use crate::{Condition, Remedy, Role, Str};
-use catalogue::{Found, Row, Severity};
+use catalogue::{ErrorMatch, Row, Severity};
 use facts::{NodeName, Source, Timestamp};
 
 pub use evidence::Evidence;
@@ -152,7 +152,7 @@ impl Finding {
     }
 
     /// Names the known error that is its cause, if there is one.
-    pub fn known_error<'f>(&mut self, error: impl Into<Option<&'f Found>>) -> &mut Self {
+    pub fn known_error<'f>(&mut self, error: impl Into<Option<&'f ErrorMatch>>) -> &mut Self {
         self.known_error = error.into().map(|error| error.row.id.as_str());
         self
     }

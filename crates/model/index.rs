@@ -1,6 +1,6 @@
 //! Look-ups in the lists of a manager, built once, so that judging takes time in proportion to the swarm.
 
-use crate::View;
+use crate::CheckContext;
 use crate::engine_history::Restarts;
 use facts::app::Program;
 use facts::connection::Dependency;
@@ -59,7 +59,7 @@ pub(crate) fn task_in<'a>(tasks: &'a [Task], id: &TaskId) -> Option<&'a Task> {
     tasks.get(tasks.binary_search_by(|task| task.id.cmp(id)).ok()?)
 }
 
-impl<'a> View<'a> {
+impl<'a> CheckContext<'a> {
     /// The tasks of a service, also those that ended.
     pub fn tasks_of<'v>(&'v self, service: &Service) -> impl Iterator<Item = &'a Task> + Clone + use<'v, 'a> {
         let tasks = listed(&self.snapshot.tasks);

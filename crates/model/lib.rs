@@ -10,13 +10,14 @@ pub mod remedies;
 pub mod settling;
 
 mod check;
+mod context;
 mod finding;
 mod firewall_change;
 mod index;
+mod released;
 mod steps;
 mod target;
 mod thresholds;
-mod view;
 mod withhold;
 
 pub mod apps;
@@ -42,8 +43,9 @@ pub mod workloads;
 
 pub use catalogue::claim::{Claim, Logged, ValueOrigin};
 pub use catalogue::{Risk, Severity, shell_quote};
-pub use check::{BuiltIn, Check, Judged, Meta, Run, Str};
+pub use check::{BuiltIn, Check, CheckResult, Meta, Run, Str};
 pub use conditions::{Condition, Role};
+pub use context::CheckContext;
 pub use facts::JsonRepair;
 pub use finding::{Confidence, Evidence, Finding, Findings, Flow, Subject};
 pub use firewall_change::FirewallChange;
@@ -56,4 +58,7 @@ pub use service_change::ServiceChange;
 pub use steps::{Command, Effect, Instruction, KnownRemedy, SYSCTL_FILE, Step, add_address};
 pub use target::Target;
 pub use thresholds::Thresholds;
-pub use view::View;
+
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::{CheckContext as View, CheckResult as Judged};

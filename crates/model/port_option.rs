@@ -2,7 +2,7 @@
 //!
 //! Source: docker/cli `cli/command/service/update.go`, `updatePorts`.
 
-use crate::View;
+use crate::CheckContext;
 use crate::service_change::update_command;
 use facts::host::Protocol;
 use facts::network::MeshPort;
@@ -40,12 +40,12 @@ pub(crate) fn add_all(ports: impl Iterator<Item = PublishedPort>) -> Option<Stri
 }
 
 /// The ports that a service publishes. A worker knows only those of the routing mesh, without their protocol.
-pub fn ports_of(service: &str, view: &View<'_>) -> Vec<PublishedPort> {
-    if let Some(listed) = view.services_called(service).find(|listed| listed.name == service) {
+pub fn ports_of(service: &str, ctx: &CheckContext<'_>) -> Vec<PublishedPort> {
+    if let Some(listed) = ctx.services_called(service).find(|listed| listed.name == service) {
         return listed.ports.clone();
     }
     let mut networks =
-        view.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok()).flat_map(|all| all.iter());
+        ctx.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok()).flat_map(|all| all.iter());
     let of_mesh = networks.find(|network| network.ingress).into_iter().flat_map(|network| &network.ports);
     of_mesh.filter(|port| port.service == service).map(in_mesh).collect()
 }

@@ -1,7 +1,7 @@
 //! Which lines and words of an application's output the checks can use. Bundles store no others.
 
-use crate::tasks::last_words::{LAST, is_error, is_of_object};
-use catalogue::{KnownErrors, Place, Row};
+use crate::tasks::exit_output::{LAST, is_error, is_of_object};
+use catalogue::{ErrorSource, KnownErrors, Row};
 use facts::connection::{Line, add_failures};
 use facts::service::Service;
 use std::ops::Range;
@@ -11,8 +11,14 @@ const MARK: &str = "****";
 /// Each word costs a search of its line, so those behind this many are left out unseen.
 const MAX_WORDS: usize = 200;
 /// The places of the catalogue that read the output of applications.
-const PLACES: [Place; 6] =
-    [Place::ProgramExit, Place::Program, Place::Health, Place::AppCluster, Place::Nifi, Place::Sign];
+const PLACES: [ErrorSource; 6] = [
+    ErrorSource::ProgramExit,
+    ErrorSource::Program,
+    ErrorSource::Health,
+    ErrorSource::AppCluster,
+    ErrorSource::Nifi,
+    ErrorSource::Sign,
+];
 
 /// Of the output of a container that exited: its last lines, its last error, known errors, and lines that name a variable.
 pub fn usable_last_lines(lines: &[String], service: Option<&Service>) -> Vec<String> {
@@ -44,7 +50,7 @@ pub fn usable_errors(errors: &[String], has_halted: bool) -> Vec<String> {
 
 fn is_known(line: &str) -> bool {
     Line { at: None, text: line }.is_failure()
-        || KnownErrors::BUILT_IN.find(Place::Program, line.trim()).is_some()
+        || KnownErrors::BUILT_IN.find(ErrorSource::Program, line.trim()).is_some()
 }
 
 /// A line with a mark in place of each word without which the checks read the same in it. Words that are public stay.

@@ -1,7 +1,7 @@
 //! One change of the specification of a service, as an option of `docker service update`.
 
 use crate::remedy::shell_quote;
-use crate::{Effect, Step, Target, View, port_option};
+use crate::{CheckContext, Effect, Step, Target, port_option};
 use facts::host::Protocol;
 use facts::service::PublishedPort;
 use std::fmt::Display;
@@ -184,13 +184,13 @@ impl Step {
     }
 
     /// Moves a change of a service to the examined manager, and names the stack whose next deployment takes it back.
-    pub(crate) fn fit_update(&mut self, view: &View<'_>) {
+    pub(crate) fn fit_update(&mut self, ctx: &CheckContext<'_>) {
         let Self::UpdateService { node, service, text, changes } = self else { return };
         let lasts = *changes != [ServiceChange::Force];
-        let Some(listed) = view.services_called(service).find(|it| it.name == *service) else {
+        let Some(listed) = ctx.services_called(service).find(|it| it.name == *service) else {
             return text.push_str(if lasts { ", in the stack file too" } else { "" });
         };
-        *node = Target::manager(view.manager());
+        *node = Target::manager(ctx.manager());
         if let Some(stack) = listed.stack().filter(|_| lasts) {
             *text =
                 format!("{text}; and in the file of the stack {stack}, or its next deployment takes it back");

@@ -3,11 +3,11 @@
 use crate::engine_history::engine_starts;
 use crate::links::gossip::history::{GossipHistory, gossip_since_start};
 use crate::links::reachability::{Reach, by_peer};
-use crate::{Condition, Finding, Subject, View};
+use crate::{CheckContext, Condition, Finding, Subject};
 use facts::link::Outcome;
 use facts::service::RestartCondition;
 use facts::swarm::{LocalState, NodeState};
-use facts::{Fact, Gap, Host, NodeName, SignedDuration, Source, Timestamp, Why};
+use facts::{Fact, Gap, GapReason, Host, NodeName, SignedDuration, Source, Timestamp};
 
 /// How long a node may stay out of gossip. Workers try to rejoin a restarted manager once a minute.
 const REJOIN_LIMIT: SignedDuration = SignedDuration::from_secs(90);
@@ -90,13 +90,13 @@ pub struct Settling {
 
 impl Settling {
     /// Reads the logs of the examined nodes. They only postpone a verdict, so no check lists them among its needs for this.
-    pub fn new(view: &View<'_>) -> Self {
-        let now = view.snapshot.taken;
+    pub fn new(ctx: &CheckContext<'_>) -> Self {
+        let now = ctx.snapshot.taken;
         let mut returns: Vec<Return> =
-            view.snapshot.hosts.iter().flat_map(|host| seen_from(host, view)).collect();
+            ctx.snapshot.hosts.iter().flat_map(|host| seen_from(host, ctx)).collect();
         returns.retain(|back| back.at.is_none_or(|at| now.duration_since(at) < MAX_AGE));
-        let election = view.snapshot.hosts.iter().find_map(|host| election(host, view));
-        let setting_up = view.snapshot.hosts.iter().filter_map(setting_up).collect();
+        let election = ctx.snapshot.hosts.iter().find_map(|host| election(host, ctx));
+        let setting_up = ctx.snapshot.hosts.iter().filter_map(setting_up).collect();
         Self { returns, election, setting_up, now }
     }
 
@@ -106,8 +106,8 @@ impl Settling {
     }
 
     /// The reason why it is too early to call the services healthy.
-    pub fn unfinished(&self, view: &View<'_>) -> Option<Gap> {
-        let snapshot = view.snapshot;
+    pub fn unfinished(&self, ctx: &CheckContext<'_>) -> Option<Gap> {
+        let snapshot = ctx.snapshot;
         let (has_services, limit) = match snapshot.services.peek() {
             Some(services) => (!services.is_empty(), REPORT_LIMIT),
             // A worker does not know which tasks are still to come.
@@ -118,11 +118,11 @@ impl Settling {
         if !has_services {
             return None;
         }
-        self.within(limit).chain(&self.setting_up).next().map(Return::gap).or_else(|| awaited_node(view))
+        self.within(limit).chain(&self.setting_up).next().map(Return::gap).or_else(|| awaited_node(ctx))
     }
 
     /// The reason to wait instead of reporting this root cause: it names no reason of its own, and every node answers again.
-    pub fn postpones(&self, cause: &Finding, view: &View<'_>) -> Option<Gap> {
+    pub fn postpones(&self, cause: &Finding, ctx: &CheckContext<'_>) -> Option<Gap> {
         let shows = cause.role.shows;
         if let (true, Some(election)) = (shows == [Condition::Quorum], &self.election) {
             return Some(election.clone());
@@ -136,13 +136,13 @@ impl Settling {
         }
         // The log of an engine that is still setting up may not show yet that it is a member.
         let back = self.within(SETTLE_LIMIT).chain(&self.setting_up).next()?;
-        if shows == [Condition::Replicas] && is_never_restarted(&cause.subject, view) {
+        if shows == [Condition::Replicas] && is_never_restarted(&cause.subject, ctx) {
             return None;
         }
         let is_symptom = cause.role.explains.is_empty()
             && !shows.is_empty()
             && shows.iter().all(|condition| MENDS_ITSELF.contains(condition));
-        let probed = view.snapshot.hosts.iter().filter_map(|host| host.probes.peek());
+        let probed = ctx.snapshot.hosts.iter().filter_map(|host| host.probes.peek());
         let all_answer = probed.flat_map(|probes| by_peer(probes)).all(|reach| answers(&reach));
         (is_symptom && all_answer).then(|| back.gap())
     }
@@ -157,17 +157,17 @@ impl Return {
         let waits_for =
             if self.at.is_some() { "the swarm is still settling" } else { "gossip has yet to reconnect" };
         let what = format!("the engine of {} has just started, and {waits_for}", self.node);
-        Gap { source: self.source.clone(), why: Why::Starting { what } }
+        Gap { source: self.source.clone(), why: GapReason::Starting { what } }
     }
 }
 
-fn is_never_restarted(subject: &Subject, view: &View<'_>) -> bool {
+fn is_never_restarted(subject: &Subject, ctx: &CheckContext<'_>) -> bool {
     let Subject::Service(name) = subject else { return false };
-    view.service_meant(name).is_some_and(|service| service.restart == RestartCondition::None)
+    ctx.service_meant(name).is_some_and(|service| service.restart == RestartCondition::None)
 }
 
 /// The last return of this node itself, and of each of its peers.
-fn seen_from(host: &Host, view: &View<'_>) -> Vec<Return> {
+fn seen_from(host: &Host, ctx: &CheckContext<'_>) -> Vec<Return> {
     // A manager opens its API only once it has a session.
     let runs =
         host.ping.peek().is_some() || host.engine.peek().is_some_and(|engine| engine.running().is_some());
@@ -180,7 +180,7 @@ fn seen_from(host: &Host, view: &View<'_>) -> Vec<Return> {
         return Vec::new();
     }
     let back = |node: NodeName, at| Return { node, at, source: log.source.clone() };
-    let may_rejoin = |since: Timestamp| view.snapshot.taken.duration_since(since) < REJOIN_LIMIT;
+    let may_rejoin = |since: Timestamp| ctx.snapshot.taken.duration_since(since) < REJOIN_LIMIT;
     let gossip = gossip_since_start(log);
     let mut peers = by_peer(host.probes.peek().map_or(&[], Vec::as_slice));
     peers.retain(answers);
@@ -198,25 +198,25 @@ fn seen_from(host: &Host, view: &View<'_>) -> Vec<Return> {
         let Some(history) = gossip.get(&reach.peer.addr) else { continue };
         let was_away = if reach.gossip() == Some(&Outcome::Open) {
             // A hung engine also drops out of gossip with its ports open, but it refuses no connection and gets no new session.
-            history.left.and_then(|left| history.last_failed_dial.max(new_session(reach, left, view)))
+            history.left.and_then(|left| history.last_failed_dial.max(new_session(reach, left, ctx)))
         } else {
             // After a quick reboot, a manager may be back before gossip has given it up.
             history.gone_since()
         };
         if was_away.is_some_and(may_rejoin) {
-            returns.push(back(view.name_of_peer(reach.peer), None));
+            returns.push(back(ctx.name_of_peer(reach.peer), None));
         } else if history.had_other_name && history.left.is_none() {
-            returns.push(back(view.name_of_peer(reach.peer), history.joined));
+            returns.push(back(ctx.name_of_peer(reach.peer), history.joined));
         }
     }
     returns
 }
 
 /// When the managers listed a peer as Ready again, if that was after it left gossip.
-fn new_session(reach: &Reach<'_>, left: Timestamp, view: &View<'_>) -> Option<Timestamp> {
-    let mut ready = view.snapshot.nodes.peek()?.iter().filter(|node| node.state == NodeState::Ready);
+fn new_session(reach: &Reach<'_>, left: Timestamp, ctx: &CheckContext<'_>) -> Option<Timestamp> {
+    let mut ready = ctx.snapshot.nodes.peek()?.iter().filter(|node| node.state == NodeState::Ready);
     let updated = ready.find(|node| reach.peer.node_id.as_ref() == Some(&node.id))?.updated?;
-    (updated > left && view.snapshot.taken.duration_since(updated) < REPORT_LIMIT).then_some(updated)
+    (updated > left && ctx.snapshot.taken.duration_since(updated) < REPORT_LIMIT).then_some(updated)
 }
 
 /// An engine that has finished its start only now. The kernel may have been read before that, and the API after it.
@@ -233,26 +233,26 @@ fn setting_up(host: &Host) -> Option<Return> {
 }
 
 /// A node that a new leader has not heard from yet. Its tasks are listed as they were before.
-fn awaited_node(view: &View<'_>) -> Option<Gap> {
-    let Fact::Seen(nodes) = &view.snapshot.nodes else { return None };
-    let is_recent = |at| view.snapshot.taken.duration_since(at) < REJOIN_LIMIT;
+fn awaited_node(ctx: &CheckContext<'_>) -> Option<Gap> {
+    let Fact::Seen(nodes) = &ctx.snapshot.nodes else { return None };
+    let is_recent = |at| ctx.snapshot.taken.duration_since(at) < REJOIN_LIMIT;
     let node =
         nodes.iter().find(|node| node.state == NodeState::Unknown && node.updated.is_some_and(is_recent))?;
     Some(nodes.starting(format!("the leader is new, and has not heard from {} yet", node.name)))
 }
 
 /// The election that follows when a manager has just gone, and a majority still answers.
-fn election(host: &Host, view: &View<'_>) -> Option<Gap> {
-    let (Fact::Seen(log), Fact::Unseen(_)) = (&host.log, &view.snapshot.nodes) else { return None };
+fn election(host: &Host, ctx: &CheckContext<'_>) -> Option<Gap> {
+    let (Fact::Seen(log), Fact::Unseen(_)) = (&host.log, &ctx.snapshot.nodes) else { return None };
     let mut others = by_peer(host.probes.peek()?);
     others.retain(|reach| reach.peer.manager_port.is_some());
     let gossip = gossip_since_start(log);
-    let is_recent = |at| view.snapshot.taken.duration_since(at) < ELECTION_LIMIT;
+    let is_recent = |at| ctx.snapshot.taken.duration_since(at) < ELECTION_LIMIT;
     // The log may have been read in the second before gossip noticed. The end of the session shows first.
-    let failures = log.within(view.snapshot.taken, ELECTION_LIMIT.as_secs());
+    let failures = log.within(ctx.snapshot.taken, ELECTION_LIMIT.as_secs());
     let mut failures = failures.filter(|line| line.message == "agent: session failed");
     let session_just_ended =
-        failures.next().is_some_and(|first| first.age(view.snapshot.taken) < REPORT_LIMIT.as_secs());
+        failures.next().is_some_and(|first| first.age(ctx.snapshot.taken) < REPORT_LIMIT.as_secs());
     let has_just_gone =
         |reach: &&Reach<'_>| match gossip.get(&reach.peer.addr).and_then(GossipHistory::gone_since) {
             Some(at) => is_recent(at),
@@ -264,7 +264,7 @@ fn election(host: &Host, view: &View<'_>) -> Option<Gap> {
     if answering * 2 <= 1 + others.len() || host.certificate.peek()?.as_ref()?.unit != "swarm-manager" {
         return None;
     }
-    let manager = view.name_of_peer(others.iter().find(has_just_gone)?.peer);
+    let manager = ctx.name_of_peer(others.iter().find(has_just_gone)?.peer);
     Some(log.starting(format!("manager {manager} has just gone, and the others are electing a leader")))
 }
 

@@ -5,7 +5,7 @@ use crate::steps::Instruction;
 use crate::{Evidence, Finding, Findings, ServiceChange, Step};
 use facts::hidden::Withheld;
 use facts::service::Service;
-use facts::{Snapshot, Why};
+use facts::{GapReason, Snapshot};
 
 impl Finding {
     /// Takes the withheld words out of its texts. The values that `--fix` writes stay whole.
@@ -31,8 +31,9 @@ impl Findings<'_> {
     /// Takes the withheld words out of the reasons why the check could not decide.
     pub fn withhold_in_gaps(&mut self, withheld: &Withheld) {
         for (_, gap) in &mut self.unknown {
-            if let Why::Undecidable { what } | Why::Starting { what } | Why::Malformed { what, .. } =
-                &mut gap.why
+            if let GapReason::Undecidable { what }
+            | GapReason::Starting { what }
+            | GapReason::Malformed { what, .. } = &mut gap.why
             {
                 *what = withheld.mask(what);
             }

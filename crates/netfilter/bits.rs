@@ -14,7 +14,7 @@ pub(super) enum Tristate {
 }
 
 impl Tristate {
-    pub(super) fn of(yes: bool) -> Self {
+    pub(super) fn new(yes: bool) -> Self {
         if yes { Self::Yes } else { Self::No }
     }
 

@@ -114,7 +114,7 @@ pub(super) fn run(program: &[Instruction], packet: &Packet) -> Tristate {
                     Tristate::Unknown => return Tristate::Unknown,
                 });
             }
-            (RETURN, 0x00) => return Tristate::of(k != 0),
+            (RETURN, 0x00) => return Tristate::new(k != 0),
             (TO_INDEX, 0x00) => index = number,
             _ => return Tristate::Unknown,
         }

@@ -107,7 +107,7 @@ impl IpSet {
             return Tristate::Unknown;
         }
         let smallest = hits.iter().min_by_key(|(member, _)| member.size());
-        smallest.map_or(Tristate::No, |(member, _)| Tristate::of(!member.except))
+        smallest.map_or(Tristate::No, |(member, _)| Tristate::new(!member.except))
     }
 }
 
@@ -137,14 +137,14 @@ impl Reach {
         match self {
             Self::Addrs(from, to) => {
                 let addr = if source { packet.source } else { packet.destination };
-                Tristate::of(*from <= addr && addr <= *to && from.is_ipv4() == addr.is_ipv4())
+                Tristate::new(*from <= addr && addr <= *to && from.is_ipv4() == addr.is_ipv4())
             }
             // A protocol without ports is in no such set.
             Self::Port(..) if packet.content().is_none() && packet.number() == 50 => Tristate::No,
             Self::Port(port, protocol) => {
                 let held: Bits = packet.load(if source { SOURCE } else { DESTINATION });
                 let same = protocol.is_none_or(|number| number == packet.number());
-                held.equals(&port.to_be_bytes()).and(Tristate::of(same))
+                held.equals(&port.to_be_bytes()).and(Tristate::new(same))
             }
             Self::Link(name) => {
                 named(name, &packet.name(if source { Direction::In } else { Direction::Out }))

@@ -11,11 +11,11 @@ use std::net::IpAddr;
 pub(super) fn ask(ask: &Xt, packet_state: &PacketState<'_>) -> Tristate {
     let packet = packet_state.packet;
     match ask {
-        Xt::Source(net) => Tristate::of(net.covers(packet.source)),
-        Xt::Destination(net) => Tristate::of(net.covers(packet.destination)),
+        Xt::Source(net) => Tristate::new(net.covers(packet.source)),
+        Xt::Destination(net) => Tristate::new(net.covers(packet.destination)),
         Xt::InInterface(name) => named(name, &packet.name(Direction::In)),
         Xt::OutInterface(name) => named(name, &packet.name(Direction::Out)),
-        Xt::Protocol(number) => Tristate::of(*number == 0 || *number == packet.number()),
+        Xt::Protocol(number) => Tristate::new(*number == 0 || *number == packet.number()),
         Xt::Fragment => Tristate::No,
         Xt::SourcePorts(range) => range.holds(&packet.load(SOURCE)),
         Xt::DestinationPorts(range) => range.holds(&packet.load(DESTINATION)),
@@ -54,7 +54,7 @@ pub(super) fn ask(ask: &Xt, packet_state: &PacketState<'_>) -> Tristate {
             .masked(&bits.to_le_bytes(), &[0; 4])
             .equals(&[0; 4])
             .negated(true),
-        Xt::Reply if packet_state.is_tracked() => Tristate::of(packet.flow == Flow::Answer),
+        Xt::Reply if packet_state.is_tracked() => Tristate::new(packet.flow == Flow::Answer),
         Xt::FirstPorts { which, ports } if packet_state.is_tracked() => {
             let source = (*which == Fib::Source) != (packet.flow == Flow::Answer);
             ports.holds(&packet.load(if source { SOURCE } else { DESTINATION }))
@@ -65,14 +65,14 @@ pub(super) fn ask(ask: &Xt, packet_state: &PacketState<'_>) -> Tristate {
         // Local packets are routed, not bridged, and have no IPv6 extension headers.
         Xt::Bridged | Xt::ExtensionHeader(_) => Tristate::No,
         Xt::AddressTypes { which, kinds } => {
-            Tristate::of(u32::from(*kinds) & (1 << packet.kind(*which)) != 0)
+            Tristate::new(u32::from(*kinds) & (1 << packet.kind(*which)) != 0)
         }
         Xt::Numbers(tests) => tests.iter().fold(Tristate::Yes, |all, test| all.and(test.asked(packet))),
         Xt::Program(program) => bpf::run(program, packet),
         // No evaluated packet has been decrypted, and ESP packets are evaluated in encrypted form.
         Xt::Clear => Tristate::Yes,
         Xt::Owner { from, to } => match packet.owner {
-            Some(user) => Tristate::of((*from..=*to).contains(&user)),
+            Some(user) => Tristate::new((*from..=*to).contains(&user)),
             None => Tristate::Unknown,
         },
         Xt::Socket if packet.owner.is_some() => Tristate::Yes,
@@ -83,7 +83,7 @@ pub(super) fn ask(ask: &Xt, packet_state: &PacketState<'_>) -> Tristate {
                 Fib::Source => packet.source,
                 Fib::Destination => packet.destination,
             };
-            Tristate::of(*from <= addr && addr <= *to && from.is_ipv4() == addr.is_ipv4())
+            Tristate::new(*from <= addr && addr <= *to && from.is_ipv4() == addr.is_ipv4())
         }
     }
 }

@@ -189,13 +189,13 @@ mod tests {
             diagnosis.findings.retain(|_| run == 'x');
             for verdict in diagnosis.verdicts.iter_mut().filter(|_| run == '?') {
                 let source = facts::Source {
-                    need: facts::Need::Firewall,
+                    need: facts::FactGroup::Firewall,
                     artifact: String::new(),
                     origin: String::new(),
                 };
                 verdict.unknown.push((
                     model::Subject::Cluster,
-                    facts::Gap { source, why: facts::Why::TimedOut { after_ms: 1 } },
+                    facts::Gap { source, why: facts::GapReason::TimedOut { after_ms: 1 } },
                 ));
             }
             let events = tracker.observe(&diagnosis, Rules { lowest: Severity::Error, seconds: 60 });

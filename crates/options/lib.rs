@@ -34,7 +34,11 @@ pub use show::{Scope, SheetFormat, Show};
 pub use source::{App, Source};
 pub use timeline::Timeline;
 pub use values::duration;
-pub use why::Why;
+pub use why::WhyArgs;
+
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::WhyArgs as Why;
 
 /// The path of the configuration file, unless another one is named.
 pub const CONFIGURATION: &str = "/etc/swarm-doctor.toml";

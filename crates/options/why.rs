@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 /// Arguments of `why`.
 #[derive(Clone, Debug, Args)]
-pub struct Why {
+pub struct WhyArgs {
     /// Service, stack, container, node, :PORT or URL
     ///
     /// Without it, all that is broken is listed.

@@ -29,15 +29,15 @@ pub struct Guard(Leftover);
 impl Guard {
     /// The watchdog removes this file.
     pub fn file(path: &Path) -> Self {
-        Self::of(Leftover::File(path.to_owned()))
+        Self::new(Leftover::File(path.to_owned()))
     }
 
     /// The watchdog waits.
     pub fn remote() -> Self {
-        Self::of(Leftover::Remote)
+        Self::new(Leftover::Remote)
     }
 
-    fn of(leftover: Leftover) -> Self {
+    fn new(leftover: Leftover) -> Self {
         leftovers().push(leftover.clone());
         Self(leftover)
     }

@@ -2,7 +2,7 @@
 
 use super::Detail;
 use facts::stack::STANDARD_INPUT;
-use facts::{Need, Timestamp};
+use facts::{FactGroup, Timestamp};
 use model::{Evidence, Finding};
 use std::io;
 use terminal::text::{columns, count, cut, duration, utc};
@@ -48,7 +48,7 @@ pub(super) fn origin(evidence: &Evidence, taken: Timestamp) -> String {
 pub(super) fn in_stack(finding: &Finding) -> Option<(&str, u32)> {
     finding.evidence().iter().find_map(|piece| match piece {
         Evidence::Line { source, line, .. }
-            if source.need == Need::Stack && source.origin != STANDARD_INPUT =>
+            if source.need == FactGroup::Stack && source.origin != STANDARD_INPUT =>
         {
             Some((source.origin.trim_start_matches("./"), *line))
         }
@@ -76,7 +76,7 @@ fn age(at: Timestamp, taken: Timestamp) -> String {
 fn one(writer: &mut ReportWriter<'_>, indent: usize, evidence: &Evidence, detail: Detail) -> io::Result<()> {
     let origin = match evidence {
         // How the rules were read from the kernel is nothing to look up.
-        Evidence::Value { source, .. } if source.need == Need::Firewall && !detail.verbose => {
+        Evidence::Value { source, .. } if source.need == FactGroup::Firewall && !detail.verbose => {
             format!("{}: ", source.need.name())
         }
         _ => format!("{}: ", origin(evidence, detail.taken)),
@@ -103,7 +103,7 @@ mod tests {
     fn a_line_of_a_log_comes_with_its_time_and_age() {
         let at = |text: &str| text.parse::<Timestamp>().unwrap();
         let line = |at| Evidence::Line {
-            source: Source { need: Need::EngineLog, artifact: "a".into(), origin: "journal".into() },
+            source: Source { need: FactGroup::EngineLog, artifact: "a".into(), origin: "journal".into() },
             line: 7,
             at,
             text: "x".into(),

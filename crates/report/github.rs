@@ -45,7 +45,7 @@ impl Format for Github {
             let text = format!("{} incomplete: {}", count(open.len(), "check"), open.join(", "));
             writeln!(out, "::warning title=swarm-doctor::{}", message(&text))?;
         }
-        writeln!(out, "::notice title=swarm-doctor::{}", message(&Tally::of(diagnosis).line()))
+        writeln!(out, "::notice title=swarm-doctor::{}", message(&Tally::new(diagnosis).line()))
     }
 }
 

@@ -54,7 +54,7 @@ pub(super) fn elsewhere(grouping: &[Cause], hint: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use facts::{Need, Source};
+    use facts::{FactGroup, Source};
     use model::{Evidence, Findings, Meta};
 
     /// A warning of each of these nodes, in these words.
@@ -70,9 +70,9 @@ mod tests {
             role: model::Role::NONE,
             remaining: false,
         };
-        let mut found = Findings::of(&meta);
+        let mut found = Findings::new(&meta);
         for (node, says) in given {
-            let source = Source { need: Need::Disk, artifact: "a".into(), origin: "a".into() };
+            let source = Source { need: FactGroup::Disk, artifact: "a".into(), origin: "a".into() };
             let proof = Evidence::Value { source, shown: "x".into() };
             found.report(Subject::Node((*node).into()), *says, proof);
         }

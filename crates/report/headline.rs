@@ -17,7 +17,7 @@ pub(super) struct Headline {
 
 /// The headline of a diagnosis.
 pub(super) fn headline(diagnosis: &Diagnosis) -> Headline {
-    let tally = Tally::of(diagnosis);
+    let tally = Tally::new(diagnosis);
     let found = tally.errors + tally.warnings;
     let causes = grouped(&diagnosis.findings).filter(|group| is_problem(group)).count();
     let worst = diagnosis.all_findings().map(|finding| finding.severity).max();

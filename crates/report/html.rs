@@ -79,14 +79,14 @@ impl Format for Html {
         writeln!(
             out,
             "<footer><p>{}</p>\n<p>swarm-doctor {TOOL_VERSION}</p></footer>\n</body>\n</html>",
-            Tally::of(diagnosis).line()
+            Tally::new(diagnosis).line()
         )
     }
 }
 
 /// The tally as tiles.
 fn tiles(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-    let tally = Tally::of(diagnosis);
+    let tally = Tally::new(diagnosis);
     writeln!(out, r#"<ul class="tiles">"#)?;
     for (number, word, tone) in [
         (tally.errors, "errors", "ill"),
@@ -165,7 +165,7 @@ fn swarm(diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
     if nodes == 0 {
         return Ok(());
     }
-    let picture = Picture::of(diagnosis);
+    let picture = Picture::new(diagnosis);
     writeln!(out, "<section id=\"nodes\">\n<h2>{}</h2>\n<figure>", count(nodes, "node"))?;
     picture.draw(out)?;
     write!(out, "<figcaption><p>")?;

@@ -1,11 +1,11 @@
 //! The report for people. By default it is one screen; with `-v`, and for a stack file, it has every finding in full.
 
 use super::headline::{Headline, headline};
-use super::screen::{self, Room};
+use super::screen::{self, DetailLevel};
 use super::service_map;
 use super::{Detail, Format, Page, finding, grouping, ignored, names, peers, summary, verdicts};
 use diagnosis::judge::{Cause, Diagnosis};
-use facts::Need;
+use facts::FactGroup;
 use std::io::{self, Write};
 use terminal::steps;
 use terminal::text::{columns, count, duration, utc};
@@ -39,7 +39,7 @@ impl Format for Human {
         if is_clean && !page.verbose {
             return healthy(&mut writer, diagnosis, page);
         }
-        if !page.verbose && !diagnosis.collected.contains_key(&Need::Stack) {
+        if !page.verbose && !diagnosis.collected.contains_key(&FactGroup::Stack) {
             return out.write_all(&one_screen(diagnosis, page)?);
         }
         writer.blank()?;
@@ -64,7 +64,7 @@ fn one_screen(diagnosis: &Diagnosis, page: &Page) -> io::Result<Vec<u8>> {
         let mut text = Vec::new();
         let mut writer = ReportWriter::new(&mut text, page.terminal);
         verdict(&mut writer, diagnosis, None)?;
-        if room > Room::Least && !diagnosis.findings.is_empty() {
+        if room > DetailLevel::Least && !diagnosis.findings.is_empty() {
             writer.blank()?;
         }
         screen::write(&mut writer, diagnosis, room)?;
@@ -82,11 +82,11 @@ fn one_screen(diagnosis: &Diagnosis, page: &Page) -> io::Result<Vec<u8>> {
     let height = |room| written(&plain, room, false).map_or(usize::MAX, |text| rows(&text, page));
     let has_many =
         grouping::grouped(&diagnosis.findings).filter(|group| grouping::is_problem(group)).count() > 3;
-    let room = [Room::Plenty, Room::Some, Room::Little]
+    let room = [DetailLevel::Plenty, DetailLevel::Some, DetailLevel::Little]
         .into_iter()
-        .chain(has_many.then_some(Room::Least))
+        .chain(has_many.then_some(DetailLevel::Least))
         .find(|room| height(*room) <= SCREEN - HEAD)
-        .unwrap_or(Room::Little);
+        .unwrap_or(DetailLevel::Little);
     written(page, room, height(room) > SCREEN + HEAD)
 }
 
@@ -239,7 +239,7 @@ fn not_examined(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Res
 fn head(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, verbose: bool) -> io::Result<()> {
     let header = &diagnosis.header;
     let tool = concat!("swarm-doctor ", env!("CARGO_PKG_VERSION")).to_owned();
-    if diagnosis.collected.keys().eq([&Need::Stack]) {
+    if diagnosis.collected.keys().eq([&FactGroup::Stack]) {
         return writer.items(Indent(0, 2), vec![Span::plain(tool), Span::plain("stack files alone")]);
     }
     let engine = match (&header.engine, &header.api) {

@@ -38,13 +38,13 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io:
 mod tests {
     use crate::{Format as _, Human, Page, sample};
     use diagnosis::judge::Ignored;
-    use diagnosis::policy::Excuse;
+    use diagnosis::policy::IgnoreReason;
 
     #[test]
     fn ignored_findings_are_shown_with_the_reason_and_never_called_healthy() {
         let mut diagnosis = sample::warned();
         let until = Some("2027-01-31".parse().unwrap());
-        let excuse = Excuse { reason: "a third comes".into(), until, by: "--ignore".into() };
+        let excuse = IgnoreReason { reason: "a third comes".into(), until, by: "--ignore".into() };
         diagnosis.ignored.push(Ignored { finding: diagnosis.findings.remove(0).finding, excuse });
         diagnosis.notes.push("something was left out".into());
         let mut shown = Vec::new();

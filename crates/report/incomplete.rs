@@ -1,22 +1,22 @@
 //! Why checks are incomplete: each reason once, with what to do about it.
 
 use diagnosis::judge::{Diagnosis, NOT_EXAMINED};
-use facts::{Gap, Need, Why};
+use facts::{FactGroup, Gap, GapReason};
 use model::phrase::and_more;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What the engine's API is asked for.
-const OF_ENGINE: [Need; 9] = [
-    Need::Ping,
-    Need::Info,
-    Need::Version,
-    Need::Swarm,
-    Need::Nodes,
-    Need::Services,
-    Need::Tasks,
-    Need::Networks,
-    Need::Containers,
+const OF_ENGINE: [FactGroup; 9] = [
+    FactGroup::Ping,
+    FactGroup::Info,
+    FactGroup::Version,
+    FactGroup::Swarm,
+    FactGroup::Nodes,
+    FactGroup::Services,
+    FactGroup::Tasks,
+    FactGroup::Networks,
+    FactGroup::Containers,
 ];
 
 /// How many kinds of facts are named that only root may read.
@@ -38,7 +38,7 @@ pub(super) fn reasons(diagnosis: &Diagnosis) -> Vec<(Reason, usize)> {
         for (_, gap) in verdict.open() {
             let Reason { what, mut advice } = reason(gap, denied.as_deref(), diagnosis.header.api.is_some());
             // While something starts, the headline's advice to wait is the only one.
-            if is_starting && !matches!(gap.why, Why::Denied { .. }) {
+            if is_starting && !matches!(gap.why, GapReason::Denied { .. }) {
                 advice = None;
             }
             let (known, checks) = reasons.entry(what).or_default();
@@ -55,13 +55,14 @@ pub(super) fn reasons(diagnosis: &Diagnosis) -> Vec<(Reason, usize)> {
 /// What a user who is not root was not allowed to see; none for root, and where nothing was denied.
 pub(super) fn denied(diagnosis: &Diagnosis) -> Option<String> {
     let gaps = diagnosis.open().flat_map(|verdict| verdict.open()).map(|(_, gap)| gap);
-    let gaps = gaps.filter(|gap| diagnosis.header.unprivileged && matches!(gap.why, Why::Denied { .. }));
-    let needs: BTreeSet<Need> = gaps.map(|gap| gap.source.need).collect();
+    let gaps =
+        gaps.filter(|gap| diagnosis.header.unprivileged && matches!(gap.why, GapReason::Denied { .. }));
+    let needs: BTreeSet<FactGroup> = gaps.map(|gap| gap.source.need).collect();
     // Without the engine, most facts are missing for that reason alone.
-    let without_engine = needs.contains(&Need::Info);
+    let without_engine = needs.contains(&FactGroup::Info);
     let others = needs.iter().filter(|need| !without_engine || !OF_ENGINE.contains(need));
-    let mut others: Vec<Need> = others.copied().collect();
-    others.sort_by_key(|need| !matches!(need, Need::Firewall | Need::EngineLog));
+    let mut others: Vec<FactGroup> = others.copied().collect();
+    others.sort_by_key(|need| !matches!(need, FactGroup::Firewall | FactGroup::EngineLog));
     let engine = without_engine.then_some("the engine's API");
     let names: Vec<&str> = engine.into_iter().chain(others.iter().map(|need| need.name())).collect();
     let more = and_more(names.len().saturating_sub(MAX_LISTED));
@@ -72,23 +73,25 @@ pub(super) fn denied(diagnosis: &Diagnosis) -> Option<String> {
 fn reason(gap: &Gap, denied: Option<&str>, engine_answers: bool) -> Reason {
     let of_engine = OF_ENGINE.contains(&gap.source.need);
     let (what, advice) = match &gap.why {
-        Why::Denied { .. } if denied.is_some() => {
+        GapReason::Denied { .. } if denied.is_some() => {
             (denied.unwrap_or_default().to_owned(), Some("run as root"))
         }
-        Why::TimedOut { .. } if of_engine => {
+        GapReason::TimedOut { .. } if of_engine => {
             ("the engine does not answer in time".to_owned(), Some("try a longer --timeout"))
         }
-        Why::TimedOut { .. } => {
+        GapReason::TimedOut { .. } => {
             (format!("{}: {}", gap.source.need.name(), gap.why), Some("try a longer --timeout"))
         }
-        Why::Unreachable { what } if of_engine && !engine_answers => {
+        GapReason::Unreachable { what } if of_engine && !engine_answers => {
             (what.clone(), Some("start dockerd, or name the engine with -H"))
         }
-        Why::Refused { what, .. } => (first_sentence(what).to_owned(), Some("run again once that is fixed")),
-        Why::Unreachable { what } | Why::Undecidable { what } | Why::Starting { what } => {
+        GapReason::Refused { what, .. } => {
+            (first_sentence(what).to_owned(), Some("run again once that is fixed"))
+        }
+        GapReason::Unreachable { what } | GapReason::Undecidable { what } | GapReason::Starting { what } => {
             (what.clone(), None)
         }
-        Why::Malformed { .. } => (format!("{}: {}", gap.source.need.name(), gap.why), None),
+        GapReason::Malformed { .. } => (format!("{}: {}", gap.source.need.name(), gap.why), None),
         why => (why.to_string(), None),
     };
     Reason { what, advice }

@@ -28,7 +28,7 @@ pub struct Json;
 
 impl Format for Json {
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-        write(&Report::of(diagnosis), true, out)
+        write(&Report::new(diagnosis), true, out)
     }
 }
 
@@ -121,7 +121,7 @@ struct Answer<'a> {
 }
 
 impl<'a> Report<'a> {
-    pub(super) fn of(diagnosis: &'a Diagnosis) -> Self {
+    pub(super) fn new(diagnosis: &'a Diagnosis) -> Self {
         let header = &diagnosis.header;
         let peers = header.peers.iter().map(|peer| Peer {
             name: &peer.name,
@@ -130,7 +130,7 @@ impl<'a> Report<'a> {
             paths: peer.paths.iter().filter(|path| path.state != State::None).collect(),
             echoes: peer.echoes,
         });
-        let tally = Tally::of(diagnosis);
+        let tally = Tally::new(diagnosis);
         Self {
             schema: LAYOUT,
             tool: Tool { name: "swarm-doctor", version: TOOL_VERSION },
@@ -190,7 +190,7 @@ fn answer<'a>(attempt: &'a str, outcome: &str) -> Answer<'a> {
 mod tests {
     use super::*;
     use crate::{SCHEMA, sample};
-    use facts::Need;
+    use facts::FactGroup;
     use serde_json::Value;
 
     fn rendered(diagnosis: &Diagnosis) -> String {
@@ -216,7 +216,7 @@ mod tests {
     #[test]
     fn the_schema_knows_every_need_and_nothing_more_than_the_report_has() {
         let mut schema: Value = serde_json::from_str(SCHEMA).unwrap();
-        let needs = serde_json::to_value(Need::ALL.as_slice()).unwrap();
+        let needs = serde_json::to_value(FactGroup::ALL.as_slice()).unwrap();
         assert_eq!(schema["$defs"]["need"]["enum"].take(), needs);
         let mut report: Value = serde_json::from_str(&rendered(&sample::rich())).unwrap();
         report["findings"][0]["cause_of"] = Value::from("nothing");

@@ -21,7 +21,7 @@ struct Line<'a> {
 
 impl Format for JsonLines {
     fn render(&self, diagnosis: &Diagnosis, out: &mut dyn Write) -> io::Result<()> {
-        let mut report = serde_json::to_value(Report::of(diagnosis))?;
+        let mut report = serde_json::to_value(Report::new(diagnosis))?;
         let mut taken = |name: &str| match report.get_mut(name).map(Value::take) {
             Some(Value::Array(list)) => list,
             _ => Vec::new(),

@@ -1,7 +1,7 @@
 //! The list of checks.
 
 use comfy_table::{ColumnConstraint, ContentArrangement, Table, Width, presets};
-use facts::Need;
+use facts::FactGroup;
 use model::Meta;
 use serde::Serialize;
 use std::io::{self, Write};
@@ -12,7 +12,7 @@ struct Listed<'a> {
     id: &'a str,
     title: &'a str,
     severity: &'static str,
-    needs: &'a [Need],
+    needs: &'a [FactGroup],
     caused_by: Vec<&'a str>,
 }
 

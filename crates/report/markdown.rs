@@ -64,7 +64,7 @@ impl Format for Markdown {
             }
             writeln!(out)?;
         }
-        writeln!(out, "{}", Tally::of(diagnosis).line())
+        writeln!(out, "{}", Tally::new(diagnosis).line())
     }
 }
 

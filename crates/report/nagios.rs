@@ -29,7 +29,7 @@ impl Format for Nagios {
             2 => "CRITICAL",
             _ => "UNKNOWN",
         };
-        let tally = Tally::of(diagnosis);
+        let tally = Tally::new(diagnosis);
         let Tally { errors, warnings, incomplete, .. } = tally;
         let text = if tally.findings().is_empty() {
             tally.checks()

@@ -1,7 +1,7 @@
 //! The answer of `explain` for a text: its root cause in full, and the other problems in a line each.
 
 use super::Terminal;
-use diagnosis::explain::{Answer, Explained};
+use diagnosis::explain::{Explained, ExplainedError};
 use model::Meta;
 use std::io::{self, Write};
 use terminal::text::{count, cut};
@@ -32,7 +32,7 @@ pub fn paste(explained: &Explained, terminal: Terminal, out: &mut dyn Write) -> 
     }
     for (follows, title) in [(true, "Possible consequences:"), (false, "Also in the text:")] {
         let others = answers.iter().skip(1).filter(|answer| answer.follows == follows);
-        let line = |it: &Answer| format!("line {}: {} ({})", it.line, it.summary, it.id());
+        let line = |it: &ExplainedError| format!("line {}: {} ({})", it.line, it.summary, it.id());
         list(writer, title, &others.map(line).collect::<Vec<_>>())?;
     }
     list(writer, "Errors that the doctor does not know:", unknown)?;
@@ -57,7 +57,7 @@ pub fn paste(explained: &Explained, terminal: Terminal, out: &mut dyn Write) -> 
     check.map_or(Ok(()), |check| say(writer, &format!("More: swarm-doctor explain {}", check.id)))
 }
 
-fn cause(writer: &mut ReportWriter<'_>, answer: &Answer) -> io::Result<()> {
+fn cause(writer: &mut ReportWriter<'_>, answer: &ExplainedError) -> io::Result<()> {
     let severity = Span::new(Style::of(answer.severity), answer.severity.as_str());
     let id = answer
         .check

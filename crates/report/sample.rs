@@ -8,8 +8,8 @@ use diagnosis::policy::Policy;
 use facts::bundle::{Bundle, Manifest};
 use facts::host::Protocol;
 use facts::link::{Attempt, Outcome, Peer, Probe};
-use facts::{Fact, Need, NodeName, Seen};
-use model::{Check, Findings, Meta, Subject, View};
+use facts::{Fact, FactGroup, NodeName, Sourced};
+use model::{Check, CheckContext, Findings, Meta, Subject};
 use std::collections::BTreeMap;
 
 pub(super) use ailments::{CHECKS, LONG_COMMAND, STALE, long_line};
@@ -47,9 +47,9 @@ fn diagnosed<'a>(checks: impl IntoIterator<Item = &'a dyn Check>, probes: Vec<Pr
         entries: Vec::new(),
     };
     let mut snapshot =
-        facts::Snapshot::of(&Bundle { manifest: manifest.clone(), artifacts: BTreeMap::new() });
+        facts::Snapshot::from_bundle(&Bundle { manifest: manifest.clone(), artifacts: BTreeMap::new() });
     snapshot.hosts[0].probes =
-        Fact::Seen(Seen { value: probes, source: source(Need::Probes, "probes.json", "probe") });
+        Fact::Seen(Sourced { value: probes, source: source(FactGroup::Probes, "probes.json", "probe") });
     let mut diagnosis = judge(checks, &snapshot, &manifest, &Policy::default());
     let header = &mut diagnosis.header;
     header.role = "manager (leader)".into();
@@ -87,8 +87,8 @@ pub(super) fn blind() -> Diagnosis {
         fn meta(&self) -> &Meta {
             &self.0
         }
-        fn judge(&self, _: &View<'_>, out: &mut Findings<'_>) {
-            for need in [Need::Info, Need::Nodes] {
+        fn judge(&self, _: &CheckContext<'_>, out: &mut Findings<'_>) {
+            for need in [FactGroup::Info, FactGroup::Nodes] {
                 if let Err(gap) = denied(need) {
                     out.inconclusive(Subject::Cluster, gap);
                 }

@@ -2,7 +2,7 @@
 
 use super::{Format, HOME, TOOL_VERSION, evidence, finding, json, page_of};
 use diagnosis::judge::{Cause, Diagnosis, Header};
-use facts::Need;
+use facts::FactGroup;
 use model::{BuiltIn, Evidence, Finding, Severity, Subject};
 use serde_json::{Value, json};
 use std::io::{self, Write};
@@ -27,7 +27,7 @@ impl Format for Sarif {
             results.push(result);
         }
         // Each runner of a pipeline has another hostname, and would begin another analysis.
-        let category = if diagnosis.collected.contains_key(&Need::Stack) { "stack" } else { host };
+        let category = if diagnosis.collected.contains_key(&FactGroup::Stack) { "stack" } else { host };
         let run = json!({
             "tool": { "driver": {
                 "name": "swarm-doctor",

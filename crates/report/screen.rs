@@ -12,7 +12,7 @@ const MAX_CAUSES: usize = 12;
 
 /// How much is written. No sentence is ever cut.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Room {
+pub(super) enum DetailLevel {
     /// Only the title of the remedy, so that many causes stay on the screen.
     Least,
     /// One piece of evidence.
@@ -23,17 +23,22 @@ pub(super) enum Room {
     Plenty,
 }
 
-pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, room: Room) -> io::Result<()> {
+pub(super) fn write(
+    writer: &mut ReportWriter<'_>,
+    diagnosis: &Diagnosis,
+    room: DetailLevel,
+) -> io::Result<()> {
     let groups: Vec<&[Cause]> = grouped(&diagnosis.findings).collect();
     let problems = groups.iter().filter(|group| is_problem(group)).count();
-    let listed = if room <= Room::Little && problems > 0 { problems } else { groups.len() }.min(MAX_CAUSES);
+    let listed =
+        if room <= DetailLevel::Little && problems > 0 { problems } else { groups.len() }.min(MAX_CAUSES);
     for group in &groups[..listed] {
         line(writer, group)?;
     }
     if listed < groups.len() {
         writer.line(2, Style::Faint, &format!("and {}", count(groups.len() - listed, "more finding")))?;
     }
-    if room == Room::Plenty
+    if room == DetailLevel::Plenty
         && diagnosis
             .services
             .as_ref()
@@ -43,15 +48,15 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, room: 
         service_map::write(writer, diagnosis, usize::MAX)?;
     }
     if let Some(first) = diagnosis.findings.first() {
-        if room > Room::Least {
+        if room > DetailLevel::Least {
             writer.blank()?;
         }
         details(writer, first, groups.len() > 1, diagnosis, room)?;
     }
-    if problems == 0 || room > Room::Little {
+    if problems == 0 || room > DetailLevel::Little {
         verdicts::unknown(writer, diagnosis, false)?;
     }
-    if room > Room::Least {
+    if room > DetailLevel::Least {
         timeline::mention(writer, diagnosis.timeline.as_ref())?;
     }
     ignored::write(writer, diagnosis)
@@ -62,11 +67,11 @@ pub(super) fn end(
     writer: &mut ReportWriter<'_>,
     diagnosis: &Diagnosis,
     page: &Page,
-    room: Room,
+    room: DetailLevel,
 ) -> io::Result<()> {
     summary::other_nodes(writer, diagnosis)?;
     summary::as_root(writer, diagnosis)?;
-    if room > Room::Least {
+    if room > DetailLevel::Least {
         writer.items(Indent(0, 2), summary::tally(diagnosis, page.elapsed_ms))?;
     }
     let Some(first) = diagnosis.findings.first() else { return Ok(()) };
@@ -74,7 +79,7 @@ pub(super) fn end(
         Indent(0, 2),
         &[Span::new(
             Style::Faint,
-            if room == Room::Least {
+            if room == DetailLevel::Least {
                 "Add -v for the commands of each remedy.".to_owned()
             } else {
                 format!("More: add -v, or run swarm-doctor explain {}", first.finding.check)
@@ -111,7 +116,7 @@ fn details(
     cause: &Cause,
     has_others: bool,
     diagnosis: &Diagnosis,
-    room: Room,
+    room: DetailLevel,
 ) -> io::Result<()> {
     let Cause { finding, consequences } = cause;
     let is_new = |piece: &&Evidence| match piece {
@@ -124,7 +129,7 @@ fn details(
         .evidence()
         .iter()
         .filter(is_new)
-        .take(if room <= Room::Little { 1 } else { 3 })
+        .take(if room <= DetailLevel::Little { 1 } else { 3 })
         .cloned()
         .collect();
     let doubt = if finding.confidence == Confidence::High {
@@ -146,7 +151,7 @@ fn details(
         .unsettled
         .iter()
         .try_for_each(|unsettled| writer.flow(Indent(2, 2), &[Span::plain(unsettled.as_str())]))?;
-    if let Some(worst) = consequences.first().filter(|_| room > Room::Little) {
+    if let Some(worst) = consequences.first().filter(|_| room > DetailLevel::Little) {
         let more = if consequences.len() > 1 {
             format!(" (and {} more)", consequences.len() - 1)
         } else {
@@ -158,7 +163,7 @@ fn details(
         )?;
     }
     match &finding.remedy {
-        Some(remedy) if room == Room::Least => {
+        Some(remedy) if room == DetailLevel::Least => {
             writer.flow(Indent(0, 2), &[Span::new(Style::Bold, "Remedy: "), Span::plain(&*remedy.title)])
         }
         Some(remedy) => remedy::write(writer, 0, remedy),

@@ -22,7 +22,7 @@ pub(super) fn write(
 ) -> io::Result<()> {
     // The time is not worth a second line.
     let fits = |elapsed: &u64| {
-        columns(&format!("{} · {}", Tally::of(diagnosis).line(), duration(*elapsed))) <= writer.room(0)
+        columns(&format!("{} · {}", Tally::new(diagnosis).line(), duration(*elapsed))) <= writer.room(0)
     };
     let tally = tally(diagnosis, page.elapsed_ms.filter(fits));
     writer.items(Indent(0, 2), tally)?;
@@ -81,7 +81,7 @@ pub(super) fn other_nodes(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) 
 
 /// The numbers, and how long the run took.
 pub(super) fn tally(diagnosis: &Diagnosis, elapsed_ms: Option<u64>) -> Vec<Span<'static>> {
-    let tally = Tally::of(diagnosis);
+    let tally = Tally::new(diagnosis);
     let worst = diagnosis.all_findings().map(|finding| finding.severity).max();
     let mut items = Vec::new();
     if !tally.findings().is_empty() {

@@ -17,7 +17,7 @@ pub(super) struct Tally {
 }
 
 impl Tally {
-    pub(super) fn of(diagnosis: &Diagnosis) -> Self {
+    pub(super) fn new(diagnosis: &Diagnosis) -> Self {
         let found =
             |severity| diagnosis.all_findings().filter(|finding| finding.severity == severity).count();
         Self {

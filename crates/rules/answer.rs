@@ -1,6 +1,6 @@
 //! What a program that is a check answers: findings as JSON, or the exit status and text of a Nagios plugin.
 
-use facts::Why;
+use facts::GapReason;
 use model::Severity;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -66,10 +66,10 @@ pub fn answer_schema() -> String {
 
 impl Answer {
     /// Reads what a program wrote: JSON if it begins with a brace, otherwise the text of a Nagios plugin.
-    pub(super) fn read(status: i32, output: &str, errors: &str) -> Result<Self, Why> {
+    pub(super) fn read(status: i32, output: &str, errors: &str) -> Result<Self, GapReason> {
         let output = output.trim();
         if status == OK && output.starts_with('{') {
-            return serde_json::from_str(output).map_err(|error| Why::Malformed {
+            return serde_json::from_str(output).map_err(|error| GapReason::Malformed {
                 line: u32::try_from(error.line()).unwrap_or_default(),
                 what: format!("the answer of the program is not valid: {error}"),
             });
@@ -82,10 +82,10 @@ impl Answer {
             OK => return Ok(Self { findings: Vec::new(), unknown: None }),
             WARNING => Level::Warning,
             CRITICAL => Level::Error,
-            UNKNOWN => return Err(Why::Undecidable { what: shown.to_owned() }),
+            UNKNOWN => return Err(GapReason::Undecidable { what: shown.to_owned() }),
             other => {
                 let what = format!("exit status {other}, where 0 to 3 are expected: {shown}");
-                return Err(Why::Undecidable { what });
+                return Err(GapReason::Undecidable { what });
             }
         };
         let found = Found {
@@ -143,7 +143,7 @@ mod tests {
             ),
         ] {
             let why = Answer::read(status, output, errors).unwrap_err();
-            assert_eq!(why, Why::Undecidable { what: expected.into() });
+            assert_eq!(why, GapReason::Undecidable { what: expected.into() });
         }
     }
 }

@@ -1,8 +1,8 @@
 //! The stand-in for a rule that could not be loaded: its verdict is unknown, with what is wrong in the file.
 
-use super::file::Fault;
-use facts::{Gap, Need, Source, Why};
-use model::{Check, Findings, Meta, Severity, Subject, View};
+use super::file::RuleError;
+use facts::{FactGroup, Gap, GapReason, Source};
+use model::{Check, CheckContext, Findings, Meta, Severity, Subject};
 use std::borrow::Cow;
 use std::path::Path;
 
@@ -14,12 +14,12 @@ pub(super) struct Broken {
 
 impl Broken {
     /// The stand-in for the rule of a file: by its id where it has one, else by the name of the file.
-    pub(super) fn of(path: &Path, faults: &[Fault]) -> Option<Self> {
+    pub(super) fn find(path: &Path, faults: &[RuleError]) -> Option<Self> {
         let first = faults.first()?;
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
         let id = first.id.clone().unwrap_or_else(|| format!("rules/{name}"));
         let source = Source {
-            need: Need::Info,
+            need: FactGroup::Info,
             artifact: path.display().to_string(),
             origin: path.display().to_string(),
         };
@@ -30,13 +30,13 @@ impl Broken {
                 title: Cow::Borrowed("the rule file is not valid"),
                 healthy: Cow::Borrowed(""),
                 severity: Severity::Error,
-                explain: Cow::Owned(format!("The rule is not valid:\n\n{}", Fault::list(faults))),
+                explain: Cow::Owned(format!("The rule is not valid:\n\n{}", RuleError::list(faults))),
                 needs: Cow::Borrowed(&[]),
                 caused_by: Cow::Borrowed(&[]),
                 role: model::Role::NONE,
                 remaining: false,
             },
-            gap: Gap { source, why: Why::Malformed { line: first.line, what } },
+            gap: Gap { source, why: GapReason::Malformed { line: first.line, what } },
         })
     }
 }
@@ -46,7 +46,7 @@ impl Check for Broken {
         &self.meta
     }
 
-    fn judge(&self, _: &View<'_>, out: &mut Findings<'_>) {
+    fn judge(&self, _: &CheckContext<'_>, out: &mut Findings<'_>) {
         out.inconclusive(Subject::Cluster, self.gap.clone());
     }
 }

@@ -1,7 +1,7 @@
 //! All checks of a run: the built-in ones, then those of the user.
 
 use super::broken::Broken;
-use super::file::{self, Declared, Fault};
+use super::file::{self, Declared, RuleError};
 use super::program::ProgramCheck;
 use catalogue::KnownErrors;
 use checks::built_in;
@@ -27,7 +27,7 @@ pub struct Catalogue {
     /// What texts mean, with the rows of the user.
     pub errors: KnownErrors,
     /// What is wrong with the files of the rules that are broken.
-    pub faults: Vec<Fault>,
+    pub faults: Vec<RuleError>,
 }
 
 impl Catalogue {
@@ -88,7 +88,7 @@ impl Catalogue {
                 self.errors.own = self.errors.own.iter().copied().chain(rows).collect::<Vec<_>>().leak();
             }
             Err(faults) => {
-                if let Some(broken) = Broken::of(path, &faults) {
+                if let Some(broken) = Broken::find(path, &faults) {
                     self.rules.push(Box::leak(Box::new(broken)));
                 }
                 self.faults.extend(faults);
@@ -103,7 +103,7 @@ impl Catalogue {
         for meta in self.rules.iter().map(|rule| rule.meta()) {
             for cause in meta.caused_by.iter().filter(|cause| !ids.contains(cause.as_ref())) {
                 let hint = terminal::spelling::hint(cause, ids.iter().copied());
-                faults.push(Fault::of_rule(&meta.id, format!("there is no check {cause:?}{hint}")));
+                faults.push(RuleError::of_rule(&meta.id, format!("there is no check {cause:?}{hint}")));
             }
         }
         self.faults.extend(faults);

@@ -1,7 +1,7 @@
 //! A file with known errors of a user: rows as those of the built-in catalogue.
 
-use super::file::Fault;
-use catalogue::{Kind, KnownErrors, Place, Row};
+use super::file::RuleError;
+use catalogue::{ErrorSource, Kind, KnownErrors, Row};
 use checks::built_in;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -10,20 +10,20 @@ use terminal::toml_place::{place, wrong};
 use toml::Spanned;
 
 /// The places for which a user may add rows. The checks of the others need more than a row says.
-const PLACES: [Place; 13] = [
-    Place::EngineExit,
-    Place::ContainerdExit,
-    Place::Component,
-    Place::Join,
-    Place::Request,
-    Place::Deployment,
-    Place::Pull,
-    Place::TaskStart,
-    Place::ProgramExit,
-    Place::Program,
-    Place::EngineLog,
-    Place::Output,
-    Place::Symptom,
+const PLACES: [ErrorSource; 13] = [
+    ErrorSource::EngineExit,
+    ErrorSource::ContainerdExit,
+    ErrorSource::Component,
+    ErrorSource::Join,
+    ErrorSource::Request,
+    ErrorSource::Deployment,
+    ErrorSource::Pull,
+    ErrorSource::TaskStart,
+    ErrorSource::ProgramExit,
+    ErrorSource::Program,
+    ErrorSource::EngineLog,
+    ErrorSource::Output,
+    ErrorSource::Symptom,
 ];
 
 #[derive(Deserialize)]
@@ -46,10 +46,10 @@ pub(super) fn read(
     text: &str,
     file: &str,
     taken: &dyn Fn(&str) -> bool,
-) -> Result<&'static [Row], Vec<Fault>> {
+) -> Result<&'static [Row], Vec<RuleError>> {
     let fault = |(at, what): (usize, String)| {
         let (line, column) = place(text, at);
-        Fault { file: file.to_owned(), line, column, what, id: None }
+        RuleError { file: file.to_owned(), line, column, what, id: None }
     };
     let written: Written = toml::from_str(text).map_err(|error| vec![fault(wrong(text, &error))])?;
     let (starts, rows): (Vec<_>, Vec<_>) = written
@@ -64,21 +64,21 @@ pub(super) fn read(
         let why = allowed(row, taken).and_then(|()| errors.verify(row)).err()?;
         Some(fault((at, format!("error {:?}: {why}", row.id))))
     };
-    let faults: Vec<Fault> = starts.into_iter().zip(rows).filter_map(wrong).collect();
+    let faults: Vec<RuleError> = starts.into_iter().zip(rows).filter_map(wrong).collect();
     if faults.is_empty() { Ok(rows) } else { Err(faults) }
 }
 
 /// Whether a row has only what takes effect in the row of a user.
 fn allowed(row: &Row, taken: &dyn Fn(&str) -> bool) -> Result<(), String> {
     let Some(place) = row.place().filter(|place| PLACES.contains(place)) else {
-        let names = PLACES.map(Place::name);
+        let names = PLACES.map(ErrorSource::name);
         let hint = hint(row.id.split('/').next().unwrap_or_default(), names.into_iter());
         return Err(format!("the id is PLACE/NAME, and the places are {}{hint}", names.join(", ")));
     };
     if taken(&row.id) {
         return Err("another row has this id".to_owned());
     }
-    let is_explained = matches!(place, Place::Output | Place::Symptom);
+    let is_explained = matches!(place, ErrorSource::Output | ErrorSource::Symptom);
     if let Some(check) =
         row.check.as_ref().filter(|id| is_explained && built_in().all(|it| it.meta.id != **id))
     {
@@ -95,7 +95,7 @@ fn allowed(row: &Row, taken: &dyn Fn(&str) -> bool) -> Result<(), String> {
         ("check", !is_explained && row.check.is_some()),
         ("severity", !is_explained && row.severity.is_some()),
         ("meaning", !is_explained && !row.meanings.is_empty()),
-        ("commands", place == Place::Pull && !row.commands.is_empty()),
+        ("commands", place == ErrorSource::Pull && !row.commands.is_empty()),
     ];
     if let Some((field, _)) = of_checks.iter().find(|(_, is_set)| *is_set) {
         return Err(format!("`{field}` has no effect in this row"));

@@ -5,7 +5,7 @@ use super::schema::Form;
 use super::serializer::Serializer;
 use super::values::{self, Part};
 use cel::common::value::Val;
-use facts::{Fact, FactVisitor, GAP_KEY, Gap, Host, NodeName, Snapshot, Source, Why};
+use facts::{Fact, FactVisitor, GAP_KEY, Gap, GapReason, Host, NodeName, Snapshot, Source};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,7 +63,7 @@ pub(super) fn value_of<T: Serialize>(
 ) -> Result<Part, Gap> {
     fact.serialize(Serializer { form, fields, is_element: false }).map_err(|error| Gap {
         source: source.clone(),
-        why: Why::Malformed { line: 0, what: error.to_string() },
+        why: GapReason::Malformed { line: 0, what: error.to_string() },
     })
 }
 

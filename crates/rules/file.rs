@@ -8,7 +8,7 @@ use super::rule::{Remedy, Rule, Subjects};
 use super::schema::Shape;
 use checks::built_in;
 use facts::program::Program;
-use facts::{Need, SignedDuration};
+use facts::{FactGroup, SignedDuration};
 use model::{Meta, Severity};
 use options::duration;
 use regex::RegexBuilder;
@@ -33,7 +33,7 @@ const MAX_PATTERN_BYTES: usize = 1 << 20;
 
 /// Something wrong in the file of a rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fault {
+pub struct RuleError {
     /// The file, or the rule where the fault is between files.
     pub file: String,
     /// The line, from 1; 0 for the whole file.
@@ -46,7 +46,7 @@ pub struct Fault {
     pub id: Option<String>,
 }
 
-impl fmt::Display for Fault {
+impl fmt::Display for RuleError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.line {
             0 => write!(f, "{}: {}", self.file, self.what),
@@ -55,7 +55,7 @@ impl fmt::Display for Fault {
     }
 }
 
-impl Fault {
+impl RuleError {
     /// A fault that has no place in a file.
     pub(super) fn of_rule(rule: &str, what: String) -> Self {
         Self { file: format!("rule {rule}"), line: 0, column: 0, what, id: Some(rule.to_owned()) }
@@ -116,10 +116,10 @@ pub enum Declared {
 }
 
 /// Reads the check in a file; `taken` is whether another check has an id.
-pub fn read(path: &Path, taken: &dyn Fn(&str) -> bool) -> Result<Declared, Vec<Fault>> {
+pub fn read(path: &Path, taken: &dyn Fn(&str) -> bool) -> Result<Declared, Vec<RuleError>> {
     let text = os::input::RULE.text(path).map_err(|error| {
         let what = format!("cannot read the file: {error}");
-        vec![Fault { file: path.display().to_string(), line: 0, column: 0, what, id: None }]
+        vec![RuleError { file: path.display().to_string(), line: 0, column: 0, what, id: None }]
     })?;
     let file = path.display().to_string();
     if super::errors::has_errors(&text) {
@@ -141,7 +141,7 @@ fn names_program(text: &str) -> bool {
     toml::from_str::<Kind>(text).is_ok_and(|kind| kind.program.is_some())
 }
 
-pub(super) fn parse(text: &str, file: &str, taken: &dyn Fn(&str) -> bool) -> Result<Rule, Vec<Fault>> {
+pub(super) fn parse(text: &str, file: &str, taken: &dyn Fn(&str) -> bool) -> Result<Rule, Vec<RuleError>> {
     checked(text, file, |reading, written| reading.rule(written, taken))
 }
 
@@ -150,7 +150,7 @@ fn checked<W: DeserializeOwned, T>(
     text: &str,
     file: &str,
     make: impl FnOnce(&mut Reading<'_>, W) -> Option<T>,
-) -> Result<T, Vec<Fault>> {
+) -> Result<T, Vec<RuleError>> {
     let mut reading = Reading { text, file, id: None, faults: Vec::new() };
     let made = match toml::from_str(text) {
         Ok(written) => make(&mut reading, written),
@@ -198,13 +198,13 @@ struct Reading<'a> {
     text: &'a str,
     file: &'a str,
     id: Option<String>,
-    faults: Vec<Fault>,
+    faults: Vec<RuleError>,
 }
 
 impl Reading<'_> {
     fn fault(&mut self, at: usize, what: String) {
         let (line, column) = place(self.text, at);
-        self.faults.push(Fault { file: self.file.to_owned(), line, column, what, id: self.id.clone() });
+        self.faults.push(RuleError { file: self.file.to_owned(), line, column, what, id: self.id.clone() });
     }
 
     fn rule(&mut self, written: Written, taken: &dyn Fn(&str) -> bool) -> Option<Rule> {
@@ -291,7 +291,7 @@ impl Reading<'_> {
         if command.get_ref().first().is_none_or(String::is_empty) {
             self.fault(command.span().start, "a program is expected".to_owned());
         }
-        let readable: BTreeMap<String, Need> = Program::readable().collect();
+        let readable: BTreeMap<String, FactGroup> = Program::readable().collect();
         for fact in facts.iter().filter(|fact| !readable.contains_key(fact.get_ref())) {
             let hint = hint(fact.get_ref(), readable.keys().map(String::as_str));
             self.fault(fact.span().start, format!("there is no fact {:?}{hint}", fact.get_ref()));
@@ -309,7 +309,7 @@ impl Reading<'_> {
             user,
             timeout: limit,
         };
-        let needs = program.needs().into_iter().chain([Need::Programs]).collect();
+        let needs = program.needs().into_iter().chain([FactGroup::Programs]).collect();
         let meta = Meta {
             id: Cow::Owned(id),
             title: Cow::Owned(title),

@@ -23,10 +23,14 @@ mod tests;
 pub use answer::answer_schema;
 pub use catalogue::files_in;
 pub use catalogue::{Catalogue, FOLDER};
-pub use file::{Declared, Fault, read};
+pub use file::{Declared, RuleError, read};
 pub use program::ProgramCheck;
 pub use rule::Rule;
 pub use schema::facts_schema;
+
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::RuleError as Fault;
 
 /// A rule with comments.
 pub const TEMPLATE: &str = include_str!("template.toml");

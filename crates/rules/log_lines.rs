@@ -1,7 +1,7 @@
 //! Lines of the log that a rule looks for.
 
 use facts::log::{Line, Log};
-use facts::{Gap, Seen, SignedDuration, Timestamp};
+use facts::{Gap, SignedDuration, Sourced, Timestamp};
 use regex::Regex;
 
 /// Which lines a rule looks for, and how many of them within which time make a finding.
@@ -19,7 +19,7 @@ impl LogLines {
     /// decides nothing.
     pub(super) fn find<'a>(
         &self,
-        log: &'a Seen<Log>,
+        log: &'a Sourced<Log>,
         now: Timestamp,
     ) -> Result<Option<(Vec<&'a Line>, u64)>, Gap> {
         let since = self.window.and_then(|window| now.checked_sub(window).ok());

@@ -4,8 +4,8 @@ use super::answer::{Answer, Found};
 use super::rule::by_hand;
 use facts::program::Program;
 use facts::program::{ProgramEnd, ProgramRun};
-use facts::{Gap, Host, Seen, Why};
-use model::{Check, Evidence, Findings, Meta, Subject, Target, View};
+use facts::{Gap, GapReason, Host, Sourced};
+use model::{Check, CheckContext, Evidence, Findings, Meta, Subject, Target};
 use serde::Deserialize;
 
 /// The most findings of one program on one node.
@@ -39,8 +39,8 @@ impl Check for ProgramCheck {
         true
     }
 
-    fn judge(&self, view: &View<'_>, out: &mut Findings<'_>) {
-        for host in &view.snapshot.hosts {
+    fn judge(&self, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
+        for host in &ctx.snapshot.hosts {
             if let Err(gap) = self.judge_host(host, out) {
                 out.inconclusive(Subject::Node(host.name.clone()), gap);
             }
@@ -54,7 +54,7 @@ impl ProgramCheck {
         let gap = |why| Gap { source: runs.source.clone(), why };
         let Some(run) = runs.iter().find(|run| run.check == self.meta.id) else {
             let reason = "the program is not installed on this node".to_owned();
-            return Err(gap(Why::NotApplicable { reason }));
+            return Err(gap(GapReason::NotApplicable { reason }));
         };
         let answer = match &run.end {
             ProgramEnd::Exited { status, output, errors } => Answer::read(*status, output, errors),
@@ -64,10 +64,10 @@ impl ProgramCheck {
         for found in answer.findings.into_iter().take(MAX_FINDINGS) {
             self.report(found, host, runs, out);
         }
-        answer.unknown.map_or(Ok(()), |what| Err(gap(Why::Undecidable { what })))
+        answer.unknown.map_or(Ok(()), |what| Err(gap(GapReason::Undecidable { what })))
     }
 
-    fn report(&self, found: Found, host: &Host, runs: &Seen<Vec<ProgramRun>>, out: &mut Findings<'_>) {
+    fn report(&self, found: Found, host: &Host, runs: &Sourced<Vec<ProgramRun>>, out: &mut Findings<'_>) {
         let Found { summary, severity, service, evidence } = found;
         let subject = service.map_or_else(|| Subject::Node(host.name.clone()), Subject::Service);
         let mut shown = evidence.into_iter().take(MAX_EVIDENCE);

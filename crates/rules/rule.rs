@@ -7,8 +7,8 @@ use super::message::{Message, shown};
 use super::values::{self, Part};
 use cel::common::value::Val;
 use cel::{Context, Value};
-use facts::{Gap, Host, Need, NodeName, Snapshot, Source, Why};
-use model::{Check, Effect, Evidence, Findings, Meta, Subject, Target, View, shell_quote};
+use facts::{FactGroup, Gap, GapReason, Host, NodeName, Snapshot, Source};
+use model::{Check, CheckContext, Effect, Evidence, Findings, Meta, Subject, Target, shell_quote};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most findings of one rule; the last one says how many more there are.
@@ -87,15 +87,15 @@ impl Check for Rule {
         matches!(self.subjects, Subjects::Host | Subjects::Network | Subjects::Link | Subjects::Log)
     }
 
-    fn judge(&self, view: &View<'_>, out: &mut Findings<'_>) {
+    fn judge(&self, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
         let (swarm, host) = self.fields();
         let lists = [Subjects::Node, Subjects::Service, Subjects::Task];
         let fields = lists
             .into_iter()
             .filter_map(|list| Some((list.root()?, self.fields_of(list)?)))
             .collect::<BTreeMap<_, _>>();
-        let facts = Facts::of(view.snapshot, &swarm, &fields, &host);
-        let mut context = expression::context(view.snapshot.taken);
+        let facts = Facts::of(ctx.snapshot, &swarm, &fields, &host);
+        let mut context = expression::context(ctx.snapshot.taken);
         for (name, valued) in &facts.swarm {
             if let Ok((value, _)) = valued
                 && self.expressions().any(|it| it.facts.iter().any(|path| path.root == *name))
@@ -107,7 +107,7 @@ impl Check for Rule {
             context.add_variable_as_val("hosts", facts.host_list());
         }
         let mut more = 0_usize;
-        for case in self.cases(view.snapshot, &facts, out) {
+        for case in self.cases(ctx.snapshot, &facts, out) {
             self.judge_case(case, &facts, &context, out, &mut more);
         }
         if let Some(last) = out.found.last_mut().filter(|_| more > 0) {
@@ -163,17 +163,17 @@ impl Rule {
     }
 
     /// The kinds of artifacts that it reads.
-    pub(super) fn needs(&self) -> BTreeSet<Need> {
+    pub(super) fn needs(&self) -> BTreeSet<FactGroup> {
         let (mut swarm, host) = self.fields();
         if self.subjects == Subjects::Task {
             // A finding names the service and the node of the task.
             swarm.extend(["services", "nodes"].map(str::to_owned));
         }
-        let known = |names: BTreeSet<String>, facts: &'static [(&'static str, Need)]| {
-            let read = move |(name, _): &&(&'static str, Need)| names.contains(*name);
+        let known = |names: BTreeSet<String>, facts: &'static [(&'static str, FactGroup)]| {
+            let read = move |(name, _): &&(&'static str, FactGroup)| names.contains(*name);
             facts.iter().filter(read).map(|(_, need)| *need)
         };
-        let log = self.log.iter().map(|_| Need::EngineLog);
+        let log = self.log.iter().map(|_| FactGroup::EngineLog);
         known(swarm, Snapshot::FACTS).chain(known(host, Host::FACTS)).chain(log).collect::<BTreeSet<_>>()
     }
 
@@ -273,7 +273,7 @@ impl Rule {
         if let Some(when) = &self.when {
             let fires = self.source(when, facts, case.host).and_then(|source| {
                 let undecided =
-                    |what: String| Gap { source: self.or_own(source), why: Why::Undecidable { what } };
+                    |what: String| Gap { source: self.or_own(source), why: GapReason::Undecidable { what } };
                 match when.evaluate(&context) {
                     Ok(Value::Bool(fires)) => Ok(fires),
                     Ok(_) => Err(undecided("the condition of the rule is neither true nor false".to_owned())),
@@ -359,7 +359,7 @@ impl Rule {
     /// The source; the rule itself where it reads no fact.
     fn or_own(&self, source: Option<&Source>) -> Source {
         source.cloned().unwrap_or_else(|| Source {
-            need: Need::Info,
+            need: FactGroup::Info,
             artifact: self.meta.id.to_string(),
             origin: format!("rule {}", self.meta.id),
         })

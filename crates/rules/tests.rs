@@ -2,12 +2,12 @@ use super::facts::value_of;
 use super::file::parse;
 use super::schema::Form;
 use super::*;
-use ::facts::{Fact, Gap, Need, Snapshot, Source, Why};
-use model::{Check, Findings, View};
+use ::facts::{Fact, FactGroup, Gap, GapReason, Snapshot, Source};
+use model::{Check, CheckContext, Findings};
 use std::path::{Path, PathBuf};
 
 fn snapshot() -> Snapshot {
-    ::facts::Snapshot::of(&diagnosis::demo::without_leader().unwrap())
+    ::facts::Snapshot::from_bundle(&diagnosis::demo::without_leader().unwrap())
 }
 
 /// A rule with this subject and condition.
@@ -19,12 +19,12 @@ fn written(subject: &str, when: &str) -> String {
 
 fn rule(subject: &str, when: &str) -> Rule {
     parse(&written(subject, when), "rule.toml", &|_| false)
-        .unwrap_or_else(|faults| panic!("{when}: {}", Fault::list(&faults)))
+        .unwrap_or_else(|faults| panic!("{when}: {}", RuleError::list(&faults)))
 }
 
 fn judged<'a>(rule: &'a Rule, snapshot: &Snapshot) -> Findings<'a> {
-    let mut out = Findings::of(rule.meta());
-    rule.judge(&View::of(snapshot), &mut out);
+    let mut out = Findings::new(rule.meta());
+    rule.judge(&CheckContext::new(snapshot), &mut out);
     out
 }
 
@@ -186,8 +186,8 @@ fn a_gap_in_what_is_read_leaves_the_rule_unknown_for_the_subject() {
     let mut snapshot = snapshot();
     let firing = rule("host", "host.memory.total_bytes > 0");
     assert_eq!(judged(&firing, &snapshot).found.len(), 1);
-    let why = Why::Denied { what: "a test".into() };
-    let source = Source { need: Need::Memory, artifact: String::new(), origin: String::new() };
+    let why = GapReason::Denied { what: "a test".into() };
+    let source = Source { need: FactGroup::Memory, artifact: String::new(), origin: String::new() };
     snapshot.hosts[0].memory = Fact::Unseen(Gap { source, why: why.clone() });
     for when in [
         "host.memory.total_bytes > 0",
@@ -237,15 +237,15 @@ fn loops_end_after_their_limit_of_steps() {
 
 #[test]
 fn the_template_is_valid() {
-    let rule = parse(TEMPLATE, "rule.toml", &|_| false).map_err(|faults| Fault::list(&faults));
-    assert_eq!(rule.unwrap().meta().needs.as_ref(), [Need::Services]);
+    let rule = parse(TEMPLATE, "rule.toml", &|_| false).map_err(|faults| RuleError::list(&faults));
+    assert_eq!(rule.unwrap().meta().needs.as_ref(), [FactGroup::Services]);
 }
 
 #[test]
 fn every_fact_that_a_rule_reads_is_in_the_schema_with_the_need_it_comes_from() {
     let snapshot = snapshot();
     let host = &snapshot.hosts[0];
-    struct Seen(Vec<(&'static str, Need)>);
+    struct Seen(Vec<(&'static str, FactGroup)>);
     impl ::facts::FactVisitor for Seen {
         fn fact<T: serde::Serialize>(&mut self, name: &'static str, fact: &Fact<T>) {
             let need = match fact {
@@ -276,7 +276,7 @@ fn healthy() -> Snapshot {
             bundle.artifacts.insert(entry.artifact.clone(), content);
         }
     }
-    Snapshot::of(&bundle)
+    Snapshot::from_bundle(&bundle)
 }
 
 #[test]

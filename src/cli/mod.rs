@@ -76,7 +76,7 @@ pub enum Command {
     /// One line for each thing that has to hold, then the cause and the remedy. Examples: `why shop_web`, `why shop`, `why node2`,
     /// `why shop_web db:5432`, `why :443`, `why https://shop.example.com/api`. Exits with 0 if all holds, 1 if not, 3 if that is
     /// unknown.
-    Why(Box<Why>),
+    Why(Box<WhyArgs>),
     /// Show all facts about a service, node, network or volume
     ///
     /// For a service: its settings, last update, tasks, connections, limits, data, log and configs. Values that may be secrets are

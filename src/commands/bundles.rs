@@ -6,7 +6,7 @@ use crate::report::{self, Progress};
 use diagnosis::diff as difference;
 use diagnosis::policy::{Policy, Selection};
 use examine::fleet;
-use examine::request::Asked;
+use examine::request::ExtraFacts;
 use rules::Catalogue;
 use std::io;
 use std::path::Path;
@@ -34,7 +34,7 @@ pub(super) fn matrix(matrix: &Matrix) -> Result<ExitCode, ExpectedError> {
 }
 
 pub(super) fn collect(collect: &Collect) -> Result<ExitCode, ExpectedError> {
-    let asked = Asked { clocks: collect.clocks || collect.fleet.all_nodes, ..Asked::default() };
+    let asked = ExtraFacts { clocks: collect.clocks || collect.fleet.all_nodes, ..ExtraFacts::default() };
     interruptible(async {
         if collect.fleet.all_nodes {
             return collect_all(collect, asked).await;
@@ -64,7 +64,7 @@ pub(super) fn collect(collect: &Collect) -> Result<ExitCode, ExpectedError> {
 }
 
 /// Saves the bundles of all nodes as one. A node that is missing makes the exit code unknown.
-async fn collect_all(collect: &Collect, asked: Asked) -> Result<ExitCode, ExpectedError> {
+async fn collect_all(collect: &Collect, asked: ExtraFacts) -> Result<ExitCode, ExpectedError> {
     if is_stdout(&collect.file) {
         return Err(ExpectedError::usage("--all-nodes needs a file for the bundles, not standard output"));
     }

@@ -8,7 +8,7 @@ use crate::{preflight as preflights, serve as server, watch};
 use diagnosis::demo as recorded;
 use diagnosis::judge::Diagnosis;
 use diagnosis::policy::Policy;
-use examine::request::Asked;
+use examine::request::ExtraFacts;
 use fix::{self as fixes, Level, Plan};
 use notify::Notifier;
 use rules::check_id;
@@ -66,7 +66,7 @@ async fn examine_and_report(run: &Run, policy: &Policy, began: Instant) -> Resul
         // Of several nodes each one has its progress.
         let one = run.output.wants_progress() && !run.fleet.all_nodes;
         let progress = Progress::start(one, "examining the swarm");
-        let examined = examine::examine(run, policy, Asked::default()).await;
+        let examined = examine::examine(run, policy, ExtraFacts::default()).await;
         drop(progress);
         let (snapshot, mut diagnosis) = examined?;
         if run.bundle.is_empty()

@@ -7,7 +7,7 @@ use diagnosis::judge::Member;
 use diagnosis::policy::Policy;
 use diagnosis::timeline::{self, DAY, Hole, Timeline, window};
 use examine::fleet;
-use examine::request::Asked;
+use examine::request::ExtraFacts;
 use facts::{SignedDuration, Timestamp};
 use jiff::tz::{Offset, TimeZone};
 use std::path::Path;
@@ -65,9 +65,14 @@ async fn examined(asked: &cli::Timeline) -> Result<(Vec<Member>, Vec<fleet::Miss
             progress: asked.output.format == Layout::Table,
             ..fleet::Wanted::default()
         };
-        let gathered =
-            fleet::gather(&source, &asked.fleet, Asked { clocks: true, ..Asked::default() }, wanted).await?;
+        let gathered = fleet::gather(
+            &source,
+            &asked.fleet,
+            ExtraFacts { clocks: true, ..ExtraFacts::default() },
+            wanted,
+        )
+        .await?;
         return Ok((gathered.members, gathered.missing));
     }
-    Ok((vec![examine::live(&source, save, &Policy::default(), Asked::default()).await?], Vec::new()))
+    Ok((vec![examine::live(&source, save, &Policy::default(), ExtraFacts::default()).await?], Vec::new()))
 }

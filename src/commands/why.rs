@@ -1,7 +1,7 @@
 //! The command `why`.
 
 use super::{interruptible, print};
-use crate::cli::{Layout, Receipts, Why};
+use crate::cli::{Layout, Receipts, WhyArgs};
 use crate::report::{self, Format as _, Human, Json, Page};
 use diagnosis::policy::Policy;
 use model::Findings;
@@ -9,7 +9,7 @@ use terminal::error::{ExpectedError, notice};
 use terminal::exit::{ExitCode, FailOn};
 use terminal::{Console, Stream, Terminal};
 
-pub(super) fn why(question: &Why) -> Result<ExitCode, ExpectedError> {
+pub(super) fn why(question: &WhyArgs) -> Result<ExitCode, ExpectedError> {
     let terminal = Terminal::stdout(question.output.color);
     interruptible(async {
         let answer = match (&question.subject, question.wait) {
@@ -30,7 +30,7 @@ pub(super) fn why(question: &Why) -> Result<ExitCode, ExpectedError> {
     })
 }
 
-async fn what_is_broken(question: &Why, terminal: Terminal) -> Result<ExitCode, ExpectedError> {
+async fn what_is_broken(question: &WhyArgs, terminal: Terminal) -> Result<ExitCode, ExpectedError> {
     let mut diagnosis = examine::examination(&question.scope, question.save.as_deref()).await?.diagnosis;
     if let Some(findings) = interrupted_fixes(question) {
         diagnosis.add_first(findings, &Policy::default());
@@ -42,7 +42,7 @@ async fn what_is_broken(question: &Why, terminal: Terminal) -> Result<ExitCode, 
     Ok(diagnosis.exit_code(FailOn::Error, false))
 }
 
-fn interrupted_fixes(question: &Why) -> Option<Findings<'static>> {
+fn interrupted_fixes(question: &WhyArgs) -> Option<Findings<'static>> {
     if !question.scope.bundle.is_empty() {
         return None;
     }

@@ -9,7 +9,7 @@ use cache::Cache;
 use diagnosis::judge::Diagnosis;
 use diagnosis::policy::Policy;
 use examine::fleet::{self, Login, Wanted};
-use examine::request::{self, Asked};
+use examine::request::{self, ExtraFacts};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -38,7 +38,7 @@ pub async fn serve(serve: &Serve, ready: impl FnOnce(SocketAddr)) -> Result<Infa
     let bound = listener.local_addr().map_err(failed)?;
     // A usage error is reported now and not to the first client.
     if Login::of(&serve.source)?.is_none() {
-        request::options(&serve.source, Asked::default())?;
+        request::options(&serve.source, ExtraFacts::default())?;
     }
     let policy = Policy::of(&serve.gate, &[])?;
     let notifier = notify::Notifier::start(&serve.notify, policy.fail_on, &serve.receipts.state_dir)?;
@@ -66,7 +66,7 @@ pub async fn serve(serve: &Serve, ready: impl FnOnce(SocketAddr)) -> Result<Infa
 }
 
 async fn diagnose(serve: &Serve, policy: &Policy) -> Result<Diagnosis, ExpectedError> {
-    let asked = Asked { clocks: serve.fleet.all_nodes, ..Asked::default() };
+    let asked = ExtraFacts { clocks: serve.fleet.all_nodes, ..ExtraFacts::default() };
     let mut diagnosis = if serve.fleet.all_nodes {
         examine::all_nodes(
             fleet::gather(

@@ -48,7 +48,7 @@ async fn get(address: SocketAddr, path: &str, accept: &str) -> String {
 async fn each_page_is_what_it_says() {
     with_server(Duration::from_secs(60), |address, looks| async move {
         assert!(get(address, "/healthz", "*/*").await.ends_with("\r\n\r\nok\n"));
-        assert_eq!(looks.get().0, 0, "to live is not to look");
+        assert_eq!(looks.get().0, 0, "/healthz must not start a diagnosis");
         for (path, accept, kind, word) in [
             ("/metrics", "*/*", "text/plain; version=0.0.4", "swarm_doctor_info{"),
             ("/report", "text/html", "text/html", "<!DOCTYPE html>"),

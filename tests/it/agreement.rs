@@ -9,13 +9,13 @@ use diagnosis::judge::Diagnosis;
 use diagnosis::policy::Policy;
 use diagnosis::why::{Explanation, State, explain};
 use facts::bundle::Bundle;
-use facts::{Need, Snapshot};
+use facts::{FactGroup, Snapshot};
 use model::conditions::Model;
-use model::{Severity, Subject, View};
+use model::{CheckContext, Severity, Subject};
 use std::collections::BTreeMap;
 
 /// Each bundle with its name, and with the facts that its fault is most likely to rest on.
-fn all_fixtures() -> Vec<(String, Bundle, Vec<Need>)> {
+fn all_fixtures() -> Vec<(String, Bundle, Vec<FactGroup>)> {
     let mut all = Vec::new();
     for scenario in scenarios() {
         let check = checks::built_in().find(|check| check.meta.id == scenario.check).unwrap();
@@ -28,11 +28,17 @@ fn all_fixtures() -> Vec<(String, Bundle, Vec<Need>)> {
     let paths =
         |pattern| glob::glob(&format!("{}/{pattern}", fixtures().display())).unwrap().map(Result::unwrap);
     for path in paths("field/*.tar.zst").chain(paths("*.tar.zst")) {
-        bundle::each(&path, &mut |bundle| all.push((path.display().to_string(), bundle, Need::ALL.to_vec())))
-            .unwrap();
+        bundle::each(&path, &mut |bundle| {
+            all.push((path.display().to_string(), bundle, FactGroup::ALL.to_vec()))
+        })
+        .unwrap();
     }
     for path in paths("healthy/*/*/manifest.json") {
-        all.push((path.display().to_string(), folder_bundle(path.parent().unwrap()), Need::ALL.to_vec()));
+        all.push((
+            path.display().to_string(),
+            folder_bundle(path.parent().unwrap()),
+            FactGroup::ALL.to_vec(),
+        ));
     }
     all
 }
@@ -56,7 +62,7 @@ fn ask(
     questions: &BTreeMap<String, Option<Subject>>,
     wrong: &mut Vec<String>,
 ) -> BTreeMap<String, State> {
-    let snapshot = Snapshot::of(bundle);
+    let snapshot = Snapshot::from_bundle(bundle);
     let run = diagnosis::judged(&snapshot, &bundle.manifest, &Policy::default());
     let mut states = BTreeMap::new();
     for (question, subject) in questions {
@@ -81,7 +87,7 @@ fn disagreement(
     snapshot: &Snapshot,
 ) -> Option<String> {
     let found: Vec<_> = run.all_findings().cloned().collect();
-    let model = Model { view: &View::of(snapshot), observed: &run.observed, found: &found };
+    let model = Model { ctx: &CheckContext::new(snapshot), observed: &run.observed, found: &found };
     for hop in &answer.hops {
         if hop.state == State::Holds && hop.detail.is_empty() {
             return Some(format!("a tick without an observation: {}", hop.what));
@@ -111,7 +117,7 @@ fn why_agrees_with_run_and_a_hidden_fact_makes_no_tick() {
         fastrand::Rng::with_seed(std::env::var("SWARM_DOCTOR_SEED").map_or(49, |seed| seed.parse().unwrap()));
     let (mut failures, mut ticks) = (Vec::new(), 0);
     for (name, bundle, likely) in all_fixtures() {
-        let (questions, mut wrong) = (questions(&Snapshot::of(&bundle)), Vec::new());
+        let (questions, mut wrong) = (questions(&Snapshot::from_bundle(&bundle)), Vec::new());
         let before = ask(&bundle, &questions, &mut wrong);
         if let Some(need) = random.choice(likely) {
             for (hop, state) in ask(&hide(&bundle, need), &questions, &mut wrong) {

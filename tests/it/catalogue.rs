@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a broken row has to stop the test")]
 
 use crate::support::{fixtures, report_by, scenario};
-use catalogue::{Found, KnownErrors, Place, Row, is_about_member};
+use catalogue::{ErrorMatch, ErrorSource, KnownErrors, Row, is_about_member};
 use facts::parse::log::{Reading, read};
 use regex::Regex;
 use serde_json::Value;
@@ -13,17 +13,19 @@ use swarm_doctor::rules::Catalogue;
 
 const ERRORS: KnownErrors = KnownErrors::BUILT_IN;
 
-fn find(place: Place, text: &str) -> Found {
+fn find(place: ErrorSource, text: &str) -> ErrorMatch {
     ERRORS.find(place, text).unwrap()
 }
 
 /// The sample as a check gets it: redacted, and where dockerd logs it, read from its log. `None` where a collector drops it.
-fn collected(place: Place, sample: &str) -> Option<String> {
+fn collected(place: ErrorSource, sample: &str) -> Option<String> {
     match place {
-        Place::AppCluster | Place::Nifi => {
+        ErrorSource::AppCluster | ErrorSource::Nifi => {
             is_about_member(sample).then(|| redaction::redact(sample).to_string())
         }
-        Place::Program | Place::ProgramExit | Place::Health => Some(redaction::redact(sample).to_string()),
+        ErrorSource::Program | ErrorSource::ProgramExit | ErrorSource::Health => {
+            Some(redaction::redact(sample).to_string())
+        }
         _ => {
             let text = format!("time=\"2026-11-22T21:00:00Z\" level=error msg={sample:?}\n");
             let reading =
@@ -33,7 +35,7 @@ fn collected(place: Place, sample: &str) -> Option<String> {
     }
 }
 
-fn verified(place: Place, row: &'static Row) -> Result<(), String> {
+fn verified(place: ErrorSource, row: &'static Row) -> Result<(), String> {
     ERRORS.verify(row)?;
     if row.place() != Some(place) || row.source.is_empty() {
         return Err("it is in the file of another place, or has no source".into());
@@ -53,11 +55,11 @@ fn verified(place: Place, row: &'static Row) -> Result<(), String> {
 
 #[test]
 fn each_sample_survives_collection_selects_its_row_and_fills_its_placeholders() {
-    let rows = Place::ALL.iter().flat_map(|place| place.rows().iter().map(|row| (*place, row)));
+    let rows = ErrorSource::ALL.iter().flat_map(|place| place.rows().iter().map(|row| (*place, row)));
     let wrong = rows.filter_map(|(place, row)| Some(format!("{}: {}", row.id, verified(place, row).err()?)));
     let wrong: Vec<String> = wrong.collect();
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    assert!(Place::ALL.iter().all(|place| !place.rows().is_empty()));
+    assert!(ErrorSource::ALL.iter().all(|place| !place.rows().is_empty()));
 }
 
 #[test]
@@ -65,28 +67,28 @@ fn letter_case_and_wrapping_do_not_matter() {
     for text in
         ["BIND SOURCE PATH DOES NOT EXIST: /srv/Data", "bind source path does\n   not exist:\r\n   /srv/Data"]
     {
-        assert_eq!(find(Place::TaskStart, text).commands(), ["mkdir -p /srv/Data"], "{text}");
+        assert_eq!(find(ErrorSource::TaskStart, text).commands(), ["mkdir -p /srv/Data"], "{text}");
     }
 }
 
 #[test]
 fn a_value_that_is_cut_is_shown_and_not_put_into_a_command() {
-    let cut = find(Place::TaskStart, "bind source path does not exist: /srv/da…");
+    let cut = find(ErrorSource::TaskStart, "bind source path does not exist: /srv/da…");
     assert_eq!(cut.cause(), "the mounted path /srv/da… does not exist there");
     assert_eq!(cut.commands(), ["mkdir -p PATH"]);
     assert_eq!(
-        find(Place::EngineExit, "Error loading key file /etc/do…").commands(),
+        find(ErrorSource::EngineExit, "Error loading key file /etc/do…").commands(),
         ["mv PATH PATH.damaged"]
     );
 }
 
 #[test]
 fn a_value_is_inserted_once_and_as_one_word() {
-    let full = find(Place::EngineExit, "write /mnt/COMMUNITY/docker/a.db: no space left on device");
+    let full = find(ErrorSource::EngineExit, "write /mnt/COMMUNITY/docker/a.db: no space left on device");
     assert_eq!(full.commands()[0], "df -h /mnt/COMMUNITY/docker");
-    let missing = find(Place::TaskStart, "bind source path does not exist: /a b/{service}/$(id)");
+    let missing = find(ErrorSource::TaskStart, "bind source path does not exist: /a b/{service}/$(id)");
     assert_eq!(missing.commands(), ["mkdir -p '/a b/{service}/$(id)'"]);
-    let runtimes = find(Place::TaskStart, "could not select device driver \"nvidia\"");
+    let runtimes = find(ErrorSource::TaskStart, "could not select device driver \"nvidia\"");
     assert_eq!(runtimes.commands(), ["docker info --format '{{json .Runtimes}}'"]);
 }
 
@@ -127,7 +129,7 @@ fn a_finding_names_its_row_and_that_of_a_user_comes_first() {
 
 #[test]
 fn a_value_that_needs_quotes_is_not_put_between_those_of_a_command() {
-    let found = loaded(OWN).errors.find(Place::TaskStart, "does not exist: /no/$(id)").unwrap();
+    let found = loaded(OWN).errors.find(ErrorSource::TaskStart, "does not exist: /no/$(id)").unwrap();
     assert_eq!(found.commands()[..2], ["ls '/no/$(id)'", "echo \"PATH\""]);
 }
 

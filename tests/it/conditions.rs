@@ -3,14 +3,15 @@
 
 use crate::support::{fixtures, folder_bundle};
 use checks::built_in;
-use model::View;
+use model::CheckContext;
 use model::conditions::{Basis, EDGES, Model, Observation, State};
 use model::{Condition, Confidence, Evidence, Finding, Findings, Flow, Severity, Subject};
 
 fn finding(check: &str, subject: Subject) -> Finding {
     let meta = &built_in().find(|it| it.meta.id == check).unwrap().meta;
-    let source = facts::Source { need: facts::Need::Probes, artifact: String::new(), origin: String::new() };
-    Findings::of(meta).report(subject, "", Evidence::Value { source, shown: String::new() }).clone()
+    let source =
+        facts::Source { need: facts::FactGroup::Probes, artifact: String::new(), origin: String::new() };
+    Findings::new(meta).report(subject, "", Evidence::Value { source, shown: String::new() }).clone()
 }
 
 fn node(name: &str) -> Subject {
@@ -99,15 +100,16 @@ fn a_guess_is_shown_once() {
 
 #[test]
 fn each_condition_that_a_row_names_exists() {
-    let rows = catalogue::Place::ALL.iter().flat_map(|place| place.rows());
+    let rows = catalogue::ErrorSource::ALL.iter().flat_map(|place| place.rows());
     let names: Vec<_> = rows.filter_map(|row| row.condition.as_deref()).collect();
     assert!(!names.is_empty() && names.iter().all(|name| Condition::named(name).is_some()), "{names:?}");
 }
 
 /// The root causes among these findings, on a manager whose service `web` has a published port.
 fn roots(found: &[Finding], observed: &[Observation]) -> Vec<Finding> {
-    let snapshot = facts::Snapshot::of(&folder_bundle(&fixtures().join("healthy/one-manager/node1")));
-    let model = Model { view: &View::of(&snapshot), observed, found };
+    let snapshot =
+        facts::Snapshot::from_bundle(&folder_bundle(&fixtures().join("healthy/one-manager/node1")));
+    let model = Model { ctx: &CheckContext::new(&snapshot), observed, found };
     model.root_causes(&vec![true; found.len()], &[]).into_iter().map(|cause| cause.finding).collect()
 }
 

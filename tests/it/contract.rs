@@ -4,8 +4,8 @@
 
 use crate::support::{fixtures, healthy, hide, report, scenarios};
 use checks::built_in;
-use facts::{Need, NodeName, Snapshot};
-use model::{Check, Findings, Target, View};
+use facts::{FactGroup, NodeName, Snapshot};
+use model::{Check, CheckContext, Findings, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use swarm_doctor::bundle::{read, withheld, write};
@@ -15,9 +15,9 @@ use swarm_doctor::policy::{Policy, Selection};
 use swarm_doctor::rules::Catalogue;
 
 /// What one check makes of a snapshot, with the needs that it read.
-fn judge<'c>(check: &'c model::BuiltIn, snapshot: &facts::Snapshot) -> (Findings<'c>, BTreeSet<Need>) {
-    let mut out = Findings::of(&check.meta);
-    let reads = crate::reads::during(|| check.judge(&View::of(snapshot), &mut out));
+fn judge<'c>(check: &'c model::BuiltIn, snapshot: &facts::Snapshot) -> (Findings<'c>, BTreeSet<FactGroup>) {
+    let mut out = Findings::new(&check.meta);
+    let reads = crate::reads::during(|| check.judge(&CheckContext::new(snapshot), &mut out));
     (out, reads)
 }
 
@@ -44,8 +44,8 @@ fn no_check_is_silent_when_it_is_blind() {
     for scenario in scenarios().iter().filter(|scenario| scenario.kind.starts_with("fires")) {
         let check = check_named(&scenario.check);
         for need in check.meta.needs.iter() {
-            let (out, _) = judge(check, &Snapshot::of(&hide(&scenario.bundle, *need)));
-            let open = out.unknown.iter().any(|(_, gap)| gap.why.leaves_open());
+            let (out, _) = judge(check, &Snapshot::from_bundle(&hide(&scenario.bundle, *need)));
+            let open = out.unknown.iter().any(|(_, gap)| gap.why.is_inconclusive());
             assert!(
                 !out.found.is_empty() || open,
                 "{} falls silent on {} without {need:?}",
@@ -69,10 +69,10 @@ fn checks_read_only_what_they_say_they_need() {
     ]
     .map(|name| fixtures().join(format!("field/{name}.tar.zst")));
     let bundles = bundles.chain(field.iter().map(|path| read(path).unwrap()));
-    let mut read: BTreeMap<&str, BTreeSet<Need>> = BTreeMap::new();
+    let mut read: BTreeMap<&str, BTreeSet<FactGroup>> = BTreeMap::new();
     let mut wrong = BTreeSet::new();
     for bundle in bundles {
-        let snapshot = Snapshot::of(&bundle);
+        let snapshot = Snapshot::from_bundle(&bundle);
         for check in built_in() {
             let (_, needs) = judge(check, &snapshot);
             for need in &needs {
@@ -99,7 +99,7 @@ fn no_check_fires_on_health() {
     let bundles = healthy();
     assert!(bundles.len() >= 3, "there are only {} healthy bundles", bundles.len());
     for (name, bundle) in bundles {
-        let snapshot = Snapshot::of(&bundle);
+        let snapshot = Snapshot::from_bundle(&bundle);
         // Advice on a swarm that works is not about its health.
         let about_health = |check: &&model::BuiltIn| {
             check.meta.id != "host/ipvs-missing" && !check.meta.id.starts_with("posture/")
@@ -173,7 +173,7 @@ fn a_bundle_written_and_read_back_gives_the_same_report() {
 fn no_worker_is_given_a_command_for_managers() {
     let for_managers = ["service", "node", "stack", "config", "secret"].map(|noun| format!("docker {noun} "));
     for scenario in scenarios().iter().filter(|scenario| scenario.kind.starts_with("fires")) {
-        let snapshot = Snapshot::of(&scenario.bundle);
+        let snapshot = Snapshot::from_bundle(&scenario.bundle);
         let nodes = snapshot.nodes.get().into_iter().flat_map(|nodes| &nodes.value);
         let workers = nodes.filter(|node| node.manager.is_none()).map(|node| &node.name);
         let hosts = snapshot.hosts.iter().filter(|host| host.is_manager() == Ok(false));
@@ -197,7 +197,7 @@ fn a_check_that_is_asked_alone_says_what_it_says_among_all() {
             Selection::of(std::slice::from_ref(&scenario.check), "a test", &Catalogue::default()).unwrap();
         let alone = Policy::from(selection);
         let mut bundle = scenario.bundle.clone();
-        for need in Need::ALL.into_iter().filter(|need| !alone.selection.needs(*need)) {
+        for need in FactGroup::ALL.into_iter().filter(|need| !alone.selection.needs(*need)) {
             bundle = hide(&bundle, need);
         }
         let said = |diagnosis: &Diagnosis| -> Vec<_> {

@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a text that is refused has to stop the test")]
 
 use crate::isolated::doctor;
-use catalogue::{KnownErrors, Place};
+use catalogue::{ErrorSource, KnownErrors};
 use regex::Regex;
 use std::io::Write as _;
 use std::process::Stdio;
@@ -32,7 +32,7 @@ fn is_destructive(text: &str) -> bool {
 #[test]
 fn each_row_whose_remedy_is_destructive_has_a_harmless_one() {
     let mut wrong = Vec::new();
-    for row in Place::ALL.iter().flat_map(|place| place.rows()) {
+    for row in ErrorSource::ALL.iter().flat_map(|place| place.rows()) {
         let advice =
             row.harmless.as_ref().map_or((&row.remedy, &row.commands), |it| (&it.remedy, &it.commands));
         wrong.extend(is_destructive(&format!("{advice:?} {:?}", row.meanings)).then_some(&row.id));
@@ -54,8 +54,10 @@ fn printed(text: &str) -> String {
 #[test]
 fn each_sample_of_an_output_or_a_symptom_gets_its_row() {
     let mut wrong = Vec::new();
-    for row in
-        [Place::Output, Place::Symptom].into_iter().flat_map(Place::rows).filter(|row| row.when.is_none())
+    for row in [ErrorSource::Output, ErrorSource::Symptom]
+        .into_iter()
+        .flat_map(ErrorSource::rows)
+        .filter(|row| row.when.is_none())
     {
         assert!(row.meanings.is_empty() != row.remedy.is_empty(), "{}: meanings or a remedy", row.id);
         let answers = explain(row.samples[0].as_bytes()).unwrap().answers;
@@ -70,8 +72,12 @@ fn a_row_that_relies_on_its_place_needs_words_that_show_the_place() {
     let error = "json: cannot unmarshal string into Go value of type bool";
     assert!(checks_of(error).is_empty());
     assert!(printed(&format!("failed to start daemon: {error}")).contains("dockerd does not start: "));
-    for row in Place::Context.rows() {
-        assert!(Place::ALL.iter().any(|place| row.id.split('/').nth(1) == Some(place.name())), "{}", row.id);
+    for row in ErrorSource::Context.rows() {
+        assert!(
+            ErrorSource::ALL.iter().any(|place| row.id.split('/').nth(1) == Some(place.name())),
+            "{}",
+            row.id
+        );
     }
 }
 

@@ -10,7 +10,7 @@ use diagnosis::{demo, diagnose};
 use examine::fleet::{Gathered, Missing};
 use facts::bundle::Bundle;
 use facts::connection::request::{Reply, Url};
-use facts::{Fact, Need, Why};
+use facts::{Fact, FactGroup, GapReason};
 use notify::Notifier;
 use serde_json::Value;
 use std::cell::RefCell;
@@ -91,7 +91,7 @@ fn healthy(path: &str) -> Bundle {
 #[tokio::test]
 async fn a_cause_on_a_node_that_ssh_misses_is_not_resolved() {
     let run = |members: &[&Member], missing: &str| {
-        let why = Why::Unreachable { what: "Connection refused".into() };
+        let why = GapReason::Unreachable { what: "Connection refused".into() };
         let missing = vec![Missing { node: Some(missing.into()), origin: "ssh".into(), why }];
         let gathered =
             Gathered { members: members.iter().copied().cloned().collect(), missing, reach: Vec::new() };
@@ -116,7 +116,7 @@ async fn a_cause_on_a_node_that_ssh_misses_is_not_resolved() {
 #[tokio::test]
 async fn a_crash_loop_is_not_resolved_while_the_engine_is_silent() {
     let bundle = crashing("fires");
-    let (broken, blind) = (diagnose(&bundle), diagnose(&hide(&bundle, Need::Tasks)));
+    let (broken, blind) = (diagnose(&bundle), diagnose(&hide(&bundle, FactGroup::Tasks)));
     let mut fixed = diagnose(&healthy("one-manager/node1"));
     fixed.header.taken = broken.header.taken;
     let runs = [&broken, &blind, &broken, &blind, &fixed];

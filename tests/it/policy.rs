@@ -5,7 +5,7 @@ use diagnosis::judge::{Diagnosis, Status, judge};
 use diagnosis::offline;
 use diagnosis::policy::{Baseline, Ignore, Policy, Selection};
 use facts::bundle::{Bundle, Manifest};
-use facts::{Need, Source};
+use facts::{FactGroup, Source};
 use model::{Check, Confidence, Evidence, Findings, Meta, Severity, Subject};
 use rules::{Catalogue, TEMPLATE};
 use std::collections::BTreeMap;
@@ -43,10 +43,13 @@ impl Check for Scripted {
         &self.0
     }
 
-    fn judge(&self, _: &model::View<'_>, out: &mut Findings<'_>) {
+    fn judge(&self, _: &model::CheckContext<'_>, out: &mut Findings<'_>) {
         for (severity, subject, summary) in &self.1 {
-            let source =
-                Source { need: Need::Info, artifact: "engine/info.json".into(), origin: "GET /info".into() };
+            let source = Source {
+                need: FactGroup::Info,
+                artifact: "engine/info.json".into(),
+                origin: "GET /info".into(),
+            };
             let evidence = Evidence::Value { source, shown: "a value".into() };
             out.report(subject.clone(), *summary, evidence).severity(*severity).confidence(Confidence::High);
         }
@@ -71,7 +74,8 @@ fn judged(policy: &Policy, checks: &[Scripted]) -> Diagnosis {
         root: None,
         entries: Vec::new(),
     };
-    let snapshot = facts::Snapshot::of(&Bundle { manifest: manifest.clone(), artifacts: BTreeMap::new() });
+    let snapshot =
+        facts::Snapshot::from_bundle(&Bundle { manifest: manifest.clone(), artifacts: BTreeMap::new() });
     judge(checks.iter().map(|check| check as &dyn Check), &snapshot, &manifest, policy)
 }
 

@@ -1,6 +1,6 @@
 //! Records which facts some code reads, from the trace events of `Fact::get`.
 
-use facts::Need;
+use facts::FactGroup;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -12,11 +12,11 @@ use tracing_subscriber::layer::{Context, Layer};
 use tracing_subscriber::prelude::*;
 
 thread_local! {
-    static READS: RefCell<Option<BTreeSet<Need>>> = const { RefCell::new(None) };
+    static READS: RefCell<Option<BTreeSet<FactGroup>>> = const { RefCell::new(None) };
 }
 
 /// The groups of facts that `work` reads on this thread.
-pub(crate) fn during(work: impl FnOnce()) -> BTreeSet<Need> {
+pub(crate) fn during(work: impl FnOnce()) -> BTreeSet<FactGroup> {
     static SUBSCRIBE: Once = Once::new();
     SUBSCRIBE.call_once(|| {
         let only_reads = Targets::new().with_target("swarm_facts::fact", Level::TRACE);
@@ -39,7 +39,7 @@ impl Visit for Recorder {
     fn record_str(&mut self, _: &Field, name: &str) {
         READS.with_borrow_mut(|reads| {
             if let Some(reads) = reads {
-                reads.extend(Need::ALL.iter().find(|need| need.name() == name));
+                reads.extend(FactGroup::ALL.iter().find(|need| need.name() == name));
             }
         });
     }

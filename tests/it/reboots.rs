@@ -7,7 +7,7 @@ use checks::what_if::Change;
 use diagnosis::judged;
 use facts::engine::{EngineProcess, UnitMistake, UnitMistakeKind};
 use facts::{Fact, SignedDuration, Snapshot};
-use model::{Check, Finding, Findings, Severity, Step, View};
+use model::{Check, CheckContext, Finding, Findings, Severity, Step};
 use swarm_doctor::judge::Diagnosis;
 use swarm_doctor::policy::{Policy, Selection};
 use swarm_doctor::rules::Catalogue;
@@ -15,7 +15,7 @@ use terminal::exit::{ExitCode, FailOn};
 
 fn examine(name: &str, edit: impl FnOnce(&mut Snapshot)) -> (Snapshot, Diagnosis) {
     let bundle = swarm_doctor::bundle::read(&fixtures().join(format!("servers/{name}.tar.zst"))).unwrap();
-    let mut snapshot = Snapshot::of(&bundle);
+    let mut snapshot = Snapshot::from_bundle(&bundle);
     edit(&mut snapshot);
     // What is true of the hosts that they were recorded on.
     let excluded =
@@ -146,7 +146,7 @@ fn a_refused_unit_stands_in_the_way_of_a_reboot() {
     let reboot = Change::Reboot(snapshot.hosts[0].own_id().unwrap());
     let predictions = reboot.predictions(&found);
     let check = predictions.iter().find(|check| check.meta().id == "change/node-stays-down").unwrap();
-    let mut out = Findings::of(check.meta());
-    check.judge(&View::of(&snapshot), &mut out);
+    let mut out = Findings::new(check.meta());
+    check.judge(&CheckContext::new(&snapshot), &mut out);
     assert!(out.found[0].summary.contains("two ExecStart="), "{:?}", out.found);
 }

@@ -57,7 +57,7 @@ fn find_cases() -> Vec<Case> {
     let mut cases: BTreeMap<String, Case> = BTreeMap::new();
     for scenario in scenarios() {
         let diagnosis = swarm_doctor::examine::diagnose(&scenario.bundle);
-        let snapshot = facts::Snapshot::of(&scenario.bundle);
+        let snapshot = facts::Snapshot::from_bundle(&scenario.bundle);
         let files: Vec<_> = snapshot
             .hosts
             .iter()

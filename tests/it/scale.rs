@@ -8,7 +8,7 @@
 use crate::support::{fixtures, folder_bundle};
 use facts::bundle::Bundle;
 use facts::{Snapshot, are_paired};
-use model::{Findings, View};
+use model::{CheckContext, Findings};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -162,7 +162,7 @@ fn with_many_tasks(nodes: usize) -> Bundle {
 #[test]
 #[ignore = "a benchmark"]
 fn a_rule_over_many_tasks() {
-    let snapshot = Snapshot::of(&with_many_tasks(1000));
+    let snapshot = Snapshot::from_bundle(&with_many_tasks(1000));
     let folder = tempfile::tempdir().unwrap();
     for (subject, when) in [
         ("task", "task.desired == 'running' && task.state != 'running'"),
@@ -176,8 +176,8 @@ fn a_rule_over_many_tasks() {
         let rule = rules.rules().next().unwrap();
         let took = (0..10).map(|_| {
             let began = Instant::now();
-            let mut out = Findings::of(rule.meta());
-            rule.judge(&View::of(&snapshot), &mut out);
+            let mut out = Findings::new(rule.meta());
+            rule.judge(&CheckContext::new(&snapshot), &mut out);
             assert!(out.unknown.is_empty(), "{:?}", out.unknown);
             began.elapsed()
         });

@@ -13,7 +13,7 @@ use crate::support::scenarios;
 use facts::bundle::Manifest;
 use facts::host::{Address, ModuleState};
 use facts::service::{RestartCondition, Service};
-use facts::{Fact, Need, Snapshot};
+use facts::{Fact, FactGroup, Snapshot};
 use model::{Finding, ServiceChange, Severity, Step};
 use serde_json::Value;
 use swarm_doctor::judge::judge;
@@ -24,7 +24,7 @@ fn no_remedy_makes_another_check_fire() {
     let (mut applied, mut wrong) = (0, Vec::new());
     for scenario in scenarios() {
         let manifest = &scenario.bundle.manifest;
-        for (variant, snapshot) in variants(Snapshot::of(&scenario.bundle), &scenario.check) {
+        for (variant, snapshot) in variants(Snapshot::from_bundle(&scenario.bundle), &scenario.check) {
             let found = findings(&snapshot, manifest);
             for finding in &found {
                 let Some(remedy) = &finding.remedy else { continue };
@@ -47,7 +47,7 @@ fn one_hostname_for_three_replicas_is_found_as_a_side_effect() {
     let fires =
         scenarios().into_iter().filter(|scenario| scenario.check.starts_with("apps/")).any(|scenario| {
             let (snapshot, manifest) =
-                (scaled(&Snapshot::of(&scenario.bundle), Some(3)), &scenario.bundle.manifest);
+                (scaled(&Snapshot::from_bundle(&scenario.bundle), Some(3)), &scenario.bundle.manifest);
             let rename = |service: &Service| Step::UpdateService {
                 node: model::Target::AnyManager,
                 service: service.name.clone(),
@@ -146,7 +146,7 @@ fn apply(step: &Step, snapshot: &mut Snapshot) -> Option<()> {
         }
         Step::RestartEngine { .. } => {
             // The engine writes its rules again.
-            snapshot.keep(&Need::ALL.into_iter().filter(|need| *need != Need::Firewall).collect());
+            snapshot.keep(&FactGroup::ALL.into_iter().filter(|need| *need != FactGroup::Firewall).collect());
             return None;
         }
         _ => return None,

@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::support::{fixtures, folder_bundle, healthy, scenarios};
-use facts::Need;
+use facts::FactGroup;
 use facts::bundle::{ArtifactStatus, Bundle, Entry};
 use serde_json::{Value, json};
 use swarm_doctor::bundle::{Pseudonyms, read_from, withheld, write_to};
@@ -27,15 +27,15 @@ fn edit(bundle: &mut Bundle, artifact: &str, edit: impl FnOnce(&mut Value)) {
     bundle.artifacts.insert(artifact.into(), value.to_string().into_bytes());
 }
 
-fn put(bundle: &mut Bundle, need: Need, artifact: &str, origin: &str, text: &str) {
+fn put(bundle: &mut Bundle, need: FactGroup, artifact: &str, origin: &str, text: &str) {
     let (artifact, origin, status) = (artifact.into(), origin.into(), ArtifactStatus::Collected);
     bundle.put(Entry { need, artifact, origin, status, written: None, took_us: 0 }, Some(text.into()));
 }
 
 fn put_stack(bundle: &mut Bundle, compose: &str, variables: Value) {
     let around = json!({"name": "acmestack", "directory": "/s", "variables": variables, "paths": {}});
-    put(bundle, Need::Stack, "stack/compose.yml", "/s/stack.yml", compose);
-    put(bundle, Need::Stack, "stack/surroundings.json", "the shell", &around.to_string());
+    put(bundle, FactGroup::Stack, "stack/compose.yml", "/s/stack.yml", compose);
+    put(bundle, FactGroup::Stack, "stack/surroundings.json", "the shell", &around.to_string());
 }
 
 /// The lines of a bundle that have one of these words, in any case.
@@ -78,13 +78,13 @@ fn no_place_keeps_a_secret() {
     edit(&mut bundle, "engine/nodes.json", |it| it[0]["Spec"]["Labels"] = json!({"note": "planted9"}));
     edit(&mut bundle, "engine/networks.json", |it| it[0]["Options"] = json!({"thing": "planted10"}));
     let daemon = "{\"labels\": [\"a=planted11\"], // planted12\n\"log-opts\": {\"thing\": \"planted13\"}}";
-    put(&mut bundle, Need::DaemonJson, "files/daemon.json", "/etc/docker/daemon.json", daemon);
+    put(&mut bundle, FactGroup::DaemonJson, "files/daemon.json", "/etc/docker/daemon.json", daemon);
     let compose = "x-env: &env {A: planted14}\nservices:\n  a: # planted15\n    image: x\n    env_file: a.env\n    \
                    environment: {<<: *env, B: '${B}', test: planted24, C: '${C:-planted16}'}\n    command: tool planted17\n    \
                    labels:\n      name: |\n        first\n        planted18\n";
     put_stack(&mut bundle, compose, json!({"B": "planted19"}));
-    put(&mut bundle, Need::Stack, "stack/files/0", "/s/a.env", "A=planted20\n# planted21\n");
-    put(&mut bundle, Need::Stack, "stack/files/1", "/s/a.conf", "thing planted22;\nplanted23\n");
+    put(&mut bundle, FactGroup::Stack, "stack/files/0", "/s/a.env", "A=planted20\n# planted21\n");
+    put(&mut bundle, FactGroup::Stack, "stack/files/1", "/s/a.conf", "thing planted22;\nplanted23\n");
     let stored = written(&bundle);
     assert_eq!(lines_with(&stored, &["planted"]), [""; 0]);
     assert_eq!(written(&stored), stored);
@@ -114,7 +114,7 @@ fn a_task_of_an_older_version_stays_one_if_only_a_withheld_value_differs() {
                 .map(|(id, value)| json!({"ID": id, "Spec": template(value)}))
         );
     });
-    let snapshot = facts::Snapshot::of(&written(&bundle));
+    let snapshot = facts::Snapshot::from_bundle(&written(&bundle));
     let digests: Vec<_> = snapshot.tasks.get().unwrap().iter().map(|task| task.template).collect();
     assert!(digests[0] == digests[1] && digests[1] != digests[2], "{digests:?}");
 }
@@ -134,11 +134,11 @@ fn pseudonyms_cover_values_files_logs_and_the_stack() {
     edit(&mut bundle, "engine/info.json", |it| {
         it["HttpProxy"] = "http://squid.acmeproxy.example:3128".into()
     });
-    put(&mut bundle, Need::Hosts, "files/hosts", "/etc/hosts", "198.51.100.9 acmebackup\n");
+    put(&mut bundle, FactGroup::Hosts, "files/hosts", "/etc/hosts", "198.51.100.9 acmebackup\n");
     let daemon = r#"{"insecure-registries":["harbor.acmereg.example:5000"]}"#;
-    put(&mut bundle, Need::DaemonJson, "files/daemon.json", "/etc/docker/daemon.json", daemon);
+    put(&mut bundle, FactGroup::DaemonJson, "files/daemon.json", "/etc/docker/daemon.json", daemon);
     let line = "Get https://old.acmelog.example/v2/: lookup ip-198-51-100-80.ec2.internal\n";
-    put(&mut bundle, Need::EngineLog, "log/other", "/var/log/other", line);
+    put(&mut bundle, FactGroup::EngineLog, "log/other", "/var/log/other", line);
     let compose = "services:\n  acmesvc:\n    image: acmeimages.example/x:1\n    networks: [acmenet]\nnetworks:\n  acmenet: {}\n";
     put_stack(&mut bundle, compose, json!({}));
     let stored = written(&Pseudonyms::of(&bundle).bundle(bundle));
@@ -198,8 +198,8 @@ fn only_usable_lines_are_stored_and_pseudonyms_keep_only_matched_words() {
         errors: vec!["ERROR unused once".into()],
         ..Default::default()
     };
-    put(&mut bundle, Need::Apps, "apps.json", "containers", &json!(apps).to_string());
-    put(&mut bundle, Need::Connections, "connections.json", "containers", &json!([client]).to_string());
+    put(&mut bundle, FactGroup::Apps, "apps.json", "containers", &json!(apps).to_string());
+    put(&mut bundle, FactGroup::Connections, "connections.json", "containers", &json!([client]).to_string());
     let (stored, flowers) = (written(&bundle), ["tulip", "crocus", "daisy"]);
     assert_eq!(lines_with(&stored, &["unused "]), [""; 0]);
     assert_eq!(lines_with(&stored, &flowers).len(), 3);

@@ -99,7 +99,7 @@ fn no_text_for_users_has_a_banned_word() {
         let place = file.strip_prefix(root()).unwrap().display().to_string();
         texts.iter().for_each(|text| complaints(&place, text, &banned, &mut wrong));
     }
-    for row in catalogue::Place::ALL.iter().flat_map(|place| place.rows()) {
+    for row in catalogue::ErrorSource::ALL.iter().flat_map(|place| place.rows()) {
         complaints(&row.id, &[&*row.cause, &row.title, &row.remedy].join("\n"), &banned, &mut wrong);
     }
     let mut cli = Cli::command();

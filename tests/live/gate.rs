@@ -2,7 +2,7 @@
 
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
-use facts::Need;
+use facts::FactGroup;
 use facts::bundle::ArtifactStatus;
 use lab::{Lab, Node};
 use std::collections::BTreeSet;
@@ -140,17 +140,24 @@ fn a_single_check_collects_only_what_it_needs() {
     let lab = Lab::builder().managers(1).up().unwrap();
     let node = lab.node("node1");
     install(node);
-    let kinds = |words: &[&str]| -> BTreeSet<Need> {
+    let kinds = |words: &[&str]| -> BTreeSet<FactGroup> {
         ends(node, &[&PATIENT[..], words, &["--save", "/root/one.tar.zst"]].concat(), 0, "");
         let bundle = read_from(&node.read_file("/root/one.tar.zst").unwrap()[..]).unwrap();
-        let looked = |entry: &&facts::bundle::Entry| !matches!(&entry.status, ArtifactStatus::Failed { why } if !why.leaves_open());
+        let looked = |entry: &&facts::bundle::Entry| !matches!(&entry.status, ArtifactStatus::Failed { why } if !why.is_inconclusive());
         bundle.manifest.entries.iter().filter(looked).map(|entry| entry.need).collect()
     };
     let alone = kinds(&["host/disk-full"]);
-    for need in [Need::Disk, Need::EngineLog, Need::Info] {
+    for need in [FactGroup::Disk, FactGroup::EngineLog, FactGroup::Info] {
         assert!(alone.contains(&need), "{need:?} is not in {alone:?}");
     }
-    for need in [Need::Nodes, Need::Services, Need::Tasks, Need::Firewall, Need::Sockets, Need::Overlays] {
+    for need in [
+        FactGroup::Nodes,
+        FactGroup::Services,
+        FactGroup::Tasks,
+        FactGroup::Firewall,
+        FactGroup::Sockets,
+        FactGroup::Overlays,
+    ] {
         assert!(!alone.contains(&need), "{need:?} is in {alone:?}");
     }
     let all = kinds(&[]);

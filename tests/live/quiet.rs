@@ -36,7 +36,7 @@ fn a_run_asks_for_no_unknown_name_and_no_removed_container() {
     // Older engines do not log a question that fails.
     let bundle =
         swarm_doctor::bundle::read_from(&node.read_file("/root/quiet.tar.zst").unwrap()[..]).unwrap();
-    let snapshot = facts::Snapshot::of(&bundle);
+    let snapshot = facts::Snapshot::from_bundle(&bundle);
     let answers = snapshot.hosts[0]
         .containers
         .items()

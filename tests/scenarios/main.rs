@@ -9,7 +9,7 @@ mod support;
 
 use facts::Snapshot;
 use libtest_mimic::{Arguments, Failed, Trial};
-use model::{BuiltIn, Check, Evidence, Finding, Findings, View};
+use model::{BuiltIn, Check, CheckContext, Evidence, Finding, Findings};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs;
@@ -64,8 +64,8 @@ fn test(check: &BuiltIn, scenario: &Scenario) -> Result<(), Failed> {
         let difference = similar::TextDiff::from_lines(&before, &now).unified_diff().to_string();
         return Err(format!("{}\n{difference}", scenario.say).into());
     }
-    let mut out = Findings::of(&check.meta);
-    check.judge(&View::of(&Snapshot::of(&scenario.bundle)), &mut out);
+    let mut out = Findings::new(&check.meta);
+    check.judge(&CheckContext::new(&Snapshot::from_bundle(&scenario.bundle)), &mut out);
     if out.found.is_empty() == scenario.kind.starts_with("fires") {
         return Err(format!("{} It finds {:?}, unknown: {:?}", scenario.say, out.found, out.unknown).into());
     }

@@ -1,12 +1,12 @@
 //! The page of the known errors, from the rows of the catalogue.
 
-use catalogue::{KnownErrors, Place, Row};
+use catalogue::{ErrorSource, KnownErrors, Row};
 
 /// `docs/errors.md`. Each row is shown with the values of its first sample.
 pub(crate) fn page() -> String {
     let places = || {
-        Place::ALL.iter().filter(|place| {
-            !matches!(place, Place::Context | Place::Sign)
+        ErrorSource::ALL.iter().filter(|place| {
+            !matches!(place, ErrorSource::Context | ErrorSource::Sign)
                 && place.rows().iter().any(|row| !row.cause.is_empty())
         })
     };

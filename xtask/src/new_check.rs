@@ -5,7 +5,7 @@ use lab::Lab;
 use std::fs;
 use std::process::Command;
 
-const CHECK: &str = r#"use model::{Evidence, Findings, Judged, Subject, View};
+const CHECK: &str = r#"use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// TODO: the problem as a sentence.
@@ -26,8 +26,8 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let nodes = view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let nodes = ctx.snapshot.nodes.get()?;
     if nodes.is_empty() {
         out.report(Subject::Cluster, "the node list is empty", Evidence::absent(nodes, "a node"));
     }

@@ -1,7 +1,7 @@
 //! `cargo xtask upstream DIR`: where the catalogue differs from a checkout of the engine's source.
 
 use anyhow::{Context, ensure};
-use catalogue::{KnownErrors, Place, Row};
+use catalogue::{ErrorSource, KnownErrors, Row};
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -76,7 +76,7 @@ fn lost_phrases(sources: &Sources) -> anyhow::Result<Vec<String>> {
         let samples = row.samples.join("\n").to_lowercase();
         let replaced = row
             .place()
-            .map(Place::rows)
+            .map(ErrorSource::rows)
             .unwrap_or_default()
             .iter()
             .filter(|it| row.instead_of.contains(&it.id));
@@ -97,7 +97,7 @@ fn lost_phrases(sources: &Sources) -> anyhow::Result<Vec<String>> {
     let is_of_engine = |row: &&Row| {
         row.source.strip_prefix("moby ").is_some_and(|file| !file.starts_with(|it: char| it.is_ascii_digit()))
     };
-    let rows = Place::ALL.iter().flat_map(|place| place.rows()).filter(is_of_engine);
+    let rows = ErrorSource::ALL.iter().flat_map(|place| place.rows()).filter(is_of_engine);
     Ok(rows.filter(|row| !is_present(row)).map(|row| format!("{} ({})", row.id, row.source)).collect())
 }
 
@@ -125,7 +125,9 @@ fn missing_keys(sources: &Sources) -> anyhow::Result<Vec<String>> {
 /// The messages that a logger writes as errors, unless a row has them.
 fn unknown_lines(sources: &Sources) -> anyhow::Result<Vec<String>> {
     let call = Regex::new(r#"(?:\)|[lL]ogger|log|\.L)\s*\.\s*(?:Error|Fatal)f?\(\s*"((?:[^"\\\n]|\\.)+)""#)?;
-    let rows = [Place::EngineLog, Place::Output, Place::Symptom].into_iter().flat_map(Place::rows);
+    let rows = [ErrorSource::EngineLog, ErrorSource::Output, ErrorSource::Symptom]
+        .into_iter()
+        .flat_map(ErrorSource::rows);
     // The other parts of such a row are in the error, which the source does not show.
     let begun: Vec<&String> = rows
         .filter(|row| !row.also.is_empty())
@@ -134,7 +136,7 @@ fn unknown_lines(sources: &Sources) -> anyhow::Result<Vec<String>> {
         .collect();
     let is_known = |message: &str| {
         let (line, lower) = (format!("{message}: "), message.to_lowercase());
-        [Place::EngineLog, Place::Output, Place::Symptom]
+        [ErrorSource::EngineLog, ErrorSource::Output, ErrorSource::Symptom]
             .into_iter()
             .any(|place| KnownErrors::BUILT_IN.find(place, &line).is_some())
             || begun.iter().any(|phrase| lower.contains(*phrase))

@@ -1,10 +1,15 @@
 //! The engine runs, and refuses this user or has a certificate that the doctor rejects.
 
 use facts::engine::EngineProcess;
-use facts::{Gap, Host, Seen};
+use facts::{Gap, Host, Sourced};
 use model::{Evidence, Findings, Severity};
 
-pub(super) fn denied(host: &Host, gap: &Gap, engine: Option<&Seen<EngineProcess>>, out: &mut Findings<'_>) {
+pub(super) fn denied(
+    host: &Host,
+    gap: &Gap,
+    engine: Option<&Sourced<EngineProcess>>,
+    out: &mut Findings<'_>,
+) {
     let summary = "most swarm checks are incomplete because this user has no permission to access the engine";
     let finding = out.report(host, summary, Evidence::gap(gap));
     // The engine may work: what its log shows is no consequence of this.
@@ -32,7 +37,7 @@ pub(super) fn certificate_rejected(
     host: &Host,
     gap: &Gap,
     what: &str,
-    engine: Option<&Seen<EngineProcess>>,
+    engine: Option<&Sourced<EngineProcess>>,
     out: &mut Findings<'_>,
 ) {
     let reason = what.split_once(BAD_CERTIFICATE).map_or(what, |(_, reason)| reason);

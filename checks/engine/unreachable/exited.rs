@@ -4,21 +4,21 @@ use crate::engine::exit_cause::{containerd_cause, exit_cause};
 use crate::engine::exit_reason::own_containerd_crash;
 use crate::engine::panic::{frames, is_of_database, package};
 use catalogue::engine_version::EngineVersion;
-use catalogue::{Kind, Place, shows};
+use catalogue::{ErrorSource, Kind, shows};
 use facts::log::{Level, Line, Log, Program};
-use facts::{Gap, Host, Seen};
+use facts::{Gap, Host, Sourced};
 use model::KnownRemedy as _;
 use model::engine::copied_log::is_copy;
 use model::engine::regressions::fixed_panic;
 use model::phrase::because;
-use model::{Condition, Confidence, Evidence, Finding, Findings, Step, Subject, View};
+use model::{CheckContext, Condition, Confidence, Evidence, Finding, Findings, Step, Subject};
 
 /// Reports how dockerd ended, with the line that shows it.
 pub(super) fn report_exit<'f>(
     host: &Host,
     gap: &Gap,
     summary: String,
-    log: &Seen<Log>,
+    log: &Sourced<Log>,
     line: &Line,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
@@ -42,9 +42,9 @@ fn reported_by(program: Program) -> &'static str {
 pub(super) fn failed(
     host: &Host,
     gap: &Gap,
-    log: &Seen<Log>,
+    log: &Sourced<Log>,
     line: &Line,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
     let mut messages = with_continuation(&log.lines, line);
@@ -55,10 +55,10 @@ pub(super) fn failed(
     }
     let crash = own_containerd_crash(log, line);
     let known = crash
-        .and_then(|crash| containerd_cause(&log.lines, crash, host, view))
-        .or_else(|| exit_cause(line.program, &messages, host, view))
+        .and_then(|crash| containerd_cause(&log.lines, crash, host, ctx))
+        .or_else(|| exit_cause(line.program, &messages, host, ctx))
         .or_else(|| {
-            containerd_cause(&log.lines, line, host, view).filter(|_| line.program == Program::Containerd)
+            containerd_cause(&log.lines, line, host, ctx).filter(|_| line.program == Program::Containerd)
         });
     let (reporter, message) = (reported_by(line.program), &line.message);
     let summary = match &known {
@@ -80,7 +80,7 @@ pub(super) fn failed(
     if of_module && host.os.get().is_ok_and(|os| os.kernel_replaced == Some(true)) {
         finding.rests_on(Condition::Modules);
     }
-    finding.known_error(&known).rests_on_those_of(view.errors.matching(Place::EngineExit, &messages));
+    finding.known_error(&known).rests_on_those_of(ctx.errors.matching(ErrorSource::EngineExit, &messages));
     finding.remedy(match &known {
         Some(cause) => {
             let steps = [cause.step(&host.name), Step::start_engine(&host.name)];
@@ -93,7 +93,7 @@ pub(super) fn failed(
 }
 
 /// It crashed: an engine bug, which a start does not fix.
-pub(super) fn panicked(host: &Host, gap: &Gap, log: &Seen<Log>, line: &Line, out: &mut Findings<'_>) {
+pub(super) fn panicked(host: &Host, gap: &Gap, log: &Sourced<Log>, line: &Line, out: &mut Findings<'_>) {
     let package = package(&log.lines, line);
     if is_of_database(line, package) {
         return damaged_database(host, gap, log, line, out);
@@ -119,7 +119,7 @@ pub(super) fn panicked(host: &Host, gap: &Gap, log: &Seen<Log>, line: &Line, out
 }
 
 /// It crashed on a database file whose stack names none that `swarm/state-damaged` knows.
-fn damaged_database(host: &Host, gap: &Gap, log: &Seen<Log>, line: &Line, out: &mut Findings<'_>) {
+fn damaged_database(host: &Host, gap: &Gap, log: &Sourced<Log>, line: &Line, out: &mut Findings<'_>) {
     let summary =
         format!("dockerd crashes because a database file in its data root is damaged: {}", line.message);
     let finding = report_exit(host, gap, summary, log, line, out);

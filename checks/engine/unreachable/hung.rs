@@ -2,14 +2,14 @@
 
 use facts::engine::{EngineProcess, Process};
 use facts::log::{Line, Log};
-use facts::{Gap, Host, Seen, SignedDuration, Why};
+use facts::{Gap, GapReason, Host, SignedDuration, Sourced};
 use model::{Evidence, Findings};
 
 pub(super) fn hung(
     host: &Host,
     gap: &Gap,
     after_ms: u64,
-    engine: Option<&Seen<EngineProcess>>,
+    engine: Option<&Sourced<EngineProcess>>,
     out: &mut Findings<'_>,
 ) {
     let process = engine.and_then(|engine| engine.running());
@@ -41,7 +41,7 @@ pub(super) fn stuck_start(
     gap: &Gap,
     pid: u32,
     since: SignedDuration,
-    log: &Seen<Log>,
+    log: &Sourced<Log>,
     last: &Line,
     out: &mut Findings<'_>,
 ) {
@@ -58,7 +58,7 @@ pub(super) fn stuck_start(
 }
 
 /// dockerd runs, and its endpoint refuses connections or does not exist.
-pub(super) fn no_endpoint(host: &Host, gap: &Gap, engine: &Seen<EngineProcess>, out: &mut Findings<'_>) {
+pub(super) fn no_endpoint(host: &Host, gap: &Gap, engine: &Sourced<EngineProcess>, out: &mut Findings<'_>) {
     let process = engine.running();
     let pid = process.map_or(0, |process| process.pid);
     let args = process.map(|process| process.args.join(" ")).unwrap_or_default();
@@ -72,7 +72,7 @@ pub(super) fn no_endpoint(host: &Host, gap: &Gap, engine: &Seen<EngineProcess>, 
         ),
         // Its socket, or the one that systemd holds for it, was removed while it runs.
         _ if engine.socket.is_none()
-            && matches!(&gap.why, Why::Unreachable { what } if what.contains("No such file")) =>
+            && matches!(&gap.why, GapReason::Unreachable { what } if what.contains("No such file")) =>
         {
             (
                 format!("{state}: its socket file was removed"),

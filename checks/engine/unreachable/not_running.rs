@@ -7,18 +7,18 @@ use crate::engine::exit_reason::{
 use catalogue::{Kind, shows};
 use facts::engine::{EngineProcess, EngineService};
 use facts::log::{Line, Log, Program};
-use facts::{Gap, Host, Seen};
+use facts::{Gap, Host, Sourced};
 use model::engine_history::{idle_since_boot, start_limit};
-use model::{Evidence, Findings, Judged, Remedy, Subject, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject};
 
-pub(super) fn not_installed(host: &Host, gap: &Gap, engine: &Seen<EngineProcess>, out: &mut Findings<'_>) {
+pub(super) fn not_installed(host: &Host, gap: &Gap, engine: &Sourced<EngineProcess>, out: &mut Findings<'_>) {
     out.report(host, "this host has no engine", Evidence::gap(gap))
         .with(Evidence::absent(engine, "no dockerd program, no dockerd process and no socket"))
         .remedy(remedy!("engine/run-elsewhere", host));
 }
 
 /// Of a copy only the log is known: whether the last start of its engine failed.
-pub(super) fn ended(host: &Host, gap: &Gap, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+pub(super) fn ended(host: &Host, gap: &Gap, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let reason = match exit_reason(log) {
         reason @ (Some(ExitReason::Stopped(_)) | None) => {
@@ -29,7 +29,7 @@ pub(super) fn ended(host: &Host, gap: &Gap, view: &View<'_>, out: &mut Findings<
     match reason {
         Some(ExitReason::Panicked(line)) => panicked(host, gap, log, line, out),
         Some(ExitReason::Failed(line)) => {
-            failed(host, gap, log, containerd_exit(log).unwrap_or(line), view, out)
+            failed(host, gap, log, containerd_exit(log).unwrap_or(line), ctx, out)
         }
         Some(ExitReason::Stopped(line)) if stopped_with_containerd(log, line) && left_stopped(log, line) => {
             left_behind(host, gap, log, line, out);
@@ -43,8 +43,8 @@ pub(super) fn ended(host: &Host, gap: &Gap, view: &View<'_>, out: &mut Findings<
 pub(super) fn not_running(
     host: &Host,
     gap: &Gap,
-    engine: Option<&Seen<EngineProcess>>,
-    view: &View<'_>,
+    engine: Option<&Sourced<EngineProcess>>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
     let log = host.log.get().ok();
@@ -58,7 +58,7 @@ pub(super) fn not_running(
     match (log, reason) {
         (Some(log), Some(ExitReason::Panicked(line))) => panicked(host, gap, log, line, out),
         (Some(log), Some(ExitReason::Failed(line))) if !is_outdated(line, host) => {
-            failed(host, gap, log, line, view, out)
+            failed(host, gap, log, line, ctx, out)
         }
         _ => {
             let summary = if engine.is_none() {
@@ -130,7 +130,7 @@ fn left_stopped(log: &Log, signal: &Line) -> bool {
 }
 
 /// An update of containerd stops dockerd, whose unit requires it, and starts containerd alone (docker/for-linux#1155).
-fn left_behind(host: &Host, gap: &Gap, log: &Seen<Log>, signal: &Line, out: &mut Findings<'_>) {
+fn left_behind(host: &Host, gap: &Gap, log: &Sourced<Log>, signal: &Line, out: &mut Findings<'_>) {
     let summary = format!(
         "dockerd was stopped{} together with containerd, but only containerd was started again, as happens in a package upgrade",
         at(signal, host)

@@ -6,7 +6,7 @@ use facts::host::NeighbourState;
 use model::links::reachability::{Reach, by_peer};
 use model::phrase::joined;
 use model::remedy::shell_quote;
-use model::{Confidence, Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 use std::net::IpAddr;
 
 /// The rule or policy that drops ARP packets.
@@ -18,7 +18,11 @@ struct Dropped<'a> {
 }
 
 /// Reports the first rule that may drop the ARP packets of nodes which answer neither ARP nor a probe.
-pub(in crate::host) fn report_dropped_arp(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+pub(in crate::host) fn report_dropped_arp(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let firewall = host.firewall.get()?;
     if !firewall.tables.iter().any(|table| table.family == Family::Arp) {
         return Ok(());
@@ -40,7 +44,7 @@ pub(in crate::host) fn report_dropped_arp(host: &Host, view: &View<'_>, out: &mu
         Some(rule) => format!("{place}: a rule drops packets # handle {}", rule.handle),
         None => format!("{place}: policy drop"),
     };
-    let names: Vec<_> = silent.iter().map(|reach| view.name_of_peer(reach.peer)).collect();
+    let names: Vec<_> = silent.iter().map(|reach| ctx.name_of_peer(reach.peer)).collect();
     let list = joined(names.iter());
     let summary =
         format!("the firewall of {} drops ARP packets, and {list} does not answer ARP: {shown}", host.name);

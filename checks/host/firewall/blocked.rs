@@ -7,7 +7,7 @@ use facts::firewall::{Direction, Location, Outcome, Ruleset, conditions, evaluat
 use facts::host::{NeighbourState, Protocol};
 use facts::link::{self, Peer};
 use facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
-use facts::{Gap, Host, NodeName, Seen};
+use facts::{Gap, Host, NodeName, Sourced};
 use model::links::open_port::allow;
 use model::links::overlay_echo::{OverlayEcho, by_node};
 use model::links::reachability::{Reach, by_peer};
@@ -15,8 +15,8 @@ use model::phrase::{counted, joined};
 use model::remedies::forget_flows::forget_flows;
 use model::remedy::shell_quote;
 use model::{
-    Confidence, Evidence, Finding, Findings, FirewallChange, Flow, Judged, Severity, Step, Subject, Target,
-    View,
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, FirewallChange, Flow, Severity, Step,
+    Subject, Target,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,11 +45,11 @@ struct Blocked<'a> {
 /// Evaluates the firewall for each flow, and reports the rules that block or redirect one.
 pub(in crate::host) fn report_blocked(
     host: &Host,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     flows: &[RequiredFlow],
     severity: Severity,
     out: &mut Findings<'_>,
-) -> Judged {
+) -> CheckResult {
     if flows.is_empty() {
         return Ok(());
     }
@@ -61,7 +61,7 @@ pub(in crate::host) fn report_blocked(
         let (location, rejected, effect) = match evaluate(&firewall.value, &flow.packet) {
             Outcome::Passes => continue,
             Outcome::Undetermined { location, depends_on, blocked_at } => {
-                let part = lost_echo(host, flow, view);
+                let part = lost_echo(host, flow, ctx);
                 let effect = if part.is_some() { Effect::BlockPart } else { Effect::BlockSilent };
                 lost = blocked_at.as_ref().and_then(|_| part.or_else(|| silent_peer(host, flow)));
                 match blocked_at.filter(|_| lost.is_some()) {
@@ -105,7 +105,7 @@ pub(in crate::host) fn report_blocked(
     }
     let all = peers.values().map(BTreeSet::len).max().unwrap_or(0);
     for (owner, blocked) in &by_owner {
-        if let Some(finding) = report(host, view, firewall, owner, blocked, all, out) {
+        if let Some(finding) = report(host, ctx, firewall, owner, blocked, all, out) {
             finding.severity(severity);
         }
     }
@@ -118,16 +118,16 @@ pub(in crate::host) fn report_blocked(
 
 /// An echo over an overlay that got no answer, if the flow carries it and no other node answers all echoes: then the fault is
 /// here.
-fn lost_echo(host: &Host, flow: &RequiredFlow, view: &View<'_>) -> Option<Evidence> {
+fn lost_echo(host: &Host, flow: &RequiredFlow, ctx: &CheckContext<'_>) -> Option<Evidence> {
     let overlays = host.overlays.get().ok()?;
     let nodes = by_node(overlays);
     let carried = |echo: &&OverlayEcho<'_>| {
         flow.port == Port { number: echo.plane.port, protocol: Protocol::Udp }
-            && echo.is_lossy(view.thresholds)
+            && echo.is_lossy(ctx.thresholds)
     };
     let of_peer = nodes.iter().find(|node| node.node == flow.peer.addr)?;
     let echo = of_peer.over(false).find(carried)?;
-    let everywhere = nodes.iter().all(|node| node.over(false).any(|echo| echo.is_lossy(view.thresholds)));
+    let everywhere = nodes.iter().all(|node| node.over(false).any(|echo| echo.is_lossy(ctx.thresholds)));
     everywhere.then(|| Evidence::value(overlays, echo.describe()))
 }
 
@@ -151,7 +151,12 @@ fn silent_peer(host: &Host, flow: &RequiredFlow) -> Option<Evidence> {
 }
 
 /// Why the outcome for a packet cannot be determined.
-fn unclear(firewall: &Seen<Ruleset>, flow: &RequiredFlow, location: &Location<'_>, depends_on: &str) -> Gap {
+fn unclear(
+    firewall: &Sourced<Ruleset>,
+    flow: &RequiredFlow,
+    location: &Location<'_>,
+    depends_on: &str,
+) -> Gap {
     let direction = if flow.kind.direction() == Direction::In { "from" } else { "to" };
     let what = format!(
         "whether {} {direction} {} passes depends on {depends_on} in {}",
@@ -164,8 +169,8 @@ fn unclear(firewall: &Seen<Ruleset>, flow: &RequiredFlow, location: &Location<'_
 
 fn report<'out>(
     host: &Host,
-    view: &View<'_>,
-    firewall: &Seen<Ruleset>,
+    ctx: &CheckContext<'_>,
+    firewall: &Sourced<Ruleset>,
     (owner, effect): &(RuleOwner, Effect),
     blocked: &Blocked<'_>,
     all: usize,
@@ -183,7 +188,7 @@ fn report<'out>(
             (Effect::Block | Effect::BlockSilent, true) => "rejects",
             (Effect::Block | Effect::BlockSilent, false) => "drops",
         },
-        blocked_flows(view, blocked, all),
+        blocked_flows(ctx, blocked, all),
         reason(owner, &first.location),
         match more.len() {
             0 => String::new(),
@@ -205,7 +210,7 @@ fn report<'out>(
         blocked.lost.iter().cloned().fold(&mut *finding, Finding::with).confidence(Confidence::Medium);
     }
     let peers: BTreeSet<NodeName> =
-        blocked.flows.values().flatten().map(|peer| view.name_of_peer(peer)).collect();
+        blocked.flows.values().flatten().map(|peer| ctx.name_of_peer(peer)).collect();
     finding.also_affects_all(peers.iter().cloned().map(Subject::Node)).between(peers);
     for (_, Port { number, protocol }) in blocked.flows.keys() {
         finding.about(Flow { protocol: *protocol, port: *number });
@@ -277,7 +282,7 @@ fn end_redirect(blocked: &Blocked<'_>, node: NodeName) -> Option<Step> {
 }
 
 /// What is blocked, and for which peers: `7946/udp from every other node, 2377/tcp to node1`.
-fn blocked_flows(view: &View<'_>, blocked: &Blocked<'_>, all: usize) -> String {
+fn blocked_flows(ctx: &CheckContext<'_>, blocked: &Blocked<'_>, all: usize) -> String {
     let mut parts: Vec<(FlowKind, Vec<String>, &BTreeSet<&Peer>)> = Vec::new();
     for ((kind, port), peers) in &blocked.flows {
         match parts.iter_mut().find(|(other, _, others)| other == kind && *others == peers) {
@@ -286,7 +291,7 @@ fn blocked_flows(view: &View<'_>, blocked: &Blocked<'_>, all: usize) -> String {
         }
     }
     let phrases = parts.into_iter().map(|(kind, ports, peers)| {
-        let names: BTreeSet<NodeName> = peers.iter().map(|peer| view.name_of_peer(peer)).collect();
+        let names: BTreeSet<NodeName> = peers.iter().map(|peer| ctx.name_of_peer(peer)).collect();
         let names: Vec<_> = names.iter().map(NodeName::as_str).collect();
         let names = match names.as_slice() {
             many if many.len() > 1 && peers.len() == all => "every other node".to_owned(),

@@ -3,12 +3,12 @@
 use catalogue::{Kind, shows};
 use facts::host::{Address, Protocol};
 use facts::log::{Line, Log, Program};
-use facts::{Host, Seen, SignedDuration};
+use facts::{Host, SignedDuration, Sourced};
 use model::freshness;
 use model::links::gossip::gossip_members::joined_addr;
 use model::links::local_addresses::is_private;
 use model::links::open_port::{Direction, open_port};
-use model::{Confidence, Evidence, Findings, Flow, Subject, View};
+use model::{CheckContext, Confidence, Evidence, Findings, Flow, Subject};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -29,7 +29,7 @@ struct Packet {
 
 impl Packet {
     /// An incoming packet to a port of the swarm that was blocked.
-    fn of(message: &str) -> Option<Self> {
+    fn parse(message: &str) -> Option<Self> {
         let (prefix, fields) = message.split_once("IN=")?;
         if !shows(Kind::PacketBlocked, prefix) {
             return None;
@@ -58,17 +58,17 @@ impl Packet {
 /// Reports the ports of the swarm that the firewall blocks by its own log, and returns whether there is one.
 pub(in crate::host) fn report_logged(
     host: &Host,
-    log: &Seen<Log>,
-    view: &View<'_>,
+    log: &Sourced<Log>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) -> bool {
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let mut blocked: BTreeMap<(IpAddr, u16, Protocol), (u32, &Line)> = BTreeMap::new();
     for line in log.lines.iter().filter(|line| line.age(now) <= freshness::RECENT.as_secs()) {
         let packet = Some(line).filter(|line| line.program == Program::Kernel);
-        let Some(packet) = packet.and_then(|line| Packet::of(&line.message)) else { continue };
+        let Some(packet) = packet.and_then(|line| Packet::parse(&line.message)) else { continue };
         // Strangers of the Internet knock at every port.
-        if !(packet.near || is_private(packet.from) || is_node(packet.from, log, view)) {
+        if !(packet.near || is_private(packet.from) || is_node(packet.from, log, ctx)) {
             continue;
         }
         let entry = blocked.entry((packet.from, packet.port, packet.protocol)).or_insert((0, line));
@@ -76,7 +76,7 @@ pub(in crate::host) fn report_logged(
     }
     blocked.retain(|_, (packets, last)| *packets >= PACKETS && last.age(now) <= MAX_PACKET_AGE.as_secs());
     let Some((_, first)) = blocked.values().next() else { return false };
-    let peers: BTreeSet<String> = blocked.keys().map(|(from, ..)| view.name_of(*from).to_string()).collect();
+    let peers: BTreeSet<String> = blocked.keys().map(|(from, ..)| ctx.name_of(*from).to_string()).collect();
     let flows: BTreeSet<Flow> = blocked.keys().map(|&(_, port, protocol)| Flow { protocol, port }).collect();
     let ports = flows.iter().map(Flow::to_string).collect::<Vec<_>>().join(", ");
     let packets: u32 = blocked.values().map(|(packets, _)| packets).sum();
@@ -89,7 +89,7 @@ pub(in crate::host) fn report_logged(
     let finding = out.report(host, summary, Evidence::log(log, first));
     finding.with_all(blocked.values().skip(1).take(3).map(|(_, last)| Evidence::log(log, last)));
     for (from, port, protocol) in blocked.keys() {
-        let name = view.name_of(*from);
+        let name = ctx.name_of(*from);
         finding.also_affects(Subject::Node(name.clone())).between([name]);
         finding.about(Flow { protocol: *protocol, port: *port });
     }
@@ -100,8 +100,8 @@ pub(in crate::host) fn report_logged(
 }
 
 /// Whether gossip or the managers know a node with this address.
-fn is_node(addr: IpAddr, log: &Log, view: &View<'_>) -> bool {
-    view.known_name(addr).is_some() || log.lines.iter().any(|line| joined_addr(&line.message) == Some(addr))
+fn is_node(addr: IpAddr, log: &Log, ctx: &CheckContext<'_>) -> bool {
+    ctx.known_name(addr).is_some() || log.lines.iter().any(|line| joined_addr(&line.message) == Some(addr))
 }
 
 #[cfg(test)]
@@ -111,7 +111,7 @@ mod tests {
     #[test]
     fn reads_the_packets_that_were_blocked() {
         let of = |prefix: &str, rest: &str| {
-            Packet::of(&format!(
+            Packet::parse(&format!(
                 "{prefix}IN=ens3 OUT= MAC=fa:16 SRC=192.0.2.11 DST=192.0.2.10 LEN=134 TTL=64 {rest}"
             ))
         };
@@ -124,9 +124,9 @@ mod tests {
         assert_eq!(of("[UFW ALLOW] ", vxlan), None);
         assert_eq!(of("[UFW BLOCK] ", "PROTO=TCP SPT=41000 DPT=443 WINDOW=1024 SYN"), None);
         let forwarded = "[UFW BLOCK] IN=eth0 OUT=docker_gwbridge SRC=192.0.2.11 DST=172.18.0.3 PROTO=TCP SPT=1 DPT=7946 SYN";
-        assert_eq!(Packet::of(forwarded), None);
+        assert_eq!(Packet::parse(forwarded), None);
         assert_eq!(
-            Packet::of(
+            Packet::parse(
                 "[UFW BLOCK] IN= OUT=eth0 SRC=192.0.2.10 DST=192.0.2.11 PROTO=UDP SPT=1 DPT=4789 LEN=9"
             ),
             None

@@ -8,7 +8,7 @@ use facts::firewall::{
 };
 use facts::host::{Interface, Protocol};
 use facts::{Gap, Host};
-use model::View;
+use model::CheckContext;
 use model::networks::gateway_bridge::working;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -159,9 +159,9 @@ const SOURCE_ADDRESS: u32 = 12;
 /// The published ports. Only a manager knows the protocol; a worker knows ports alone, and they are taken as TCP.
 pub(in crate::host) fn published_ports<'a>(
     host: &'a Host,
-    view: &'a View<'_>,
+    ctx: &'a CheckContext<'_>,
 ) -> Result<BTreeSet<Published<'a>>, Gap> {
-    let services = view.snapshot.services.items();
+    let services = ctx.snapshot.services.items();
     let protocol = |service: &str, published: u16| {
         let ports = services.iter().filter(|one| one.name == service).flat_map(|one| &one.ports);
         ports

@@ -96,7 +96,7 @@ pub(in crate::host) fn required_flows(snapshot: &Snapshot, host: &Host) -> Resul
     let manager = host.is_manager().unwrap_or(false);
     let state = host.swarm_state.get().ok().and_then(|state| state.value.as_ref());
     let here =
-        LocalEnd::of(host, node_addr.or_else(|| state.and_then(|state| saved_ip(&state.advertise_addr))))?;
+        LocalEnd::new(host, node_addr.or_else(|| state.and_then(|state| saved_ip(&state.advertise_addr))))?;
     let peers = peers_of(snapshot);
     let own = Port { number: state.map_or(MANAGER_PORT, SwarmState::manager_port), protocol: Protocol::Tcp };
     let mut flows = Vec::new();
@@ -206,7 +206,7 @@ pub(in crate::host) fn inbound_flows(
     host: &Host,
     ports: &[u16],
 ) -> Result<Vec<RequiredFlow>, Gap> {
-    let here = LocalEnd::of(host, None)?;
+    let here = LocalEnd::new(host, None)?;
     let mut flows = Vec::new();
     for peer in &peers_of(snapshot) {
         for number in ports {
@@ -259,7 +259,7 @@ struct LocalEnd<'a> {
 }
 
 impl<'a> LocalEnd<'a> {
-    fn of(host: &'a Host, addr: Option<IpAddr>) -> Result<Self, Gap> {
+    fn new(host: &'a Host, addr: Option<IpAddr>) -> Result<Self, Gap> {
         let (interfaces, routes) = (&host.interfaces.get()?.value, &host.routes.get()?.value);
         Ok(Self { addr, interfaces, routes, neighbours: host.neighbours.items() })
     }

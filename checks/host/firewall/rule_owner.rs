@@ -41,7 +41,7 @@ pub(in crate::host) enum BanProgram {
 
 impl BanProgram {
     /// The program by the names that it gives to its chains and tables.
-    fn of(location: &Location<'_>) -> Option<Self> {
+    fn find(location: &Location<'_>) -> Option<Self> {
         let (table, chain) = (location.table.name.as_str(), location.chain.name.as_str());
         let starts = |words: &[&str]| words.iter().any(|word| chain.starts_with(word));
         if table == "f2b-table" || starts(&["f2b-", "fail2ban-"]) {
@@ -55,7 +55,7 @@ impl RuleOwner {
     /// The owner of the rule or policy at this location.
     pub(in crate::host) fn of(location: &Location<'_>) -> Self {
         let table = location.table;
-        if let Some(program) = BanProgram::of(location) {
+        if let Some(program) = BanProgram::find(location) {
             return Self::Ban(program);
         }
         let any = |wanted: fn(&str) -> bool| location.path.iter().any(|chain| wanted(chain));

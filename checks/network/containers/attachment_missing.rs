@@ -7,7 +7,7 @@ use model::freshness;
 use model::networks::address_demand::Demand;
 use model::placement::satisfies;
 use model::tasks::task_slots::slots;
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
 
 check! {
     /// A task is rejected without a network attachment, although the network has free addresses.
@@ -38,16 +38,16 @@ check! {
 /// The first engine release without the bug of generic resources.
 const FIXED: u16 = 24;
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
-    let services = view.snapshot.services.get()?;
-    let tasks = view.snapshot.tasks.get()?;
-    let nodes = view.snapshot.nodes.get()?;
-    let fresh = |task: &&Task| view.age_of(task.since) <= freshness::RETRIED;
+    let services = ctx.snapshot.services.get()?;
+    let tasks = ctx.snapshot.tasks.get()?;
+    let nodes = ctx.snapshot.nodes.get()?;
+    let fresh = |task: &&Task| ctx.age_of(task.since) <= freshness::RETRIED;
     let lacks_address = |task: &Task| shows(Kind::NoAddress, &task.error);
     for service in services.iter() {
         // A slot that runs a task again has recovered.
-        let refused = slots(service, view).into_iter().flat_map(|slot| slot.refused(view));
+        let refused = slots(service, ctx).into_iter().flat_map(|slot| slot.refused(ctx));
         let refused: Vec<&Task> = refused.filter(fresh).collect();
         let evicted = || refused.iter().find(|task| is_evicted_by_bug(task, service, nodes));
         let Some(task) = refused.iter().find(|task| lacks_address(task)).or_else(evicted) else { continue };

@@ -1,7 +1,7 @@
 use facts::{Availability, Host};
 use model::freshness;
 use model::members::refused_requests::{is_no_older, refused_requests};
-use model::{Confidence, Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Target};
 
 check! {
     /// A container outside of a service got no address on an overlay network in time.
@@ -28,16 +28,16 @@ check! {
 
 const TIMED_OUT: &str = "attaching to network failed, make sure your network options are correct";
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let failed = refused_requests(log).rfind(|request| {
         request.reason.contains(TIMED_OUT) && is_no_older(request.at, now, freshness::RECENT)
     });
     let Some(failed) = failed else { return Ok(()) };
     let node = host.info.get().ok().map(|info| &info.swarm.node_id);
     // A worker has no node list; then the availability is one cause of several.
-    let closed = view.snapshot.nodes.get().ok().and_then(|nodes| {
+    let closed = ctx.snapshot.nodes.get().ok().and_then(|nodes| {
         let own = nodes.iter().find(|it| Some(&it.id) == node && it.availability != Availability::Active)?;
         Some((nodes, own))
     });

@@ -1,6 +1,6 @@
 use facts::Host;
 use model::networks::gateway_bridge::{GATEWAY, ensure_set_up};
-use model::{Evidence, Findings, Judged, Severity, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 check! {
     /// A bridge that the engine created for a network is missing or down.
@@ -26,7 +26,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let interfaces = host.interfaces.get()?;
     for network in &networks.value {
@@ -37,7 +37,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             Some(_) => false,
             None => true,
         };
-        if let Err(gap) = ensure_set_up(network, networks, view) {
+        if let Err(gap) = ensure_set_up(network, networks, ctx) {
             out.inconclusive(host, gap);
             continue;
         }

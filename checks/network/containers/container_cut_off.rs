@@ -2,7 +2,7 @@ use facts::Host;
 use facts::container::{Container, Netns};
 use facts::host::{Interface, Route};
 use facts::network::Network;
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 use std::net::IpAddr;
 
 check! {
@@ -27,7 +27,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
     let networks = host.networks.get()?;
     // A container on the network of the host has the interfaces and routes of the host.

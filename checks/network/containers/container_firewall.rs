@@ -1,12 +1,12 @@
 use crate::host::firewall::rule_owner::{removal, render};
 use facts::Host;
-use facts::container::{Answer, Container, Netns, dns_query};
+use facts::container::{Container, DnsAnswer, Netns, dns_query};
 use facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
 use facts::host::{Protocol, Route};
 use model::links::local_addresses::OUTSIDE;
 use model::paths::listening::deaf;
-use model::paths::{Caller, Server, callers};
-use model::{Evidence, Findings, Judged, Subject, View};
+use model::paths::{ClientService, Server, callers};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 use std::net::IpAddr;
 
 check! {
@@ -31,7 +31,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut all = None;
     for container in host.containers.get()?.iter().filter(|container| container.pid != 0) {
         let subject = Subject::Service(container.service_name.clone());
@@ -39,8 +39,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             continue;
         };
         let Some(firewall) = &netns.firewall else { continue };
-        let callers = all.get_or_insert_with(|| callers(view, |_, _| {}));
-        let blocked = expected(container, netns, callers, view).into_iter().find_map(|(what, packet)| {
+        let callers = all.get_or_insert_with(|| callers(ctx, |_, _| {}));
+        let blocked = expected(container, netns, callers, ctx).into_iter().find_map(|(what, packet)| {
             let Outcome::Blocked { location, .. } = evaluate(firewall, &packet) else { return None };
             Some((what, location))
         });
@@ -65,8 +65,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 fn expected(
     container: &Container,
     netns: &Netns,
-    callers: &[Caller<'_>],
-    view: &View<'_>,
+    callers: &[ClientService<'_>],
+    ctx: &CheckContext<'_>,
 ) -> Vec<(String, Packet)> {
     let mut flows = Vec::new();
     let mut add = |what: String, direction, other: IpAddr, port| {
@@ -86,12 +86,12 @@ fn expected(
     }
     for caller in callers {
         for (dependency, port) in caller.dependencies.iter().filter_map(|it| Some((it, it.port?))) {
-            let Some(server) = Server::behind(&dependency.host, caller, view) else { continue };
+            let Some(server) = Server::behind(&dependency.host, caller, ctx) else { continue };
             let Some(network) = server.network else { continue };
             if server.name == container.service_name {
                 let attachments = caller.container.iter().flat_map(|(client, _)| &client.attachments);
                 let of_tasks =
-                    caller.service.into_iter().flat_map(|it| Server::of(it, &[network], view).instances);
+                    caller.service.into_iter().flat_map(|it| Server::of(it, &[network], ctx).instances);
                 let own = attachments.filter(|it| it.network.as_str() == network).filter_map(|it| it.addr);
                 if let Some(addr) = own.chain(of_tasks.flat_map(|it| it.addrs)).next() {
                     add(
@@ -108,7 +108,7 @@ fn expected(
             }
         }
     }
-    if !netns.answers.is_empty() && !netns.answers.iter().any(Answer::is_answered) {
+    if !netns.answers.is_empty() && !netns.answers.iter().any(DnsAnswer::is_answered) {
         flows.push(("queries to the embedded DNS server".to_owned(), dns_query()));
     }
     flows

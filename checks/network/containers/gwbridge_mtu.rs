@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::firewall::{Expr, Ruleset};
 use model::networks::gateway_bridge::{GATEWAY, working};
-use model::{Confidence, Evidence, Findings, Judged, Severity, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity};
 
 check! {
     /// Tasks use a larger MTU than docker_gwbridge, or than the interface of the default route.
@@ -26,7 +26,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let Some((bridge, _)) = working(host)? else { return Ok(()) };
     let interfaces = host.interfaces.get()?;
     // The engine sets the MTU of the network on the veth pairs; before 25.0 it does not set that of the bridge.

@@ -3,7 +3,7 @@ use facts::{Host, Timestamp};
 use model::freshness;
 use model::members::refused_requests::{is_no_older, refused_requests};
 use model::remedies::remove_network::{about_services, create_again_in_use};
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 use std::collections::BTreeSet;
 
 check! {
@@ -29,9 +29,9 @@ check! {
 /// The words of the manager around the name of the network.
 const REFUSAL: (&str, &str) = ("desc = network ", " not manually attachable");
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let mut seen = BTreeSet::new();
     for refused in
         refused_requests(log).rev().filter(|refused| is_no_older(refused.at, now, freshness::RECENT))
@@ -50,12 +50,12 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         );
         let remedy = remedy!(
             "network/make-attachable",
-            Target::manager(view.manager()),
+            Target::manager(ctx.manager()),
             network,
-            services = about_services(view)
+            services = about_services(ctx)
         );
-        let remedy = match view.snapshot.services.get() {
-            Ok(_) => remedy.running(create_again_in_use(&[wanted], view)),
+        let remedy = match ctx.snapshot.services.get() {
+            Ok(_) => remedy.running(create_again_in_use(&[wanted], ctx)),
             Err(_) => remedy.then([step!("shared/ask-manager", Target::AnyManager)]),
         };
         out.report(host, summary, Evidence::log(log, refused.line))

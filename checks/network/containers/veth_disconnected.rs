@@ -2,7 +2,7 @@ use facts::Host;
 use facts::host::Interface;
 use model::networks::gateway_bridge::{GATEWAY, working};
 use model::remedies::unmanage::unmanage;
-use model::{Evidence, Findings, Judged, Subject, View, shell_quote};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, shell_quote};
 
 check! {
     /// The veth interface of a task, or of the ingress load balancer, is down on the node, no forwarding port of docker_gwbridge, or has a
@@ -57,7 +57,7 @@ impl Pair<'_> {
     }
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let Some((bridge, gateway)) = working(host)? else { return Ok(()) };
     let interfaces = host.interfaces.get()?;
 

@@ -1,11 +1,11 @@
 use facts::network::Network;
 use facts::service::Task;
-use facts::{Host, NodeName, Seen, TaskState};
+use facts::{Host, NodeName, Sourced, TaskState};
 use model::links::gossip::service_discovery::{
     Expected, addresses, by_service, forgets_failed_nodes, has_record, lasted, settled_overlays,
 };
 use model::phrase::joined;
-use model::{Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 use std::collections::{BTreeMap, BTreeSet};
 
 check! {
@@ -38,15 +38,15 @@ const MAX_SHOWN: usize = 5;
 /// A task without a record on a node.
 struct Missing<'a> {
     host: &'a Host,
-    networks: &'a Seen<Vec<Network>>,
+    networks: &'a Sourced<Vec<Network>>,
     network: &'a Network,
     task: &'a Task,
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let expected = Expected::of(view)?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let expected = Expected::of(ctx)?;
     let mut missing: BTreeMap<&str, Vec<Missing<'_>>> = BTreeMap::new();
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         let Some(networks) = out.known(host, host.networks.get()) else { continue };
         if !expected.covers(host) {
             continue;
@@ -64,7 +64,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
     }
     for (service, missing) in missing {
-        report(service, &missing, &expected, view, out);
+        report(service, &missing, &expected, ctx, out);
     }
     Ok(())
 }
@@ -73,7 +73,7 @@ fn report(
     service: &str,
     missing: &[Missing<'_>],
     expected: &Expected<'_>,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
     let hosts: BTreeSet<&NodeName> = missing.iter().map(|it| &it.host.name).collect();
@@ -114,7 +114,7 @@ fn report(
             finding.with(Evidence::absent(it.networks, what));
         }
     }
-    let affected = view.snapshot.hosts.iter().find_map(|host| {
+    let affected = ctx.snapshot.hosts.iter().find_map(|host| {
         let version = host.version.get().ok()?;
         forgets_failed_nodes(&version.engine).then_some(version)
     });

@@ -1,10 +1,10 @@
 use facts::network::{EndpointRecord, Network};
-use facts::{Gap, Host, NodeName, Seen, TaskState};
+use facts::{Gap, Host, NodeName, Sourced, TaskState};
 use model::links::gossip::service_discovery::{
     Expected, PROPAGATION_GRACE, is_live, lasted, settled_overlays,
 };
 use model::phrase::joined;
-use model::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -35,10 +35,10 @@ check! {
 /// How many records are in the evidence.
 const MAX_SHOWN: usize = 5;
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let expected = Expected::of(view)?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let expected = Expected::of(ctx)?;
     let mut ghosts: BTreeMap<&str, Vec<Ghost<'_>>> = BTreeMap::new();
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         let Some(networks) = out.known(host, host.networks.get()) else { continue };
         for (network, records) in settled_overlays(host, networks) {
             let data_path = expected.data_path_addresses(records);
@@ -66,7 +66,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 /// A stale record, and what shows that it is stale.
 struct Ghost<'a> {
     host: &'a Host,
-    networks: &'a Seen<Vec<Network>>,
+    networks: &'a Sourced<Vec<Network>>,
     network: &'a Network,
     record: &'a EndpointRecord,
     proof: String,

@@ -1,8 +1,8 @@
-use catalogue::{Kind, sign};
+use catalogue::{Kind, match_signature};
 use facts::log::{Line, Program};
 use facts::{Host, SignedDuration};
 use model::freshness;
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// Gossip of a node has reported connectivity issues for several minutes.
@@ -36,9 +36,9 @@ const REPORTS: usize = 4;
 /// The lowest score that counts.
 const SCORE: u32 = 3;
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let in_window = log.within(now, freshness::PERIODIC.as_secs());
     let reports: Vec<(&Line, u32)> = in_window.filter_map(|line| Some((line, score(line)?))).collect();
     let Some((last, score)) = reports.last().filter(|(line, _)| line.age(now) <= MAX_REPORT_AGE.as_secs())
@@ -62,7 +62,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 fn score(line: &Line) -> Option<u32> {
-    let found =
-        (line.program == Program::Engine).then(|| sign(Kind::ConnectivityIssues, &line.message))??;
+    let found = (line.program == Program::Engine)
+        .then(|| match_signature(Kind::ConnectivityIssues, &line.message))??;
     found.value("score")?.parse().ok()
 }

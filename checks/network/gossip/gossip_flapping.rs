@@ -2,7 +2,7 @@ use facts::Host;
 use facts::log::{Line, Program};
 use model::freshness;
 use model::links::gossip::gossip_members::addresses;
-use model::{Confidence, Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 use std::collections::BTreeMap;
 
 check! {
@@ -32,9 +32,9 @@ check! {
 /// How many failures of one node count.
 const FAILURES: usize = 3;
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let mut failures: BTreeMap<&str, Vec<&Line>> = BTreeMap::new();
     for line in log.within(now, freshness::RECENT.as_secs()) {
         match change(line) {
@@ -47,7 +47,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let flapping = |lines: &[&Line]| lines.len() >= FAILURES && !is_over(lines, now.as_second());
     for (gossip_name, lines) in failures.into_iter().filter(|(_, lines)| flapping(lines)) {
         let addr = addrs.get(gossip_name);
-        let name = addr.map_or_else(|| gossip_name.into(), |addr| view.name_of(*addr));
+        let name = addr.map_or_else(|| gossip_name.into(), |addr| ctx.name_of(*addr));
         let summary = format!(
             "gossip on {} marked {name} as failed and active again {} times in 10 min",
             host.name,

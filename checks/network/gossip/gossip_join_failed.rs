@@ -2,13 +2,13 @@ use catalogue::{Kind, first_sign};
 use facts::join_progress::since_gossip_start;
 use facts::log::{Line, Log};
 use facts::swarm::GOSSIP_PORT;
-use facts::{Host, NodeName, Seen, SignedDuration, Timestamp};
+use facts::{Host, NodeName, SignedDuration, Sourced, Timestamp};
 use model::links::gossip::gossip_keys::undecrypted;
 use model::links::gossip::gossip_members::{event, joined_addr};
 use model::links::open_port::{Direction, allow, open_port, run_on_peer};
 use model::links::reachability::by_peer;
 use model::members::moved_manager::addresses;
-use model::{Confidence, Evidence, Findings, Flow, Judged, Remedy, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Subject};
 use regex::Regex;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -58,9 +58,9 @@ struct Failure<'a> {
 const REASONS: [Kind; 6] =
     [Kind::Refused, Kind::TimedOut, Kind::NoRoute, Kind::Reset, Kind::NotSent, Kind::OtherKeys];
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let probes = host.probes.get();
     let probed = probes.as_ref().map(|probes| by_peer(&probes.value)).unwrap_or_default();
     let fresh = |at: Timestamp| now.as_second() - at.as_second() <= MAX_LINE_AGE.as_secs();
@@ -78,14 +78,14 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         // A probe is newer than the log: the port is open again, or another check reports it. It does not compare the keys.
         .filter(|(addr, failure)| !was_probed(*addr) || failure.reason == Kind::OtherKeys && failure.lasts())
         .filter(|(_, failure)| probes.is_err() || !failure.is_of_stopped_engine())
-        .filter(|(addr, failure)| failure.last.at.is_none_or(fresh) && !is_former(*addr, host, view))
+        .filter(|(addr, failure)| failure.last.at.is_none_or(fresh) && !is_former(*addr, host, ctx))
         .collect();
     failed.sort_by_key(|(addr, _)| *addr);
     if let [(_, one), (_, other), ..] = failed.as_slice()
         && failed.iter().all(|(_, failure)| failure.reason == one.reason)
     {
         // The same failure for several nodes has its cause on this node.
-        let names: Vec<_> = failed.iter().map(|(addr, _)| view.name_of(*addr).0).collect();
+        let names: Vec<_> = failed.iter().map(|(addr, _)| ctx.name_of(*addr).0).collect();
         let (here, names) = (&host.name, names.join(", "));
         let summary = match one.reason {
             Kind::OtherKeys => format!(
@@ -112,7 +112,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     for (addr, failure) in failed {
-        let to = view.name_of(addr);
+        let to = ctx.name_of(addr);
         let summary = format!(
             "gossip on {} failed to reach {to} on {GOSSIP_PORT}/tcp {}: {}",
             host.name,
@@ -132,8 +132,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// Whether the address is that of no node any more, and gossip knows each node at its present one.
-fn is_former(addr: IpAddr, host: &Host, view: &View<'_>) -> bool {
-    let (Ok(nodes), Ok(networks)) = (view.snapshot.nodes.get(), host.networks.get()) else { return false };
+fn is_former(addr: IpAddr, host: &Host, ctx: &CheckContext<'_>) -> bool {
+    let (Ok(nodes), Ok(networks)) = (ctx.snapshot.nodes.get(), host.networks.get()) else { return false };
     let peers = || networks.iter().flat_map(|it| it.peers.iter().flatten()).map(|peer| peer.addr);
     let is_known = |node| addresses(node).any(|own| peers().any(|peer| peer == own));
     nodes.iter().all(|node| is_known(node) && addresses(node).all(|own| own != addr))
@@ -204,7 +204,7 @@ fn remedy(to: NodeName, addr: IpAddr, reason: Kind, host: &Host) -> Remedy {
 }
 
 /// The failures by address since gossip last started, without the addresses that were reached later.
-fn failed(log: &Seen<Log>, is_peer: impl Fn(IpAddr) -> bool) -> BTreeMap<IpAddr, Failure<'_>> {
+fn failed(log: &Sourced<Log>, is_peer: impl Fn(IpAddr) -> bool) -> BTreeMap<IpAddr, Failure<'_>> {
     let mut failed: BTreeMap<IpAddr, Failure<'_>> = BTreeMap::new();
     for line in since_gossip_start(log) {
         if let Some(event) = event(&line.message) {

@@ -1,7 +1,7 @@
 use facts::join_progress::JoinProgress;
 use facts::swarm::{GOSSIP_PORT, LocalState};
 use facts::{Host, SignedDuration};
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The node is an active member of its swarm, and its engine has not started gossip.
@@ -28,7 +28,7 @@ check! {
 /// How long the engine may take from a step of its join to gossip.
 const START_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let info = host.info.get()?;
     if info.swarm.state != LocalState::Active || !info.swarm.error.is_empty() {
         return Err(info.not_applicable("the node is no active member"));
@@ -44,7 +44,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     if join.is_some_and(|join| join.error.is_some()) {
         return Ok(());
     }
-    if last.is_some_and(|line| line.age(log.now(view.snapshot.taken)) < START_GRACE.as_secs()) {
+    if last.is_some_and(|line| line.age(log.now(ctx.snapshot.taken)) < START_GRACE.as_secs()) {
         return Err(log.undecidable("the node is starting its part in the swarm"));
     }
     let summary = format!("{} has no overlay networks because dockerd has not started gossip", host.name);

@@ -1,8 +1,8 @@
-use catalogue::{Kind, sign};
+use catalogue::{Kind, match_signature};
 use facts::Host;
 use facts::log::{Line, Program};
 use model::freshness;
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// Gossip of a node receives more than it can process, and drops messages.
@@ -29,9 +29,9 @@ check! {
 /// How many lines count.
 const TIMES: usize = 3;
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let in_window = log.within(now, freshness::RECENT.as_secs());
     let signs: Vec<(&Line, String)> = in_window.filter_map(|line| Some((line, state(line)?))).collect();
     let (Some((first, _)), Some((last, state))) = (signs.first(), signs.last()) else { return Ok(()) };
@@ -55,5 +55,5 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 /// What memberlist reports, if the line is about its load.
 fn state(line: &Line) -> Option<String> {
     let of_gossip = line.program == Program::Engine && line.message.starts_with("memberlist: ");
-    of_gossip.then(|| sign(Kind::GossipOverloaded, &line.message))?.map(|found| found.cause())
+    of_gossip.then(|| match_signature(Kind::GossipOverloaded, &line.message))?.map(|found| found.cause())
 }

@@ -1,12 +1,12 @@
 use facts::network::Network;
 use facts::service::Task;
 use facts::swarm::Node;
-use facts::{Host, Seen};
+use facts::{Host, Sourced};
 use model::links::gossip::service_discovery::{
     Expected, addresses, forgets_failed_nodes, has_record, settled_overlays,
 };
 use model::phrase::joined;
-use model::{Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 use std::collections::BTreeMap;
 
 check! {
@@ -33,9 +33,9 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let expected = Expected::of(view)?;
-    for host in &view.snapshot.hosts {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let expected = Expected::of(ctx)?;
+    for host in &ctx.snapshot.hosts {
         if let Err(gap) = judge(host, &expected, out) {
             out.inconclusive(host, gap);
         }
@@ -52,7 +52,7 @@ struct Seeing<'a> {
     unknown: Vec<(&'a Network, Vec<&'a Task>)>,
 }
 
-fn judge(host: &Host, expected: &Expected<'_>, out: &mut Findings<'_>) -> Judged {
+fn judge(host: &Host, expected: &Expected<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let own = &host.info.get()?.swarm.node_id;
     let version = host.version.get()?;
@@ -92,7 +92,7 @@ fn judge(host: &Host, expected: &Expected<'_>, out: &mut Findings<'_>) -> Judged
 
 fn report(
     host: &Host,
-    networks: &Seen<Vec<Network>>,
+    networks: &Sourced<Vec<Network>>,
     node: &Node,
     unknown: &[(&Network, Vec<&Task>)],
     expected: &Expected<'_>,

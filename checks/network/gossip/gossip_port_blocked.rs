@@ -1,10 +1,10 @@
 use facts::link::{Outcome, Probe};
 use facts::swarm::{GOSSIP_PORT, LocalState};
-use facts::{Host, Seen, Why};
+use facts::{GapReason, Host, Sourced};
 use model::links::blocked_port::report;
 use model::links::gossip::gossip_datagrams;
 use model::links::reachability::{by_peer, engine_runs, note_untested};
-use model::{Findings, Judged, View};
+use model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// The gossip port of another node is not reachable from this node, by TCP or by UDP.
@@ -31,21 +31,21 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let probes = host.probes.get();
     if let Ok(probes) = &probes {
-        tcp(host, view, probes, out);
+        tcp(host, ctx, probes, out);
     }
-    gossip_datagrams::report(host, view, out);
+    gossip_datagrams::report(host, ctx, out);
     probes?;
     host.log.get()?;
     match host.gossip_capture.get() {
-        Err(gap) if !matches!(gap.why, Why::NotAsked { .. }) => Err(gap),
+        Err(gap) if !matches!(gap.why, GapReason::NotAsked { .. }) => Err(gap),
         _ => Ok(()),
     }
 }
 
-fn tcp(host: &Host, view: &View<'_>, probes: &Seen<Vec<Probe>>, out: &mut Findings<'_>) {
+fn tcp(host: &Host, ctx: &CheckContext<'_>, probes: &Sourced<Vec<Probe>>, out: &mut Findings<'_>) {
     note_untested(host, probes, |_| Some(GOSSIP_PORT), out);
     let reaches = by_peer(probes);
     let waits_for_leader =
@@ -57,10 +57,10 @@ fn tcp(host: &Host, view: &View<'_>, probes: &Seen<Vec<Probe>>, out: &mut Findin
         let is_refused = matches!(outcome, Outcome::Refused { .. }) && !waits_for_leader;
         // A host without a running engine refuses as well; that is another finding.
         if reach.is_blocked(outcome)
-            || is_refused && out.known(host, engine_runs(host, reach, view)) == Some(true)
+            || is_refused && out.known(host, engine_runs(host, reach, ctx)) == Some(true)
         {
             blocked.push((reach, outcome));
         }
     }
-    report(host, view, GOSSIP_PORT, reaches.len(), &blocked, |remedy| remedy, out);
+    report(host, ctx, GOSSIP_PORT, reaches.len(), &blocked, |remedy| remedy, out);
 }

@@ -5,7 +5,7 @@ use facts::{Host, NodeName, SignedDuration, Timestamp};
 use model::freshness;
 use model::links::gossip::gossip_members::addresses;
 use model::links::open_port::{Direction, open_port, run_on_peer};
-use model::{Confidence, Evidence, Findings, Flow, Judged, Step, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Step, Subject};
 use std::collections::BTreeMap;
 
 check! {
@@ -43,9 +43,9 @@ const TIMES: usize = 3;
 /// The versions that wait for more answers than there are: the first with the fault, and the first without it.
 const WAITS_FOR_TOO_MANY: std::ops::Range<EngineVersion> = EngineVersion(29, 0, 0)..EngineVersion(29, 6, 0);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let mut silent: BTreeMap<&str, Vec<&Line>> = BTreeMap::new();
     for line in
         since_start(log).iter().filter(|line| (0..=COUNTING_WINDOW.as_secs()).contains(&line.age(now)))
@@ -70,7 +70,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     let clients = match host.gossip_clients.get() {
-        Err(gap) if !gap.why.leaves_open() => None,
+        Err(gap) if !gap.why.is_inconclusive() => None,
         clients => Some(clients?),
     };
     let known = addresses(host, &log.lines);
@@ -81,7 +81,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if tracked.is_some_and(|(clients, addr)| clients.contains(&addr)) {
             continue;
         }
-        let name = addr.map_or_else(|| NodeName(member.to_owned()), |addr| view.name_of(addr));
+        let name = addr.map_or_else(|| NodeName(member.to_owned()), |addr| ctx.name_of(addr));
         let summary = format!(
             "{name} failed to answer gossip from {} {} times in {} min because its connections to 7946/tcp of {} do not arrive",
             host.name,

@@ -2,7 +2,7 @@ use facts::Host;
 use facts::join_progress::since_start;
 use facts::log::{Line, Log};
 use facts::network::Network;
-use model::{Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// The ingress network was removed from the swarm, and this node still has it.
@@ -25,7 +25,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let log = host.log.get()?;
     let remains = networks.iter().filter(|network| network.ingress);
@@ -44,7 +44,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     };
     let finding = out.report(host, summary, Evidence::log(log, line));
     finding.with(Evidence::value(networks, format!("{} {}: {endpoints}", network.name, network.id)));
-    let manager = Target::manager(view.manager());
+    let manager = Target::manager(ctx.manager());
     finding.remedy(remedy!("network/restart-and-create-ingress", host, other_site = manager));
     Ok(())
 }

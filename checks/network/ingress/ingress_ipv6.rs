@@ -1,6 +1,6 @@
 use facts::Host;
 use facts::host::Owner;
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// Connections to a published port ended at dockerd instead of the routing mesh, as those over IPv6 do.
@@ -24,7 +24,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let Some(ingress) = networks.iter().find(|one| one.ingress && !one.ports.is_empty()) else {
         return Ok(());

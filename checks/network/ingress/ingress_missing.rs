@@ -3,10 +3,10 @@ use facts::join_progress::JoinProgress;
 use facts::log::Line;
 use facts::network::Network;
 use facts::swarm::LocalState;
-use facts::{Host, Seen, SignedDuration, Why};
+use facts::{GapReason, Host, SignedDuration, Sourced};
 use model::members::join_evidence::{message, progress};
 use model::phrase::joined;
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject};
 
 check! {
     /// The ingress network is missing, so that no port is published through the ingress routing mesh.
@@ -34,7 +34,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     if let Some(ingress) = networks.iter().find(|network| network.ingress) {
         return without_endpoint(host, networks, ingress, out);
@@ -46,17 +46,13 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let names = joined(networks.iter().map(|network| &network.name));
     let first = Evidence::absent(networks, format!("no network with Ingress: true among {names}"));
-    if info.swarm.control_available {
-        cluster(host, view, first, out)
-    } else {
-        worker(host, view, first, out)
-    }
+    if info.swarm.control_available { cluster(host, ctx, first, out) } else { worker(host, ctx, first, out) }
 }
 
-fn cluster(host: &Host, view: &View<'_>, first: Evidence, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get();
+fn cluster(host: &Host, ctx: &CheckContext<'_>, first: Evidence, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get();
     if let Err(gap) = &services
-        && matches!(gap.why, Why::Refused { .. } | Why::TimedOut { .. })
+        && matches!(gap.why, GapReason::Refused { .. } | GapReason::TimedOut { .. })
     {
         // A manager without a leader lists only the networks on itself.
         return Err(gap.clone());
@@ -87,10 +83,10 @@ fn cluster(host: &Host, view: &View<'_>, first: Evidence, out: &mut Findings<'_>
 /// A manager lists the network even if it failed to join it; then it has no endpoint on it.
 fn without_endpoint(
     host: &Host,
-    networks: &Seen<Vec<Network>>,
+    networks: &Sourced<Vec<Network>>,
     ingress: &Network,
     out: &mut Findings<'_>,
-) -> Judged {
+) -> CheckResult {
     if ingress.peers.is_none() || !ingress.endpoints.is_empty() {
         return Ok(());
     }
@@ -116,13 +112,13 @@ fn is_older_than(line: &Line, network: &Network) -> bool {
 /// How long a join may take.
 const JOIN_GRACE: SignedDuration = SignedDuration::from_mins(1);
 
-fn worker(host: &Host, view: &View<'_>, first: Evidence, out: &mut Findings<'_>) -> Judged {
+fn worker(host: &Host, ctx: &CheckContext<'_>, first: Evidence, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     // If no step of the join is missing and nothing failed, the network was re-created, and it comes with the first task
     // that publishes a port.
     let Some(join) = JoinProgress::of(log) else { return Ok(()) };
     // Another node that was examined with this one may list a network that is newer than the failure.
-    let elsewhere = view.snapshot.hosts.iter().filter_map(|other| other.networks.get().ok());
+    let elsewhere = ctx.snapshot.hosts.iter().filter_map(|other| other.networks.get().ok());
     let mut current = elsewhere.flat_map(|networks| networks.iter()).filter(|network| network.ingress);
     if join.error.is_some_and(|line| current.any(|network| is_older_than(line, network))) {
         return Ok(());
@@ -137,7 +133,7 @@ fn worker(host: &Host, view: &View<'_>, first: Evidence, out: &mut Findings<'_>)
             let summary = format!("{summary}: {}", message(line));
             out.report(host, summary, first).with(Evidence::log(log, line))
         }
-        (None, Some((_, words)), Some((_, line))) if older(line, view, JOIN_GRACE) => out
+        (None, Some((_, words)), Some((_, line))) if older(line, ctx, JOIN_GRACE) => out
             .report(host, format!("{summary}: {}", progress(&join)), first)
             .with(Evidence::log(log, line))
             .with(Evidence::absent(log, format!("no line \"{words}\" after that")))
@@ -172,6 +168,6 @@ fn remedy(host: &Host, error: &str) -> Remedy {
     }
 }
 
-fn older(line: &Line, view: &View<'_>, limit: SignedDuration) -> bool {
-    view.age_of(line.at) > limit
+fn older(line: &Line, ctx: &CheckContext<'_>, limit: SignedDuration) -> bool {
+    ctx.age_of(line.at) > limit
 }

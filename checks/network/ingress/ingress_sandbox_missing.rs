@@ -1,9 +1,9 @@
 use facts::join_progress::since_start;
 use facts::log::{Line, Log, has_part};
 use facts::network::Network;
-use facts::{Host, Seen};
+use facts::{Host, Sourced};
 use model::freshness;
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// This node has an endpoint on the ingress network, and the namespace of the ingress load balancer is missing.
@@ -30,14 +30,14 @@ check! {
 /// The namespace of the ingress load balancer.
 const SANDBOX: &str = "ingress_sbox";
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let Some(ingress) = networks.iter().find(|network| network.ingress) else { return Ok(()) };
     if ingress.endpoints.is_empty() {
         return Ok(());
     }
     let log = host.log.get();
-    let now = view.snapshot.taken.as_second();
+    let now = ctx.snapshot.taken.as_second();
     let failed = log.as_ref().ok().and_then(|log| Some((*log, failed_balancer(log, ingress, now)?)));
     match host.engine_namespaces.get() {
         Ok(namespaces) => {
@@ -51,7 +51,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             }
         }
         // Bundles of older versions have no list of namespaces.
-        Err(gap) if !gap.why.leaves_open() => {
+        Err(gap) if !gap.why.is_inconclusive() => {
             host.overlays.get()?;
             if let Some((log, line)) = failed {
                 report(host, ingress, networks, Evidence::log(log, line), out).confidence(Confidence::Medium);
@@ -77,7 +77,7 @@ fn failed_balancer<'a>(log: &'a Log, ingress: &Network, now: i64) -> Option<&'a 
 fn report<'f>(
     host: &Host,
     ingress: &Network,
-    networks: &Seen<Vec<Network>>,
+    networks: &Sourced<Vec<Network>>,
     first: Evidence,
     out: &'f mut Findings<'_>,
 ) -> &'f mut model::Finding {

@@ -2,7 +2,7 @@ use super::{at_rest, inside};
 use facts::Host;
 use facts::balancer::{Difference, Sandbox};
 use model::phrase::join_names;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The IPVS table of a load balancer on a node has a backend without a task, or lacks a running task.
@@ -26,7 +26,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let (sandboxes, networks) = (host.sandboxes.get()?, host.networks.get()?);
     for (sandbox, network) in at_rest(sandboxes, networks) {
         let differences = sandbox.differences(network);

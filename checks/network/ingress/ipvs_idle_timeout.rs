@@ -1,7 +1,7 @@
 use facts::TaskState;
 use facts::service::Service;
 use model::apps::workload::holds_idle_connections;
-use model::{Confidence, Evidence, Findings, Judged, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Target};
 
 check! {
     /// Idle connections to a database through its VIP end after 15 minutes.
@@ -30,10 +30,10 @@ const KEEPALIVE: &str = "net.ipv4.tcp_keepalive_time";
 /// The time after which IPVS forgets an idle TCP connection, in seconds.
 const TIMEOUT: u32 = 900;
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
-    view.snapshot.tasks.get()?;
-    let runs = |service: &Service| view.tasks_of(service).any(|task| task.state == TaskState::Running);
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
+    ctx.snapshot.tasks.get()?;
+    let runs = |service: &Service| ctx.tasks_of(service).any(|task| task.state == TaskState::Running);
     for service in services.iter().filter(|service| loses_idle_connections(service) && runs(service)) {
         let clients: Vec<&str> = services
             .iter()

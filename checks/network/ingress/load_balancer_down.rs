@@ -4,7 +4,7 @@ use facts::balancer::Sandbox;
 use facts::host::Interface;
 use facts::network::Network;
 use model::networks::gateway_bridge::{ensure_set_up, working};
-use model::{Evidence, Findings, Judged, View, shell_quote};
+use model::{CheckContext, CheckResult, Evidence, Findings, shell_quote};
 
 check! {
     /// An interface in the network namespace of a load balancer is down or has no address, or its default route is missing.
@@ -27,18 +27,18 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let sandboxes = host.sandboxes.get()?;
     let is_down = |one: &&Interface| one.kind == "veth" && !one.up && !one.addresses.is_empty();
     for sandbox in sandboxes.iter() {
         let Some(interface) = sandbox.interfaces.iter().find(is_down) else {
-            lost_address(host, sandbox, view, out)?;
-            default_route(host, sandbox, view, out)?;
+            lost_address(host, sandbox, ctx, out)?;
+            default_route(host, sandbox, ctx, out)?;
             continue;
         };
         let networks = host.networks.get()?;
         let Some(network) = networks.iter().find(|network| sandbox.serves(network)) else { continue };
-        ensure_set_up(network, networks, view)?;
+        ensure_set_up(network, networks, ctx)?;
         let lost = served(network);
         let summary = format!(
             "{lost} do not answer on {} because interface {} of the {} load balancer is down",
@@ -61,14 +61,19 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// The engine assigns the address before it sets an interface up. VIPs have the prefix 32, and give no route to the tasks.
-fn lost_address(host: &Host, sandbox: &Sandbox, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn lost_address(
+    host: &Host,
+    sandbox: &Sandbox,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     let lacks_address = |one: &&Interface| {
         one.kind == "veth" && one.up && !one.addresses.iter().any(|own| own.addr.is_ipv4() && own.prefix < 32)
     };
     let Some(interface) = sandbox.interfaces.iter().find(lacks_address) else { return Ok(()) };
     let networks = host.networks.get()?;
     let Some(network) = networks.iter().find(|network| sandbox.serves(network)) else { return Ok(()) };
-    ensure_set_up(network, networks, view)?;
+    ensure_set_up(network, networks, ctx)?;
     let summary = format!(
         "{} do not answer on {} because interface {} of the {} load balancer has lost its address",
         served(network),
@@ -88,7 +93,12 @@ fn served(network: &Network) -> &'static str {
 }
 
 /// Answers to the clients of published ports leave `ingress_sbox` by its default route. Other load balancers have none.
-fn default_route(host: &Host, sandbox: &Sandbox, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn default_route(
+    host: &Host,
+    sandbox: &Sandbox,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> CheckResult {
     if sandbox.has_default_route != Some(false) {
         return Ok(());
     }
@@ -100,7 +110,7 @@ fn default_route(host: &Host, sandbox: &Sandbox, view: &View<'_>, out: &mut Find
     let Some(ingress) = networks.iter().find(|one| one.ingress && sandbox.serves(one)) else {
         return Ok(());
     };
-    ensure_set_up(ingress, networks, view)?;
+    ensure_set_up(ingress, networks, ctx)?;
     let (name, node) = (&sandbox.name, &host.name);
     let summary =
         format!("{name} has no default route on {node}: published ports do not answer other hosts there");

@@ -3,7 +3,7 @@ use facts::Host;
 use facts::balancer::{Rules, Sandbox};
 use facts::host::{Listener, Protocol};
 use facts::network::{Network, VirtualServer};
-use model::{Evidence, Findings, Judged, View, shell_quote};
+use model::{CheckContext, CheckResult, Evidence, Findings, shell_quote};
 
 check! {
     /// A load balancer lacks an address, a firewall rule or a setting that the engine made for a service.
@@ -34,7 +34,7 @@ struct Lack {
     command: String,
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let (sandboxes, networks) = (host.sandboxes.get()?, host.networks.get()?);
     for (sandbox, network) in at_rest(sandboxes, networks) {
         let Some(rules) = &sandbox.rules else { continue };

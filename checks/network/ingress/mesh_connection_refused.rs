@@ -4,8 +4,8 @@ use facts::link::Outcome;
 use facts::network::{MeshPort, Network};
 use facts::{Host, SignedDuration, TaskState};
 use model::links::gossip::service_discovery::lasted;
-use model::paths::listening::{Deaf, deaf};
-use model::{Confidence, Evidence, Findings, Judged, Severity, Subject, Target, View};
+use model::paths::listening::{ListenerMismatch, deaf};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject, Target};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -44,9 +44,9 @@ struct Refusal<'a> {
     evidence: Evidence,
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = BTreeSet::new();
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         let seen = host.sandboxes.get().and_then(|sandboxes| Ok((sandboxes, host.networks.get()?)));
         let Some((sandboxes, networks)) = out.known(host, seen) else { continue };
         let Some(ingress) = networks.iter().find(|network| network.ingress) else { continue };
@@ -58,7 +58,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             if reported.contains(&port) {
                 continue;
             }
-            match judge(Refusal { host, port, addr: *addr, evidence }, view, out) {
+            match judge(Refusal { host, port, addr: *addr, evidence }, ctx, out) {
                 Ok(is_reported) => reported.extend(is_reported.then_some(port)),
                 Err(gap) => out.inconclusive(Subject::Service(port.service.clone()), gap),
             }
@@ -81,9 +81,9 @@ fn refused<'a>(
 }
 
 /// Whether something was reported.
-fn judge(refusal: Refusal<'_>, view: &View<'_>, out: &mut Findings<'_>) -> Result<bool, facts::Gap> {
+fn judge(refusal: Refusal<'_>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> Result<bool, facts::Gap> {
     let Refusal { host, port: MeshPort { service, published, target }, addr, evidence } = refusal;
-    let Some(task) = view
+    let Some(task) = ctx
         .snapshot
         .tasks
         .get()?
@@ -92,7 +92,7 @@ fn judge(refusal: Refusal<'_>, view: &View<'_>, out: &mut Findings<'_>) -> Resul
     else {
         return Ok(false);
     };
-    let Some(node) = task.node.as_ref().map(|id| view.node(id)).transpose()?.flatten() else {
+    let Some(node) = task.node.as_ref().map(|id| ctx.node(id)).transpose()?.flatten() else {
         return Ok(false);
     };
     let age = lasted(task.since, host);
@@ -101,7 +101,7 @@ fn judge(refusal: Refusal<'_>, view: &View<'_>, out: &mut Findings<'_>) -> Resul
     }
     let subject = Subject::Service(service.clone());
     let severity = if age < SLOW_START_GRACE.as_secs() { Severity::Warning } else { Severity::Error };
-    let Some(examined) = view.snapshot.hosts.iter().find(|it| it.name == node.name) else {
+    let Some(examined) = ctx.snapshot.hosts.iter().find(|it| it.name == node.name) else {
         let summary = format!(
             "the task of {service} on {} refuses connections to port {target}, the target of its published port {published}",
             node.name
@@ -118,7 +118,7 @@ fn judge(refusal: Refusal<'_>, view: &View<'_>, out: &mut Findings<'_>) -> Resul
     let netns = container.netns.get()?;
     match deaf(&netns.listeners, &[addr], *target) {
         None => {}
-        Some(Deaf::Silent) => {
+        Some(ListenerMismatch::Silent) => {
             let summary = format!(
                 "the task of {service} on {} listens on no port {age} s after its start, so its published port {published} is closed",
                 node.name

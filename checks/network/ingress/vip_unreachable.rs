@@ -1,10 +1,10 @@
 use facts::container::{Connect, Container, Netns};
 use facts::host::ModuleState;
 use facts::link::Outcome;
-use facts::{Host, Seen};
+use facts::{Host, Sourced};
 use model::phrase::joined;
 use model::remedy::shell_quote;
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -35,13 +35,13 @@ check! {
 
 /// A service with VIPs that do not answer.
 struct Silent<'a> {
-    netns: &'a Seen<Netns>,
+    netns: &'a Sourced<Netns>,
     addrs: Vec<IpAddr>,
     attempts: Vec<&'a Connect>,
     confidence: Confidence,
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let containers = host.containers.get()?;
     let mut silent = BTreeMap::new();
     for container in &containers.value {
@@ -77,7 +77,7 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
     Ok(())
 }
 
-fn judge<'a>(container: &Container, netns: &'a Seen<Netns>) -> Option<Silent<'a>> {
+fn judge<'a>(container: &Container, netns: &'a Sourced<Netns>) -> Option<Silent<'a>> {
     let service = &container.service_name;
     let addrs = netns.vips_of(service, service);
     let (to_vip, to_tasks): (Vec<_>, Vec<_>) = netns.connects.iter().partition(|c| addrs.contains(&c.addr));

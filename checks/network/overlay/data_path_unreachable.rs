@@ -1,7 +1,7 @@
 use facts::Host;
 use model::links::overlay_echo::{NodeEchoes, by_node, data_path_addr, is_on_underlay, is_up, without_entry};
 use model::links::reachability::by_peer;
-use model::{Confidence, Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -27,7 +27,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = host.overlays.get()?;
     let nodes = by_node(overlays);
     let unreached = |node: &&NodeEchoes<'_>| node.is_silent() && !node.answers_on_underlay();
@@ -57,8 +57,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let (here, addr) = (&host.name, node.node);
         let (to, owner) = match apart.as_slice() {
-            [one] => (view.name_of(*one), view.name_of(*one).to_string()),
-            _ => (view.name_of(addr), "another node".to_owned()),
+            [one] => (ctx.name_of(*one), ctx.name_of(*one).to_string()),
+            _ => (ctx.name_of(addr), "another node".to_owned()),
         };
         let held_here = host.interfaces.get()?.iter().any(|interface| interface.holds(addr));
         let summary = if held_here {

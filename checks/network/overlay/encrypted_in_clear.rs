@@ -3,9 +3,9 @@ use facts::firewall::{Expr, Hook, Ruleset};
 use facts::join_progress::since_start;
 use facts::log::{Line, Log};
 use facts::overlay::Overlay;
-use facts::{Host, Seen};
+use facts::{Host, Sourced};
 use model::phrase::joined;
-use model::{Confidence, Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 check! {
     /// The packets of an encrypted overlay leave this node without encryption.
@@ -30,7 +30,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = host.overlays.get()?;
     let encrypted: Vec<&Overlay> =
         overlays.iter().filter(|overlay| overlay.encrypted && passes_packets(overlay)).collect();
@@ -66,10 +66,10 @@ fn refused_rule(log: &Log) -> Option<&Line> {
 
 fn report(
     host: &Host,
-    overlays: &Seen<Vec<Overlay>>,
+    overlays: &Sourced<Vec<Overlay>>,
     encrypted: &[&Overlay],
-    firewall: &Seen<Ruleset>,
-    refused: Option<(&Seen<Log>, &Line)>,
+    firewall: &Sourced<Ruleset>,
+    refused: Option<(&Sourced<Log>, &Line)>,
     out: &mut Findings<'_>,
 ) {
     let names = joined(encrypted.iter().map(|overlay| &overlay.name));

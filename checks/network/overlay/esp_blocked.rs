@@ -8,7 +8,7 @@ use model::links::overlay_echo::{
     JOIN_GRACE, Joins, NodeEchoes, OverlayEcho, REJOIN_GRACE, by_node, is_up, probed_overlays,
 };
 use model::links::reachability::by_peer;
-use model::{Confidence, Evidence, Findings, Flow, Judged, Remedy, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Subject};
 
 check! {
     /// Packets of an encrypted overlay do not pass between two nodes, while packets of other overlays do.
@@ -36,7 +36,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
     let nodes = by_node(overlays);
     // A node that answers over an overlay without encryption shows that the path is open for UDP.
@@ -52,13 +52,12 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let reach = |node: &NodeEchoes<'_>| {
         reaches.iter().find(|reach| reach.peer.addr == node.node).filter(|reach| is_up(reach))
     };
-    let joins =
-        log.as_ref().ok().map(|log| Joins::lately(log, view.snapshot.taken, JOIN_GRACE, REJOIN_GRACE));
+    let joins = log.as_ref().ok().map(|log| Joins::lately(log, ctx.snapshot.taken, JOIN_GRACE, REJOIN_GRACE));
     let mut cut = Vec::new();
     for node in comparable.iter().filter(|node| !node.answers(true)) {
         let Some(reach) = reach(node) else { continue };
         match joins.as_ref().and_then(|joins| joins.too_early(Some(node.node))) {
-            Some(gap) => out.inconclusive(Subject::link(host, view.name_of_peer(reach.peer)), gap),
+            Some(gap) => out.inconclusive(Subject::link(host, ctx.name_of_peer(reach.peer)), gap),
             None => cut.push((node, reach)),
         }
     }
@@ -67,7 +66,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let Some(first) = node.over(true).next() else { continue };
         let path =
             node.path(true).filter(|path| group.iter().all(|(node, _)| node.path(true) == Some(*path)));
-        let (to, no_keys) = (view.name_of_peer(reach.peer), key_error.is_some());
+        let (to, no_keys) = (ctx.name_of_peer(reach.peer), key_error.is_some());
         let (subject, peers) = ends(host, &to, all);
         let (here, network) = (&host.name, &first.overlay.name);
         let summary = format!(

@@ -1,17 +1,17 @@
-use catalogue::{Kind, sign};
+use catalogue::{Kind, match_signature};
 use facts::host::mac_bytes;
 use facts::join_progress::since_start;
 use facts::log::Line;
 use facts::network::Network;
 use facts::overlay::{DataPlane, Overlay};
-use facts::{Host, NodeName, Seen, SignedDuration};
+use facts::{Host, NodeName, SignedDuration, Sourced};
 use model::freshness;
 use model::links::overlay_echo::{
     Joins, OverlayEcho, data_path_addr, is_on_underlay, is_up, probed_overlays, without_entry,
 };
 use model::links::reachability::by_peer;
 use model::phrase::joined;
-use model::{Confidence, Evidence, Findings, Judged, Subject, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -46,7 +46,7 @@ check! {
 /// with one other node every 30 s.
 const SYNC_GRACE: SignedDuration = SignedDuration::from_mins(2);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
     let planes: Vec<_> =
         overlays.iter().filter_map(|overlay| Some((overlay, overlay.data_plane.as_ref().ok()?))).collect();
@@ -54,14 +54,14 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     let networks = host.networks.get()?;
-    refused_entries(host, view, networks, out);
-    unknown_endpoints(host, view, networks, out);
+    refused_entries(host, ctx, networks, out);
+    unknown_endpoints(host, ctx, networks, out);
     let probes = host.probes.get()?;
     let known: BTreeSet<IpAddr> = probes.iter().map(|probe| probe.peer.addr).collect();
     for (overlay, plane) in planes {
         let network = networks.iter().find(|network| network.id == overlay.id);
         if let Some(network) = network {
-            lost_entries(host, view, (network, plane), out)?;
+            lost_entries(host, ctx, (network, plane), out)?;
         }
         let entered: BTreeSet<IpAddr> = plane.peers.iter().map(|peer| peer.node).collect();
         // Nodes that gossip lists on this network and that have no entry. If every node has an entry, an unknown
@@ -76,7 +76,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             lacking.iter().filter(|addr| overlay.ingress || announced.contains(addr)).copied().collect();
         // The entry of a node with a separate data-path address has an address that the swarm does not list.
         if plane.not_probed == 0 && entered.is_subset(&known) {
-            missing(host, view, (overlay, plane), &expected, out)?;
+            missing(host, ctx, (overlay, plane), &expected, out)?;
         }
         let is_astray = |addr: &IpAddr| !known.contains(addr) && !announced.contains(addr);
         for peer in plane.peers.iter().filter(|peer| !peer.answers() && is_astray(&peer.node)) {
@@ -84,7 +84,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             if !is_on_underlay(host, peer.node)? {
                 continue;
             }
-            let to = view.name_of(*intended);
+            let to = ctx.name_of(*intended);
             let (subject, name) = match lacking.as_slice() {
                 [_] => (Subject::link(host, to.clone()), to),
                 _ => (Subject::Node(host.name.clone()), NodeName("one of the nodes without an entry".into())),
@@ -108,10 +108,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 /// learns the entries of endpoints that send, so only those of servers stay lost.
 fn lost_entries(
     host: &Host,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     (network, plane): (&Network, &DataPlane),
     out: &mut Findings<'_>,
-) -> Judged {
+) -> CheckResult {
     let (overlays, networks) = (host.overlays.get()?, host.networks.get()?);
     for peer in plane.peers.iter().filter(|peer| peer.answers()) {
         let lost = network.records.iter().flatten().filter(|record| {
@@ -121,7 +121,7 @@ fn lost_entries(
         if lost.is_empty() {
             continue;
         }
-        let (to, name) = (view.name_of(peer.node), &network.name);
+        let (to, name) = (ctx.name_of(peer.node), &network.name);
         let summary = format!(
             "packets are dropped because {} has no forwarding entry for {lost} on {to}, on the network {name}",
             host.name
@@ -139,7 +139,12 @@ fn lost_entries(
 const REFUSED: &str = "could not add fdb entry into the sandbox: neighbor entry already present";
 
 /// Reports tasks on other nodes for which the engine could not add an entry since its last start.
-fn refused_entries(host: &Host, view: &View<'_>, networks: &Seen<Vec<Network>>, out: &mut Findings<'_>) {
+fn refused_entries(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    networks: &Sourced<Vec<Network>>,
+    out: &mut Findings<'_>,
+) {
     let Some(log) = out.known(host, host.log.get()) else { return };
     let lines = since_start(log);
     let mut reported = BTreeSet::new();
@@ -155,7 +160,7 @@ fn refused_entries(host: &Host, view: &View<'_>, networks: &Seen<Vec<Network>>, 
             continue;
         };
         let Some(node) = record.host.filter(|_| reported.insert(endpoint)) else { continue };
-        let to = view.name_of(node);
+        let to = ctx.name_of(node);
         let summary = format!(
             "dockerd on {} could not add a permanent forwarding entry for {endpoint} ({}) on {to}, on the network {}",
             host.name, record.name, network.name
@@ -175,13 +180,18 @@ const MAX_LAST_MISS_AGE: SignedDuration = freshness::CONTINUOUS;
 
 /// Reports addresses of overlays to which containers send, and for which the engine knows no endpoint. Only engines before 17.12
 /// log them.
-fn unknown_endpoints(host: &Host, view: &View<'_>, networks: &Seen<Vec<Network>>, out: &mut Findings<'_>) {
+fn unknown_endpoints(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    networks: &Sourced<Vec<Network>>,
+    out: &mut Findings<'_>,
+) {
     let Ok(log) = host.log.get() else { return };
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let age = |line: &Line| line.at.map_or(i64::MAX, |at| now.duration_since(at).as_secs());
     let mut missed: BTreeMap<Ipv4Addr, (u32, &Line)> = BTreeMap::new();
     for line in since_start(log).iter().filter(|line| age(line) <= COUNTING_WINDOW.as_secs()) {
-        let found = sign(Kind::EndpointUnknown, &line.message);
+        let found = match_signature(Kind::EndpointUnknown, &line.message);
         let Some(addr) = found.and_then(|it| it.value("addr")?.parse().ok()) else { continue };
         let (count, last) = missed.entry(addr).or_insert((0, line));
         *count = count.saturating_add(line.repeated);
@@ -219,11 +229,11 @@ fn endpoint_of(mac: &str) -> Option<Ipv4Addr> {
 /// Reports the nodes that have an endpoint on the overlay, that are up, and that have no forwarding entry.
 fn missing(
     host: &Host,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     (overlay, plane): (&Overlay, &DataPlane),
     lacking: &[IpAddr],
     out: &mut Findings<'_>,
-) -> Judged {
+) -> CheckResult {
     let (overlays, networks, probes) = (host.overlays.get()?, host.networks.get()?, host.probes.get()?);
     let up: BTreeSet<IpAddr> =
         by_peer(probes).iter().filter(|reach| is_up(reach)).map(|reach| reach.peer.addr).collect();
@@ -232,12 +242,12 @@ fn missing(
         return Ok(());
     }
     let Some(log) = out.known(host, host.log.get()) else { return Ok(()) };
-    let joins = Joins::lately(log, view.snapshot.taken, SYNC_GRACE, SYNC_GRACE);
+    let joins = Joins::lately(log, ctx.snapshot.taken, SYNC_GRACE, SYNC_GRACE);
     lacking.retain(|addr| {
         let gap = joins.too_early(Some(*addr));
-        gap.map(|gap| out.inconclusive(Subject::link(host, view.name_of(*addr)), gap)).is_none()
+        gap.map(|gap| out.inconclusive(Subject::link(host, ctx.name_of(*addr)), gap)).is_none()
     });
-    let names: Vec<NodeName> = lacking.iter().map(|addr| view.name_of(*addr)).collect();
+    let names: Vec<NodeName> = lacking.iter().map(|addr| ctx.name_of(*addr)).collect();
     let here = host.name.clone();
     let subject = match names.as_slice() {
         [] => return Ok(()),

@@ -4,7 +4,7 @@ use facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
 use facts::host::Protocol;
 use facts::network::Network;
 use facts::overlay::{EngineNamespaces, IdleInterface};
-use model::{Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// In the namespace of an overlay network an interface is down, off the bridge or has a small MTU, or a rule drops packets.
@@ -44,7 +44,7 @@ struct Damage<'a> {
     commands: Vec<String>,
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let namespaces = host.engine_namespaces.get()?;
     for network in

@@ -1,7 +1,7 @@
 use facts::Host;
 use model::links::overlay_echo::{NodeEchoes, OverlayEcho, by_node, underlay};
 use model::phrase::joined;
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// ICMP passes over the overlays of this node and TCP does not: the network interface computes wrong TCP checksums.
@@ -32,7 +32,7 @@ const KNOWN_DRIVERS: [&str; 1] = ["vmxnet3"];
 /// The feature of the drivers that compute checksums of any protocol.
 const FEATURE: &str = "tx-checksum-ip-generic";
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = host.overlays.get()?;
     let nodes = by_node(overlays);
     if !nodes.is_empty() && nodes.iter().flat_map(|node| &node.echoes).all(|echo| echo.peer.tcp.is_none()) {
@@ -58,7 +58,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     let interface = underlay(host)?;
     let interfaces = host.interfaces.get()?;
-    let names = joined(broken.iter().map(|node| view.name_of(node.node)));
+    let names = joined(broken.iter().map(|node| ctx.name_of(node.node)));
     let device = interface.map_or("the interface", |interface| interface.name.as_str());
     let driver = interface.map(|interface| interface.driver.as_str()).filter(|driver| !driver.is_empty());
     let known = driver.is_some_and(|driver| KNOWN_DRIVERS.contains(&driver));

@@ -8,7 +8,9 @@ use model::links::overlay_echo::{
 };
 use model::links::reachability::{Reach, by_peer};
 use model::remedies::forget_flows::forget_flows;
-use model::{Confidence, Evidence, Finding, Findings, Flow, Judged, Remedy, Step, Subject, Target, View};
+use model::{
+    CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Flow, Remedy, Step, Subject, Target,
+};
 use std::collections::BTreeSet;
 
 check! {
@@ -45,7 +47,7 @@ check! {
 /// How many node names a summary lists.
 const LISTED: usize = 5;
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
     let nodes = by_node(overlays);
     if !nodes.iter().any(NodeEchoes::is_silent) {
@@ -68,11 +70,11 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     };
     let up: Vec<&NodeEchoes<'_>> = nodes.iter().filter(up).collect();
     let joins =
-        host.log.get().ok().map(|log| Joins::lately(log, view.snapshot.taken, JOIN_GRACE, REJOIN_GRACE));
+        host.log.get().ok().map(|log| Joins::lately(log, ctx.snapshot.taken, JOIN_GRACE, REJOIN_GRACE));
     let mut silent = Vec::new();
     for node in up.iter().filter(|node| node.is_silent()) {
         let reach = reach_of(&reaches, node);
-        let to = reach.map_or_else(|| view.name_of(node.node), |reach| view.name_of_peer(reach.peer));
+        let to = reach.map_or_else(|| ctx.name_of(node.node), |reach| ctx.name_of_peer(reach.peer));
         match joins.as_ref().and_then(|joins| joins.too_early(reach.map(|_| node.node))) {
             Some(gap) => out.inconclusive(Subject::link(host, to), gap),
             None => silent.push((node, reach, to)),
@@ -102,7 +104,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 let proof = Evidence::value(overlays, first.describe());
                 let finding = report(host, first, (extent, path), proof, out);
                 // A rule of a node that was examined has its own finding, which comes first. What remains is the network.
-                if path == Some(EchoPath::Lost) && names.iter().all(|name| view.knows_firewall_of(name)) {
+                if path == Some(EchoPath::Lost) && names.iter().all(|name| ctx.knows_firewall_of(name)) {
                     finding.remedy(past_the_network(first, &names));
                 }
                 // A single silent endpoint may be at fault itself; two overlays or two nodes are not.

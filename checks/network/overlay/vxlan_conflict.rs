@@ -2,10 +2,10 @@ use facts::join_progress::since_start;
 use facts::log::{Line, Log};
 use facts::network::Network;
 use facts::overlay::{EngineNamespaces, VxlanDevice};
-use facts::{Host, Seen, SignedDuration};
+use facts::{Host, SignedDuration, Sourced};
 use model::freshness;
 use model::remedy::shell_quote;
-use model::{Confidence, Evidence, Finding, Findings, Judged, Severity, Step, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Severity, Step};
 
 check! {
     /// A VXLAN device that does not belong to the overlay has its VNI, so that the engine cannot create the overlay.
@@ -34,10 +34,10 @@ check! {
 /// How long a failed task counts. A rejected task is replaced every few seconds.
 const MAX_FAILURE_AGE: SignedDuration = freshness::RECENT;
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let log = host.log.get();
-    let failed = log.as_ref().ok().and_then(|log| Some((*log, last_failure(log, view)?)));
+    let failed = log.as_ref().ok().and_then(|log| Some((*log, last_failure(log, ctx)?)));
     let overlays = host.overlays.get()?;
     let port = host.data_path_port();
     let namespaces = host.engine_namespaces.get().ok();
@@ -91,8 +91,8 @@ fn may_be_on_its_way(device: &VxlanDevice, network: &Network) -> bool {
 }
 
 /// The last task that failed because a VXLAN device exists, if that is recent.
-fn last_failure<'a>(log: &'a Log, view: &View<'_>) -> Option<&'a Line> {
-    let now = log.now(view.snapshot.taken).as_second();
+fn last_failure<'a>(log: &'a Log, ctx: &CheckContext<'_>) -> Option<&'a Line> {
+    let now = log.now(ctx.snapshot.taken).as_second();
     let failed = |line: &&Line| error_of(line).contains("error creating vxlan interface: ");
     let exists = |line: &&Line| error_of(line).contains("error creating vxlan interface: file exists");
     let fresh = |line: &&Line| line.at.is_none_or(|at| now - at.as_second() <= MAX_FAILURE_AGE.as_secs());
@@ -117,7 +117,7 @@ fn report_device<'f>(
     host: &Host,
     device: &VxlanDevice,
     network: Option<&Network>,
-    namespaces: &Seen<EngineNamespaces>,
+    namespaces: &Sourced<EngineNamespaces>,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
     let VxlanDevice { namespace, name, vni, port, .. } = device;
@@ -169,8 +169,8 @@ fn exec_root(host: &Host) -> String {
 fn report_failure(
     host: &Host,
     line: &Line,
-    networks: &Seen<Vec<Network>>,
-    log: &Seen<Log>,
+    networks: &Sourced<Vec<Network>>,
+    log: &Sourced<Log>,
     out: &mut Findings<'_>,
 ) {
     let network = network_of(line, networks);

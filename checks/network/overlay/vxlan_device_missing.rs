@@ -1,6 +1,6 @@
 use facts::network::Network;
 use facts::{Host, SignedDuration};
-use model::{Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// An overlay network has tasks on this node, and its namespace has no VXLAN device that is up.
@@ -26,7 +26,7 @@ check! {
 /// How old a network has to be.
 const MIN_NETWORK_AGE: SignedDuration = SignedDuration::from_secs(10);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let overlays = host.overlays.get()?;
     let namespaces = host.engine_namespaces.get()?;
@@ -49,7 +49,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     };
     for network in networks.iter().filter(is_used) {
         let mut devices = namespaces.vxlans.iter().filter(|device| device.belongs_to(network));
-        if devices.any(|device| device.up) || view.age_of(network.created) < MIN_NETWORK_AGE {
+        if devices.any(|device| device.up) || ctx.age_of(network.created) < MIN_NETWORK_AGE {
             continue;
         }
         let name = &network.name;

@@ -1,11 +1,11 @@
 use facts::host::{Address, Interface, Route};
 use facts::overlay::{Echo, Overlay};
 use facts::swarm::{Node, NodeState};
-use facts::{Gap, Host, Seen};
+use facts::{Gap, Host, Sourced};
 use model::links::overlay_echo::probed_overlays;
 use model::links::overlay_echo::{NodeEchoes, accepted_source, by_node, data_path_addr};
 use model::remedies::rejoin::rejoin;
-use model::{Confidence, Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 use std::net::IpAddr;
 
 check! {
@@ -33,19 +33,19 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
     let peers = by_node(overlays);
     if !peers.iter().any(NodeEchoes::is_silent) || own(host, overlays, &peers, out)? {
         return Ok(());
     }
-    other(host, view, overlays, &peers, out)
+    other(host, ctx, overlays, &peers, out)
 }
 
 /// Whether the packets of this node have the wrong source.
 fn own(
     host: &Host,
-    overlays: &Seen<Vec<Overlay>>,
+    overlays: &Sourced<Vec<Overlay>>,
     peers: &[NodeEchoes<'_>],
     out: &mut Findings<'_>,
 ) -> Result<bool, Gap> {
@@ -106,21 +106,21 @@ fn source<'r>(to: IpAddr, routes: &'r [Route], interfaces: &[Interface]) -> Opti
 /// The packets of another node, if the managers see its connection from an address that gossip does not list for it.
 fn other(
     host: &Host,
-    view: &View<'_>,
-    overlays: &Seen<Vec<Overlay>>,
+    ctx: &CheckContext<'_>,
+    overlays: &Sourced<Vec<Overlay>>,
     peers: &[NodeEchoes<'_>],
     out: &mut Findings<'_>,
-) -> Judged {
-    let nodes = match view.snapshot.nodes.get() {
+) -> CheckResult {
+    let nodes = match ctx.snapshot.nodes.get() {
         Ok(nodes) => nodes,
         // A worker has no node list.
-        Err(gap) if !gap.why.leaves_open() => return Ok(()),
+        Err(gap) if !gap.why.is_inconclusive() => return Ok(()),
         Err(gap) => return Err(gap),
     };
     if data_path_addr(host)?.is_some() {
         return Ok(());
     }
-    let own = view.node_of(host)?.map(|node| &node.id);
+    let own = ctx.node_of(host)?.map(|node| &node.id);
     let of =
         |node: &Node| node.addr.into_iter().chain(node.manager.as_ref().and_then(|m| Some(m.addr?.ip())));
     let known = |addr: IpAddr| nodes.iter().any(|node| of(node).any(|other| other == addr));
@@ -147,9 +147,9 @@ fn other(
         .report(*node, summary + nat, Evidence::value(overlays, echo.describe()))
         .with(Evidence::value(nodes, format!("{} {}: Status.Addr: {seen}", node.name, node.id)))
         .confidence(Confidence::Medium)
-        .also_affects(Subject::link(host, view.name_of(peer.node)));
+        .also_affects(Subject::link(host, ctx.name_of(peer.node)));
     if behind_nat {
-        let mut remedy = rejoin(&node.name, &seen.to_string(), view);
+        let mut remedy = rejoin(&node.name, &seen.to_string(), ctx);
         remedy.impact =
             format!("{} NAT has to forward 7946 and {} to it.", remedy.impact, echo.port()).into();
         finding.remedy(remedy);

@@ -2,13 +2,13 @@ use catalogue::{Kind, shows};
 use facts::host::{Address, Route};
 use facts::log::{Line, Program};
 use facts::network::Network;
-use facts::{Gap, Host, Seen};
+use facts::{Gap, Host, Sourced};
 use model::freshness;
 use model::networks::free_subnet::free_subnet;
 use model::remedies::larger_subnet::with_subnet;
 use model::remedies::remove_network::{create_again_in_use, save_and_remove};
 use model::tasks::present::{got_to_its_image, starts_tasks_again};
-use model::{Confidence, Evidence, Finding, Findings, Judged, Remedy, Step, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Step, Target};
 use std::net::Ipv4Addr;
 
 check! {
@@ -42,10 +42,10 @@ const POOLS: [(Ipv4Addr, u8); 2] = [(Ipv4Addr::new(172, 16, 0, 0), 12), (Ipv4Add
 /// The range from which the swarm takes its overlays, unless `--default-addr-pool` names another.
 const SWARM_POOL: (Ipv4Addr, u8) = (Ipv4Addr::new(10, 0, 0, 0), 8);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let networks = host.networks.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let lines: Vec<&Line> =
         log.within(now, freshness::RECENT.as_secs()).filter(|line| line.program == Program::Engine).collect();
     let no_pool = |line: &Line| shows(Kind::NoPool, line.error());
@@ -55,7 +55,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         return Ok(());
     }
     let proof = Evidence::log(log, last);
-    if has_started_since(last, host) || starts_tasks_again(host, last, view) {
+    if has_started_since(last, host) || starts_tasks_again(host, last, ctx) {
         return Ok(());
     }
     // docker_gwbridge is created only when a container starts.
@@ -65,9 +65,9 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let finding = if no_pool(last) {
         without_pool(host, networks, proof, out)?
     } else {
-        overlap(host, networks, proof, view, out)
+        overlap(host, networks, proof, ctx, out)
     };
-    let services = view.snapshot.services.get();
+    let services = ctx.snapshot.services.get();
     let service = last.fields.get("service.id").filter(|_| services.is_ok());
     let rejected = services.iter().flat_map(|all| all.iter()).find(|it| Some(&it.id.0) == service);
     if let Some(service) = rejected {
@@ -88,7 +88,7 @@ fn has_started_since(error: &Line, host: &Host) -> bool {
 /// The engine has no free pool for docker_gwbridge.
 fn without_pool<'f>(
     host: &Host,
-    networks: &Seen<Vec<Network>>,
+    networks: &Sourced<Vec<Network>>,
     proof: Evidence,
     out: &'f mut Findings<'_>,
 ) -> Result<&'f mut Finding, Gap> {
@@ -122,20 +122,20 @@ fn without_pool<'f>(
 /// A bridge network of the node has the subnet of an overlay.
 fn overlap<'f>(
     host: &Host,
-    networks: &Seen<Vec<Network>>,
+    networks: &Sourced<Vec<Network>>,
     proof: Evidence,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
     let in_swarm_pool: Vec<&Network> = networks.iter().filter(|network| is_in_swarm_pool(network)).collect();
     let listed: Vec<String> = in_swarm_pool.iter().copied().map(named).collect();
     if let (true, Some(pair)) = (listed.is_empty(), overlapping_overlays(networks)) {
-        return shared(host, networks, pair, proof, view, out);
+        return shared(host, networks, pair, proof, ctx, out);
     }
     if listed.is_empty() {
         return left_behind(host, networks, proof, out);
     }
-    if let Some(remedy) = move_overlays(networks, view) {
+    if let Some(remedy) = move_overlays(networks, ctx) {
         let (overlays, bridges): (Vec<_>, Vec<_>) =
             clashes(networks).map(|(it, bridge)| (named(it), named(bridge))).unzip();
         let summary = format!(
@@ -191,8 +191,8 @@ fn clashes(networks: &[Network]) -> impl Iterator<Item = (&Network, &Network)> {
 }
 
 /// A manager knows the overlays and their services. Moving these leaves the containers on the bridges alone.
-fn move_overlays(networks: &[Network], view: &View<'_>) -> Option<Remedy> {
-    view.snapshot.services.get().ok()?;
+fn move_overlays(networks: &[Network], ctx: &CheckContext<'_>) -> Option<Remedy> {
+    ctx.snapshot.services.get().ok()?;
     let mut moved: Vec<Network> = Vec::new();
     for (overlay, _) in clashes(networks) {
         let taken: Vec<Address> = moved.iter().flat_map(Network::cidrs).collect();
@@ -200,8 +200,8 @@ fn move_overlays(networks: &[Network], view: &View<'_>) -> Option<Remedy> {
     }
     let names = moved.iter().map(|it| it.name.as_str()).collect::<Vec<_>>().join(" and ");
     (!moved.is_empty()).then(|| {
-        remedy!("network/move-overlay-subnets", Target::manager(view.manager()), names)
-            .running(create_again_in_use(&moved, view))
+        remedy!("network/move-overlay-subnets", Target::manager(ctx.manager()), names)
+            .running(create_again_in_use(&moved, ctx))
     })
 }
 
@@ -223,10 +223,10 @@ fn overlapping_overlays(networks: &[Network]) -> Option<[&Network; 2]> {
 /// A node can have only one of two overlays with the same subnet.
 fn shared<'f>(
     host: &Host,
-    networks: &Seen<Vec<Network>>,
+    networks: &Sourced<Vec<Network>>,
     pair: [&Network; 2],
     proof: Evidence,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {
     let both = pair.map(named).join(" and ");
@@ -238,14 +238,14 @@ fn shared<'f>(
     let moved = if other.ingress { one } else { other };
     let title = format!("Re-create {} with another subnet", moved.name);
     let text = "re-create it, and upgrade managers with engine 27.0.0 to 27.0.2: they assign subnets twice";
-    let remedy = with_subnet(title, moved, free_subnet(networks, &[], 24), text, view);
+    let remedy = with_subnet(title, moved, free_subnet(networks, &[], 24), text, ctx);
     out.report(host, summary, proof).with(Evidence::value(networks, both)).remedy(remedy)
 }
 
 /// No bridge network is in the range of the swarm. An engine can keep the subnet of a removed overlay, which the managers give out again.
 fn left_behind<'f>(
     host: &Host,
-    networks: &Seen<Vec<Network>>,
+    networks: &Sourced<Vec<Network>>,
     proof: Evidence,
     out: &'f mut Findings<'_>,
 ) -> &'f mut Finding {

@@ -5,7 +5,7 @@ use model::freshness;
 use model::networks::address_demand::{Demand, uses};
 use model::phrase::joined;
 use model::remedies::larger_subnet::larger_subnet;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// An overlay has fewer addresses than its tasks, services and nodes need.
@@ -36,12 +36,12 @@ const MAX_FAILURE_AGE: SignedDuration = freshness::RETRIED;
 /// How long a task may be New.
 const ALLOCATION_GRACE: SignedDuration = SignedDuration::from_secs(10);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
-    let services = view.snapshot.services.get()?;
-    let tasks = view.snapshot.tasks.get()?;
-    let nodes = view.snapshot.nodes.get()?.len() as u64;
-    let now = view.snapshot.taken.as_second();
+    let services = ctx.snapshot.services.get()?;
+    let tasks = ctx.snapshot.tasks.get()?;
+    let nodes = ctx.snapshot.nodes.get()?.len() as u64;
+    let now = ctx.snapshot.taken.as_second();
     let age = |task: &Task| task.since.map_or(i64::MAX, |at| now - at.as_second());
     let failed = |task: &&Task| age(task) <= MAX_FAILURE_AGE.as_secs() && shows(Kind::NoAddress, &task.error);
     let waits = |task: &&Task| {
@@ -50,7 +50,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             && age(task) >= ALLOCATION_GRACE.as_secs()
     };
     let running = |service: &Service| {
-        view.tasks_of(service).filter(|task| task.state == TaskState::Running).count() as u64
+        ctx.tasks_of(service).filter(|task| task.state == TaskState::Running).count() as u64
     };
     let overlays = networks.iter().filter(|network| network.driver == "overlay");
     let demands: Vec<_> = overlays.filter_map(|network| Demand::of(network, services, nodes)).collect();
@@ -76,7 +76,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let config = format!("{}: IPAM.Config has Subnet {}", network.name, network.subnets.join(", "));
         finding.with(Evidence::value(networks, config));
         finding.also_affects_all(short.iter().map(|service| **service));
-        finding.remedy(larger_subnet(network, networks, view));
+        finding.remedy(larger_subnet(network, networks, ctx));
     }
     Ok(())
 }

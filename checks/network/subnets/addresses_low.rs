@@ -2,7 +2,7 @@ use facts::Host;
 use model::networks::address_demand::Demand;
 use model::phrase::joined;
 use model::remedies::larger_subnet::larger_subnet;
-use model::{Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// An overlay has only a few free addresses.
@@ -28,11 +28,11 @@ check! {
 /// The used part in percent from which it is reported, unless configured.
 const DEFAULT_PERCENT: u8 = 80;
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
-    let services = view.snapshot.services.get()?;
-    let nodes = view.snapshot.nodes.get()?.len() as u64;
-    let threshold = u64::from(view.thresholds.addresses_used_percent.unwrap_or(DEFAULT_PERCENT));
+    let services = ctx.snapshot.services.get()?;
+    let nodes = ctx.snapshot.nodes.get()?.len() as u64;
+    let threshold = u64::from(ctx.thresholds.addresses_used_percent.unwrap_or(DEFAULT_PERCENT));
     let overlays = networks.iter().filter(|network| network.driver == "overlay");
     for demand in overlays.filter_map(|network| Demand::of(network, services, nodes)) {
         // A network whose addresses are exhausted has a separate finding once a task is rejected.
@@ -53,7 +53,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let names = joined(demand.services.iter().map(|service| &service.name));
         out.report(network, summary, Evidence::value(networks, config))
             .with(Evidence::value(services, format!("services on {}: {names}", network.name)))
-            .remedy(larger_subnet(network, networks, view));
+            .remedy(larger_subnet(network, networks, ctx));
     }
     Ok(())
 }

@@ -1,11 +1,11 @@
 use facts::network::Network;
 use facts::service::{Service, Task};
-use facts::{NetworkId, NodeName, Seen};
+use facts::{NetworkId, NodeName, Sourced};
 use model::links::gossip::service_discovery::is_live;
 use model::networks::network_names::network_name;
 use model::remedies::rejoin::{rejoin_manager, rejoin_worker};
 use model::remedies::remove_network::save_and_remove;
-use model::{Evidence, Findings, Judged, Remedy, Subject, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -44,13 +44,13 @@ enum Holder<'a> {
         name: &'a str,
         node: &'a NodeName,
         network: &'a Network,
-        seen: &'a Seen<Vec<Network>>,
+        seen: &'a Sourced<Vec<Network>>,
     },
     /// The load balancer of a node, on the ingress network.
     Balancer {
         node: NodeName,
         addr: IpAddr,
-        seen: &'a Seen<Vec<Network>>,
+        seen: &'a Sourced<Vec<Network>>,
     },
 }
 
@@ -64,10 +64,10 @@ impl Holder<'_> {
         }
     }
 
-    fn text(&self, view: &View<'_>) -> String {
+    fn text(&self, ctx: &CheckContext<'_>) -> String {
         match self {
             Self::Task(task, service) => {
-                let node = task.node.as_ref().and_then(|id| view.node(id).ok().flatten());
+                let node = task.node.as_ref().and_then(|id| ctx.node(id).ok().flatten());
                 let node = node.map(|node| format!(" on {}", node.name)).unwrap_or_default();
                 let service = service.map_or("an unknown service", |service| service.name.as_str());
                 format!("task {} of {service}{node}", task.id)
@@ -79,14 +79,14 @@ impl Holder<'_> {
     }
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut holders: BTreeMap<(NetworkId, IpAddr), Vec<Holder<'_>>> = BTreeMap::new();
-    assigned_by_managers(view, &mut holders, out);
-    assigned_by_nodes(view, &mut holders, out);
-    of_balancers(view, &mut holders);
+    assigned_by_managers(ctx, &mut holders, out);
+    assigned_by_nodes(ctx, &mut holders, out);
+    of_balancers(ctx, &mut holders);
     for ((network, addr), holders) in &holders {
         if let [first, second, ..] = holders.as_slice() {
-            report(network, *addr, holders, (first, second), view, out);
+            report(network, *addr, holders, (first, second), ctx, out);
         }
     }
     Ok(())
@@ -95,13 +95,13 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 type Holders<'a> = BTreeMap<(NetworkId, IpAddr), Vec<Holder<'a>>>;
 
 /// Addresses on overlays, of live tasks and VIPs.
-fn assigned_by_managers<'a>(view: &View<'a>, holders: &mut Holders<'a>, out: &mut Findings<'_>) {
-    let (tasks, services) = match (view.snapshot.tasks.get(), view.snapshot.services.get()) {
+fn assigned_by_managers<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>, out: &mut Findings<'_>) {
+    let (tasks, services) = match (ctx.snapshot.tasks.get(), ctx.snapshot.services.get()) {
         (Ok(tasks), Ok(services)) => (tasks, services),
         (Err(gap), _) | (_, Err(gap)) => return out.inconclusive(Subject::Cluster, gap),
     };
     for task in tasks.value.iter().filter(|task| is_live(task)) {
-        let service = view.service(&task.service);
+        let service = ctx.service(&task.service);
         for attachment in &task.attachments {
             for addr in &attachment.addresses {
                 let key = (attachment.network.clone(), *addr);
@@ -117,8 +117,8 @@ fn assigned_by_managers<'a>(view: &View<'a>, holders: &mut Holders<'a>, out: &mu
 }
 
 /// Addresses on swarm-scoped networks of other drivers, of the containers on the examined nodes.
-fn assigned_by_nodes<'a>(view: &View<'a>, holders: &mut Holders<'a>, out: &mut Findings<'_>) {
-    for host in &view.snapshot.hosts {
+fn assigned_by_nodes<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>, out: &mut Findings<'_>) {
+    for host in &ctx.snapshot.hosts {
         let seen = host.containers.get().and_then(|containers| Ok((containers, host.networks.get()?)));
         let Some((containers, networks)) = out.known(host, seen) else { continue };
         for container in containers.value.iter().filter(|container| container.pid != 0) {
@@ -151,8 +151,8 @@ fn assigned_by_nodes<'a>(view: &View<'a>, holders: &mut Holders<'a>, out: &mut F
 }
 
 /// Addresses on the ingress network of the load balancers of the nodes, as gossip of one node has them.
-fn of_balancers<'a>(view: &View<'a>, holders: &mut Holders<'a>) {
-    let known = view.snapshot.hosts.iter().find_map(|host| {
+fn of_balancers<'a>(ctx: &CheckContext<'a>, holders: &mut Holders<'a>) {
+    let known = ctx.snapshot.hosts.iter().find_map(|host| {
         let seen = host.networks.get().ok()?;
         let network = seen.value.iter().find(|network| network.ingress)?;
         Some((seen, network, network.records.as_deref()?, network.peers.as_deref()?))
@@ -165,7 +165,7 @@ fn of_balancers<'a>(view: &View<'a>, holders: &mut Holders<'a>) {
             continue;
         };
         if balancers().filter(|other| other.host == Some(addr)).count() == 1 {
-            let holder = Holder::Balancer { node: view.name_of(addr), addr, seen };
+            let holder = Holder::Balancer { node: ctx.name_of(addr), addr, seen };
             holders.entry((network.id.clone(), record.addr)).or_default().push(holder);
         }
     }
@@ -176,26 +176,26 @@ fn report(
     addr: IpAddr,
     holders: &[Holder<'_>],
     (first, second): (&Holder<'_>, &Holder<'_>),
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     out: &mut Findings<'_>,
 ) {
-    let network = network_name(id.as_str(), view);
-    let texts: Vec<String> = holders.iter().map(|holder| holder.text(view)).collect();
+    let network = network_name(id.as_str(), ctx);
+    let texts: Vec<String> = holders.iter().map(|holder| holder.text(ctx)).collect();
     let summary = format!(
         "{addr} on {network} is assigned {}, to {}",
         model::phrase::times(holders.len()),
         texts.join(" and ")
     );
-    let assigned = |holder: &Holder<'_>| format!("{}: {addr} on {network}", holder.text(view));
+    let assigned = |holder: &Holder<'_>| format!("{}: {addr} on {network}", holder.text(ctx));
     let evidence = |holder: &Holder<'_>| match holder {
-        Holder::Task(..) => Some(Evidence::value(view.snapshot.tasks.get().ok()?, assigned(holder))),
-        Holder::Vip(_) => Some(Evidence::value(view.snapshot.services.get().ok()?, assigned(holder))),
+        Holder::Task(..) => Some(Evidence::value(ctx.snapshot.tasks.get().ok()?, assigned(holder))),
+        Holder::Vip(_) => Some(Evidence::value(ctx.snapshot.services.get().ok()?, assigned(holder))),
         Holder::Container { network, node, seen, .. } => {
             let (subnets, ranges) = assigned_from(network, seen);
             let range = if ranges.is_empty() { "none".into() } else { ranges.join(", ") };
             let text = format!(
                 "{}: {addr}; {} on {node}: driver {}, subnet {}, IP range {range}",
-                holder.text(view),
+                holder.text(ctx),
                 network.name,
                 network.driver,
                 subnets.join(", ")
@@ -224,20 +224,20 @@ fn report(
         (
             Holder::Balancer { node: first, addr: one, .. },
             Holder::Balancer { node: second, addr: other, .. },
-        ) => rejoin([(first, one), (second, other)], view),
+        ) => rejoin([(first, one), (second, other)], ctx),
         (_, Holder::Container { network, seen, .. }) => separate_ranges(network, seen),
     });
 }
 
 /// Lets one of two nodes join again, a worker if one is: the managers then assign it new addresses.
-fn rejoin(nodes: [(&NodeName, &IpAddr); 2], view: &View<'_>) -> Remedy {
-    let listed = view.snapshot.nodes.items();
+fn rejoin(nodes: [(&NodeName, &IpAddr); 2], ctx: &CheckContext<'_>) -> Remedy {
+    let listed = ctx.snapshot.nodes.items();
     let is_manager = |name: &NodeName| listed.iter().any(|node| node.name == *name && node.manager.is_some());
     let [first, second] = nodes;
     let (node, addr) = if is_manager(second.0) && !is_manager(first.0) { first } else { second };
     let again = if is_manager(node) { rejoin_manager } else { rejoin_worker };
     let title = format!("Rejoin {node}, so that its load balancer gets another address").into();
-    Remedy { title, ..again(node, &addr.to_string(), view) }
+    Remedy { title, ..again(node, &addr.to_string(), ctx) }
 }
 
 fn new_vip(service: &Service) -> Remedy {

@@ -2,7 +2,7 @@ use facts::Host;
 use facts::network::Network;
 use model::remedies::remove_network::save_and_remove;
 use model::remedy::shell_quote;
-use model::{Evidence, Findings, Judged, Severity, Subject, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject};
 use std::collections::BTreeMap;
 
 check! {
@@ -26,9 +26,9 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
-    let services = view.snapshot.services.get();
+    let services = ctx.snapshot.services.get();
     let mut by_name: BTreeMap<&str, Vec<&Network>> = BTreeMap::new();
     for network in networks.iter().filter(|network| !network.name.is_empty()) {
         let name = if network.ingress { "ingress" } else { network.name.as_str() };

@@ -1,7 +1,7 @@
 use facts::host::Address;
 use facts::network::Network;
 use model::remedies::remove_network::{about_services, create_again_in_use};
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Target};
 use std::collections::BTreeSet;
 
 check! {
@@ -24,9 +24,9 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut reported = BTreeSet::new();
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         let info = host.info.get()?;
         let networks = host.networks.get()?;
         let several = !info.swarm.control_available || info.swarm.node_count > 1;
@@ -41,7 +41,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             let shown = format!("{}: IPAM.Config has Subnet {subnet}", network.name);
             out.report(network, summary, Evidence::value(networks, shown))
                 .confidence(Confidence::Medium)
-                .remedy(remedy(network, view));
+                .remedy(remedy(network, ctx));
         }
     }
     Ok(())
@@ -52,12 +52,7 @@ fn ipv6_subnet(network: &Network) -> Option<&str> {
     network.subnets.iter().find(is_ipv6).map(String::as_str)
 }
 
-fn remedy(network: &Network, view: &View<'_>) -> Remedy {
-    remedy!(
-        "network/remove-ipv6",
-        Target::AnyManager,
-        network = network.name,
-        services = about_services(view)
-    )
-    .running(create_again_in_use(std::slice::from_ref(network), view))
+fn remedy(network: &Network, ctx: &CheckContext<'_>) -> Remedy {
+    remedy!("network/remove-ipv6", Target::AnyManager, network = network.name, services = about_services(ctx))
+        .running(create_again_in_use(std::slice::from_ref(network), ctx))
 }

@@ -2,7 +2,7 @@ use facts::TaskState;
 use facts::network::Network;
 use facts::service::{Service, Task};
 use model::remedies::remove_network::save_and_remove;
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 use std::collections::BTreeSet;
 
 check! {
@@ -29,12 +29,12 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
-    let services = view.snapshot.services.get()?;
-    let tasks = view.snapshot.tasks.get()?;
-    let nodes = view.snapshot.nodes.get()?;
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let services = ctx.snapshot.services.get()?;
+    let tasks = ctx.snapshot.tasks.get()?;
+    let nodes = ctx.snapshot.nodes.get()?;
     let mut judged = BTreeSet::new();
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         let Some(networks) = out.known(host, host.networks.get()) else { continue };
         let swarm_wide = |network: &&Network| {
             network.scope == "swarm" && matches!(network.driver.as_str(), "macvlan" | "ipvlan")
@@ -50,7 +50,7 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
                 task.state == TaskState::Running && users.iter().any(|service| service.id == task.service)
             };
             let on: BTreeSet<_> = tasks.iter().filter(runs).filter_map(|task| task.node.clone()).collect();
-            let ranges = ranges(view, network);
+            let ranges = ranges(ctx, network);
             // Without a config-only network not even a single task is on the LAN.
             let has_settings = network.config_from.is_some();
             if on.is_empty() || has_settings && (on.len() < 2 || is_separate(&ranges)) {
@@ -92,9 +92,9 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
 }
 
 /// The range of the network on each examined node: the IP range, otherwise the subnet.
-fn ranges(view: &View<'_>, network: &Network) -> Vec<(String, String)> {
+fn ranges(ctx: &CheckContext<'_>, network: &Network) -> Vec<(String, String)> {
     let mut ranges = Vec::new();
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         let Ok(networks) = host.networks.get() else { continue };
         let own = networks.iter().find(|other| other.name == network.name).unwrap_or(network);
         let config =

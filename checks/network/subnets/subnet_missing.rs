@@ -3,7 +3,7 @@ use facts::network::Network;
 use facts::{Host, SignedDuration};
 use model::networks::free_subnet::free_subnet;
 use model::remedies::remove_network::create_again_in_use;
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Subject, Target, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject, Target};
 
 check! {
     /// The swarm assigned no subnet to a network, so that no task on the network ever starts.
@@ -32,10 +32,10 @@ check! {
 /// How long the allocation may take.
 const ALLOCATION_GRACE: SignedDuration = SignedDuration::from_secs(10);
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let young = |network: &Network| {
-        let now = view.snapshot.taken.as_second();
+        let now = ctx.snapshot.taken.as_second();
         network.created.is_some_and(|created| now - created.as_second() < ALLOCATION_GRACE.as_secs())
     };
     // A network that was not allocated has neither a subnet nor a driver.
@@ -45,7 +45,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             && network.subnets.is_empty()
     };
     for network in networks.iter().filter(lacks).filter(|network| !young(network)) {
-        let services = view.snapshot.services.get();
+        let services = ctx.snapshot.services.get();
         let asks = |name: &String| *name == network.name || *name == network.id.0;
         let waiting: Vec<_> = services
             .iter()
@@ -82,24 +82,24 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             None => drop(finding.confidence(Confidence::Medium)),
         }
         finding.also_affects_all(waiting.into_iter().map(|service| Subject::Service(service.to_owned())));
-        finding.remedy(remedy(host, network, networks, is_ipv6, view));
+        finding.remedy(remedy(host, network, networks, is_ipv6, ctx));
     }
     Ok(())
 }
 
-fn remedy(host: &Host, network: &Network, all: &[Network], is_ipv6: bool, view: &View<'_>) -> Remedy {
+fn remedy(host: &Host, network: &Network, all: &[Network], is_ipv6: bool, ctx: &CheckContext<'_>) -> Remedy {
     let text = if is_ipv6 {
         "re-create the network without --ipv6 and its IPv6 subnet, in the stack file too"
     } else {
         "re-create the network with a free subnet, in the stack file too"
     };
     let mut commands =
-        create_again_in_use(&[Network { subnets: vec![free_subnet(all, &[], 24)], ..network.clone() }], view);
+        create_again_in_use(&[Network { subnets: vec![free_subnet(all, &[], 24)], ..network.clone() }], ctx);
     // From API 1.52 on, inspecting a network without a subnet fails with "not found", and the client inspects what it detaches.
     if EngineVersion::of_host(host).is_some_and(|version| version.0 >= 29) {
         commands.insert(0, "export DOCKER_API_VERSION=1.51".into());
         commands.push("unset DOCKER_API_VERSION".into());
     }
-    remedy!("network/assign-subnet", Target::manager(view.manager()), network = network.name, text)
+    remedy!("network/assign-subnet", Target::manager(ctx.manager()), network = network.name, text)
         .running(commands)
 }

@@ -2,10 +2,10 @@ use catalogue::engine_version::EngineVersion;
 use facts::host::{Address, Interface};
 use facts::network::Network;
 use facts::service::Service;
-use facts::{Host, Seen};
+use facts::{Host, Sourced};
 use model::networks::free_subnet::free_subnet;
 use model::remedies::remove_network::{about_services, create_again_in_use, save_and_remove};
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Severity, Step, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step};
 use std::net::IpAddr;
 
 check! {
@@ -42,7 +42,7 @@ struct Hit {
     in_use: bool,
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let networks = host.networks.get()?;
     let interfaces = host.interfaces.get()?;
     let routes = host.routes.get()?;
@@ -51,7 +51,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let around: Vec<_> =
         interfaces.iter().filter(|interface| !is_docker_bridge(interface, networks)).collect();
     let mut known: Vec<(IpAddr, String)> = Vec::new();
-    for node in view.snapshot.nodes.get().iter().flat_map(|nodes| nodes.iter()) {
+    for node in ctx.snapshot.nodes.get().iter().flat_map(|nodes| nodes.iter()) {
         known.extend(node.addr.map(|addr| (addr, format!("{} has {addr}", node.name))));
     }
     for addr in info.swarm.managers.iter().map(|manager| manager.addr.ip()) {
@@ -91,7 +91,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             hits.extend(covered.map(|(_, what)| Hit { what: what.clone(), in_use: true }));
             hits.extend(gateway_bridge(networks, network, &subnet));
             if !hits.is_empty() {
-                report(host, view, networks, network, &hits, out);
+                report(host, ctx, networks, network, &hits, out);
             }
         }
     }
@@ -133,8 +133,8 @@ fn is_overlay_bridge(name: &str, networks: &[Network]) -> bool {
 
 fn report(
     host: &Host,
-    view: &View<'_>,
-    networks: &Seen<Vec<Network>>,
+    ctx: &CheckContext<'_>,
+    networks: &Sourced<Vec<Network>>,
     network: &Network,
     hits: &[Hit],
     out: &mut Findings<'_>,
@@ -162,8 +162,8 @@ fn report(
         finding.also_affects(host);
     }
     finding.remedy(
-        re_create_ingress(host, view, networks, network)
-            .unwrap_or_else(|| remedy(host, view, networks, network)),
+        re_create_ingress(host, ctx, networks, network)
+            .unwrap_or_else(|| remedy(host, ctx, networks, network)),
     );
 }
 
@@ -177,11 +177,11 @@ fn holds_name_server(host: &Host, network: &Network) -> bool {
 /// Re-creates the ingress network with another subnet, if this is a manager that lists the publishing services.
 fn re_create_ingress(
     host: &Host,
-    view: &View<'_>,
-    networks: &Seen<Vec<Network>>,
+    ctx: &CheckContext<'_>,
+    networks: &Sourced<Vec<Network>>,
     network: &Network,
 ) -> Option<Remedy> {
-    let services = view.snapshot.services.get().ok().filter(|_| network.ingress)?;
+    let services = ctx.snapshot.services.get().ok().filter(|_| network.ingress)?;
     let here = host.info.get().is_ok_and(|info| info.swarm.control_available);
     let through = |service: &Service| {
         let ports = service.ports.iter().filter(|port| port.ingress);
@@ -210,11 +210,16 @@ fn re_create_ingress(
     })
 }
 
-fn remedy(host: &Host, view: &View<'_>, networks: &Seen<Vec<Network>>, network: &Network) -> Remedy {
+fn remedy(
+    host: &Host,
+    ctx: &CheckContext<'_>,
+    networks: &Sourced<Vec<Network>>,
+    network: &Network,
+) -> Remedy {
     let (name, free) = (&network.name, free(host, networks));
     if network.driver == "overlay" {
-        remedy!("network/move-overlay-subnet", host, network = name, services = about_services(view))
-            .running(create_again_in_use(&[Network { subnets: vec![free], ..network.clone() }], view))
+        remedy!("network/move-overlay-subnet", host, network = name, services = about_services(ctx))
+            .running(create_again_in_use(&[Network { subnets: vec![free], ..network.clone() }], ctx))
     } else if name == "docker_gwbridge" {
         remedy!("network/move-gwbridge-subnet", host, shell_remove = save_and_remove(name), free)
     } else if name == "bridge" {

@@ -1,11 +1,11 @@
 use facts::gossip_capture::{Gossip, GossipCapture, PeerCapture};
 use facts::overlay::EchoPath;
 use facts::swarm::GOSSIP_PORT;
-use facts::{Host, Seen, Why};
+use facts::{GapReason, Host, Sourced};
 use model::links::open_port::run_on_peer;
 use model::links::overlay_echo::{NodeEchoes, by_node};
 use model::links::reachability::{Reach, by_peer};
-use model::{Evidence, Finding, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Evidence, Finding, Findings, Subject};
 use std::net::IpAddr;
 
 check! {
@@ -32,7 +32,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let probes = host.probes.get()?;
     let overlays = host.overlays.get();
     let capture = host.gossip_capture.get();
@@ -48,7 +48,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if layers < 2 || heard.is_none() && echoes.is_none() {
             continue;
         }
-        let (here, to) = (host.name.clone(), view.name_of_peer(reach.peer));
+        let (here, to) = (host.name.clone(), ctx.name_of_peer(reach.peer));
         let mut arriving = Vec::new();
         let mut evidence = Vec::new();
         if let Some((seen, heard)) = heard {
@@ -84,7 +84,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     }
     match (overlays, capture) {
         (Err(gap), _) => Err(gap),
-        (_, Err(gap)) if !matches!(gap.why, Why::NotAsked { .. }) => Err(gap),
+        (_, Err(gap)) if !matches!(gap.why, GapReason::NotAsked { .. }) => Err(gap),
         _ => Ok(()),
     }
 }
@@ -98,7 +98,10 @@ fn one_way(node: &NodeEchoes<'_>) -> bool {
     [false, true].iter().any(|encrypted| node.path(*encrypted) == Some(EchoPath::OneWay))
 }
 
-fn one_way_gossip(seen: &Seen<GossipCapture>, addr: IpAddr) -> Option<(&Seen<GossipCapture>, &PeerCapture)> {
+fn one_way_gossip(
+    seen: &Sourced<GossipCapture>,
+    addr: IpAddr,
+) -> Option<(&Sourced<GossipCapture>, &PeerCapture)> {
     let heard = seen.with(addr)?;
     (seen.gossip(heard) == Gossip::Deaf).then_some((seen, heard))
 }

@@ -2,7 +2,7 @@ use facts::Host;
 use facts::host::Address;
 use model::links::local_addresses::{is_beside_own, is_hidden_by_bridge};
 use model::remedies::rejoin::rejoin;
-use model::{Evidence, Findings, Judged, Remedy, Subject, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -30,7 +30,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     // Without an advertised address, or if no interface holds it, the node moved: that is another finding.
     let info = host.info.get()?;
     let Some(own) = info.swarm.node_addr else { return Ok(()) };
@@ -65,7 +65,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         let held = |Address { addr: held, .. }: &&Address| *held == addr;
         let taken = interfaces.iter().find_map(|one| Some((one, one.addresses.iter().find(held)?)));
         let Some((interface, address)) = taken else { continue };
-        let owner = view.known_name(addr).map_or_else(|| "another node".to_owned(), |name| name.0);
+        let owner = ctx.known_name(addr).map_or_else(|| "another node".to_owned(), |name| name.0);
         let name = &interface.name;
         let beside = is_beside_own(host, addr)?;
         let summary = match beside {
@@ -74,12 +74,12 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         let proof = Evidence::value(interfaces, format!("{name}: {addr}/{}", address.prefix));
         let finding = out.report(host, summary, proof);
-        finding.also_affects(Subject::Node(view.name_of(addr))).with(proof_of_owner);
+        finding.also_affects(Subject::Node(ctx.name_of(addr))).with(proof_of_owner);
         finding.remedy(match beside {
             true => remedy!("network/remove-duplicate-address", host, addr, prefix = address.prefix, name),
             false => Remedy {
                 title: format!("Rejoin {owner} with an address that no other machine has").into(),
-                ..rejoin(&view.name_of(addr), "ADDRESS", view)
+                ..rejoin(&ctx.name_of(addr), "ADDRESS", ctx)
             },
         });
     }

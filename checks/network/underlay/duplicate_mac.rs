@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::host::Neighbour;
 use model::links::reachability::by_peer;
-use model::{Confidence, Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 use std::collections::BTreeMap;
 
 check! {
@@ -25,7 +25,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let probes = host.probes.get()?;
     let neighbours = host.neighbours.get()?;
     let interfaces = host.interfaces.get()?;
@@ -52,7 +52,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if peers.is_empty() || !own && (peers.len() < 2 || !lost) {
             continue;
         }
-        let names: Vec<_> = peers.iter().map(|reach| view.name_of_peer(reach.peer)).collect();
+        let names: Vec<_> = peers.iter().map(|reach| ctx.name_of_peer(reach.peer)).collect();
         let mut all: Vec<_> = names.iter().map(ToString::to_string).collect();
         all.extend(own.then(|| format!("{} (this node)", host.name)));
         let summary = format!("{} have the same MAC address {mac}", all.join(" and "));

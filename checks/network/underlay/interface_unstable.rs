@@ -2,7 +2,7 @@ use catalogue::{Kind, first_sign};
 use facts::log::{Line, Program};
 use facts::{Host, SignedDuration};
 use model::freshness;
-use model::{Evidence, Findings, Judged, Severity, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 use std::collections::BTreeMap;
 
 check! {
@@ -41,9 +41,9 @@ fn event(line: &Line) -> Option<(String, Kind)> {
     Some((found.value("interface")?.to_owned(), event))
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
-    let now = log.now(view.snapshot.taken);
+    let now = log.now(ctx.snapshot.taken);
     let mut events: BTreeMap<(String, Kind), Vec<&Line>> = BTreeMap::new();
     for line in &log.lines {
         let Some(at) = line.at.filter(|at| now.duration_since(*at) <= freshness::EVENT) else { continue };

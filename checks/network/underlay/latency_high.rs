@@ -1,6 +1,6 @@
 use facts::Host;
 use model::links::bursts::{Affected, report};
-use model::{Findings, Judged, Severity, View, paths};
+use model::{CheckContext, CheckResult, Findings, Severity, paths};
 
 check! {
     /// Packets between this node and another node take so long that gossip or raft times out.
@@ -28,13 +28,13 @@ check! {
 /// The timeout of a gossip probe in microseconds.
 const PROBE_TIMEOUT_US: u64 = 500_000;
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let paths = paths(host)?;
     let slow = paths.iter().filter_map(|path| {
         let (_, burst) = path.bursts().max_by_key(|(_, burst)| burst.rtt_us)?;
         let severity = if burst.rtt_us >= PROBE_TIMEOUT_US { Severity::Error } else { Severity::Warning };
         burst.is_slow().then_some(Affected { path, burst, severity })
     });
-    report(host, view, paths.len(), &slow.collect::<Vec<_>>(), ("take too long", "latency"), out);
+    report(host, ctx, paths.len(), &slow.collect::<Vec<_>>(), ("take too long", "latency"), out);
     host.overlays.get().map(drop)
 }

@@ -6,7 +6,7 @@ use model::links::reachability::{Reach, by_peer, note_untested};
 use model::members::node_entries::replacement;
 use model::remedies::rejoin::was_manager;
 use model::remedies::retry_join::join_again;
-use model::{Findings, Judged, Remedy, View};
+use model::{CheckContext, CheckResult, Findings, Remedy};
 use std::collections::BTreeMap;
 
 check! {
@@ -30,23 +30,23 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let probes = host.probes.get()?;
     note_untested(host, probes, |peer| peer.manager_port, out);
     let reaches = by_peer(probes);
-    let is_manager = |reach: &&Reach<'_>| reach.manager().is_some() && !is_stale_entry(view, reach.peer);
+    let is_manager = |reach: &&Reach<'_>| reach.manager().is_some() && !is_stale_entry(ctx, reach.peer);
     let managers: Vec<_> = reaches.iter().filter(is_manager).collect();
     let mut blocked: BTreeMap<u16, Vec<_>> = BTreeMap::new();
     for reach in &managers {
         let (Some(outcome), Some(port)) = (reach.manager(), reach.peer.manager_port) else { continue };
         // The engine runs, and this port alone takes no connection.
         let is_refused = matches!(outcome, Outcome::Refused { .. }) && reach.engine_answers();
-        if reach.is_blocked(outcome) || is_refused && !is_being_promoted(view, reach.peer) {
+        if reach.is_blocked(outcome) || is_refused && !is_being_promoted(ctx, reach.peer) {
             blocked.entry(port).or_default().push((*reach, outcome));
         }
     }
     for (port, blocked) in blocked {
-        report(host, view, port, managers.len(), &blocked, |it| finish_join(it, host), out);
+        report(host, ctx, port, managers.len(), &blocked, |it| finish_join(it, host), out);
     }
     Ok(())
 }
@@ -62,14 +62,14 @@ fn finish_join(mut remedy: Remedy, host: &Host) -> Remedy {
 }
 
 /// Whether a promotion is under way, so that nothing listens on the port for a moment.
-fn is_being_promoted(view: &View<'_>, peer: &Peer) -> bool {
-    let Some(Ok(Some(node))) = peer.node_id.as_ref().map(|id| view.node(id)) else { return false };
+fn is_being_promoted(ctx: &CheckContext<'_>, peer: &Peer) -> bool {
+    let Some(Ok(Some(node))) = peer.node_id.as_ref().map(|id| ctx.node(id)) else { return false };
     node.wants_manager && node.manager.is_none()
 }
 
 /// Whether the host left as a manager and joined again as a worker, so that nothing has to listen on the port.
-fn is_stale_entry(view: &View<'_>, peer: &Peer) -> bool {
-    let Ok(nodes) = view.snapshot.nodes.get() else { return false };
+fn is_stale_entry(ctx: &CheckContext<'_>, peer: &Peer) -> bool {
+    let Ok(nodes) = ctx.snapshot.nodes.get() else { return false };
     let addr = |node: &Node| Some(node.manager.as_ref()?.addr?.ip());
     let mut there = nodes.iter().filter(|node| addr(node) == Some(peer.addr)).peekable();
     there.peek().is_some() && there.all(|node| replacement(node, nodes).is_some())

@@ -4,7 +4,7 @@ use facts::link::Outcome;
 use facts::{Host, NodeName};
 use model::links::reachability::{Reach, by_peer};
 use model::phrase::joined;
-use model::{Confidence, Evidence, Findings, Judged, Remedy, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -64,7 +64,7 @@ enum Reason<'a> {
 /// The value of `arp_ignore` with which the kernel answers no request at all. Lower ones answer some.
 const ARP_IGNORED: &str = "8";
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let probes = host.probes.get()?;
     let (routes, interfaces) = (host.routes.get()?, host.interfaces.get()?);
     let mut cases: BTreeMap<Reason<'_>, Vec<Reach<'_>>> = BTreeMap::new();
@@ -94,7 +94,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
     }
     for (reason, cut) in &cases {
-        let names: Vec<NodeName> = cut.iter().map(|reach| view.name_of_peer(reach.peer)).collect();
+        let names: Vec<NodeName> = cut.iter().map(|reach| ctx.name_of_peer(reach.peer)).collect();
         let list = joined(names.iter());
         let summary = format!("{} has no route to {list}: {}", host.name, describe(reason));
         let Some(first) = cut.first() else { continue };

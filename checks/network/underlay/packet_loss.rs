@@ -1,6 +1,6 @@
 use facts::Host;
 use model::links::bursts::{Affected, report};
-use model::{Findings, Judged, Severity, View, paths};
+use model::{CheckContext, CheckResult, Findings, Severity, paths};
 
 check! {
     /// Packets between this node and another node are lost.
@@ -29,14 +29,14 @@ check! {
 /// The loss in percent from which it is an error.
 const SEVERE_PERCENT: u32 = 50;
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let paths = paths(host)?;
     let lossy = paths.iter().filter_map(|path| {
         let (_, burst) = path.bursts().max_by_key(|(_, burst)| burst.loss_percent())?;
         let severity =
             if burst.loss_percent() >= SEVERE_PERCENT { Severity::Error } else { Severity::Warning };
-        view.thresholds.is_lossy(burst).then_some(Affected { path, burst, severity })
+        ctx.thresholds.is_lossy(burst).then_some(Affected { path, burst, severity })
     });
-    report(host, view, paths.len(), &lossy.collect::<Vec<_>>(), ("are lost", "packet loss"), out);
+    report(host, ctx, paths.len(), &lossy.collect::<Vec<_>>(), ("are lost", "packet loss"), out);
     host.overlays.get().map(drop)
 }

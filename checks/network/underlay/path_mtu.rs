@@ -6,7 +6,7 @@ use model::links::extent::{ends, grouped};
 use model::links::open_port::run_on_peer;
 use model::links::overlay_echo::{NodeEchoes, OverlayEcho, by_node, probed_overlays, underlay};
 use model::remedies::remove_network::{about_services, create_again_in_use};
-use model::{Evidence, Findings, Judged, Remedy, Severity, Step, Target, View};
+use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Target};
 
 check! {
     /// Small overlay packets pass between two nodes, and packets of the overlay's MTU do not.
@@ -38,7 +38,7 @@ check! {
 /// The overhead of VXLAN over IPv4 in bytes.
 const OVERHEAD: u32 = 50;
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let overlays = probed_overlays(host, out)?;
     let nodes = by_node(overlays);
     // Encrypted overlays come last: ESP adds more overhead.
@@ -55,7 +55,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     let all = stopped.len() == nodes.len()
         && (stopped.len() > 1 || stopped.iter().all(|(_, _, limit)| limit.reported));
     for (&(node, echo, limit), group) in grouped(&stopped, all) {
-        let (subject, peers) = ends(host, &view.name_of(node), all);
+        let (subject, peers) = ends(host, &ctx.name_of(node), all);
         let (network, mtu) = (&echo.overlay.name, echo.plane.mtu);
         let passes = match limit.passes {
             Some(passes) => format!("{passes} bytes pass, {} bytes do not", limit.stops),
@@ -73,7 +73,7 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         if limit.reported {
             finding.severity(Severity::Warning);
         }
-        finding.remedy(remedy(host, &echo, limit, underlay, &too_large(&nodes), view));
+        finding.remedy(remedy(host, &echo, limit, underlay, &too_large(&nodes), ctx));
     }
     Ok(())
 }
@@ -104,7 +104,7 @@ fn remedy(
     limit: Limit,
     underlay: Option<&Interface>,
     overlays: &[&Overlay],
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
 ) -> Remedy {
     let wanted = echo.plane.mtu + OVERHEAD;
     let names: Vec<&str> = overlays.iter().map(|overlay| overlay.name.as_str()).collect();
@@ -118,13 +118,13 @@ fn remedy(
         let wanted: Vec<_> =
             overlays.iter().map(|overlay| with_mtu(host, overlay, passes + OVERHEAD)).collect();
         steps.push(
-            step!("network/lower-network-mtu", Target::AnyManager, services = about_services(view))
-                .running(create_again_in_use(&wanted, view)),
+            step!("network/lower-network-mtu", Target::AnyManager, services = about_services(ctx))
+                .running(create_again_in_use(&wanted, ctx)),
         );
     }
     // The other node sees its own interface.
     if limit.passes.is_none() && narrow.is_none() {
-        steps.push(run_on_peer(view.name_of(echo.peer.node)));
+        steps.push(run_on_peer(ctx.name_of(echo.peer.node)));
     }
     // A tunnel has its MTU because of the packets around its own. The network of a provider can seldom be changed.
     if !narrow.is_some_and(is_tunnel) {

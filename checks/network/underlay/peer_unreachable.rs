@@ -4,11 +4,11 @@ use facts::join_progress::since_start;
 use facts::link::Outcome;
 use facts::log::Line;
 use facts::swarm::GOSSIP_PORT;
-use facts::{Host, Why};
+use facts::{GapReason, Host};
 use model::links::reachability::{Reach, by_peer, engine_runs, is_in_gossip, note_untested};
 use model::members::managers::Managers;
 use model::remedies::rejoin::join_command;
-use model::{Confidence, Evidence, Findings, Flow, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Subject};
 use std::net::SocketAddr;
 
 check! {
@@ -35,13 +35,13 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let probes = host.probes.get()?;
     note_untested(host, probes, |_| Some(GOSSIP_PORT), out);
-    let nodes = view.snapshot.nodes.get();
+    let nodes = ctx.snapshot.nodes.get();
     // Absent for nodes behind a router and in bundles of older versions.
     let neighbours = host.neighbours.get();
-    let is_worker = nodes.as_ref().is_err_and(|gap| matches!(gap.why, Why::NotApplicable { .. }));
+    let is_worker = nodes.as_ref().is_err_and(|gap| matches!(gap.why, GapReason::NotApplicable { .. }));
     let knows_no_manager = is_worker && Managers::seen_from(host, 0).is_ok_and(|seen| seen.present() == 0);
     for reach in by_peer(probes) {
         // A peer that only gossip remembers was removed or has another address now; otherwise the node list has it.
@@ -54,10 +54,10 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         }
         let refused = matches!(reach.gossip(), Some(Outcome::Refused { .. }));
         // Where the engine runs, a firewall rejects the port, which has a separate finding.
-        if refused && out.known(host, engine_runs(host, &reach, view)) != Some(false) {
+        if refused && out.known(host, engine_runs(host, &reach, ctx)) != Some(false) {
             continue;
         }
-        let to = view.name_of_peer(reach.peer);
+        let to = ctx.name_of_peer(reach.peer);
         let known = |it: &&Neighbour| it.addr == reach.peer.addr && it.state != NeighbourState::Stale;
         let entry = neighbours.as_ref().ok().filter(|_| !refused).and_then(|all| all.iter().find(known));
         let through = Some(&reach)

@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::host::NeighbourState;
 use model::links::reachability::by_peer;
-use model::{Confidence, Evidence, Findings, Judged, Subject, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 check! {
     /// The kernel has a permanent neighbour entry for another node, and no host answers at that MAC address.
@@ -24,13 +24,13 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let probes = host.probes.get()?;
     let neighbours = host.neighbours.get()?;
     for reach in by_peer(probes).iter().filter(|reach| !reach.host_answers()) {
         let of_peer = neighbours.iter().filter(|entry| entry.addr == reach.peer.addr);
         for entry in of_peer.filter(|entry| entry.state == NeighbourState::Permanent) {
-            let name = view.name_of_peer(reach.peer);
+            let name = ctx.name_of_peer(reach.peer);
             let (addr, device) = (entry.addr, &entry.interface);
             let summary = format!(
                 "{} has a permanent neighbour entry {addr} -> {} on {device} for {name}, but no host answers at that MAC address",

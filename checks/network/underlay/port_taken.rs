@@ -4,7 +4,7 @@ use facts::log::Line;
 use facts::swarm::{GOSSIP_PORT, LocalState};
 use facts::{Gap, Host};
 use model::engine::copied_log::is_copy;
-use model::{Confidence, Evidence, Findings, Flow, Judged, Severity, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Severity};
 
 check! {
     /// Another program listens on a port that swarm needs.
@@ -28,7 +28,7 @@ check! {
     for each Host: run
 }
 
-fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let listeners = match host.listeners.get() {
         Err(gap) if is_copy(host, &gap) => return of_copy(host, gap, out),
         listeners => listeners?,
@@ -82,13 +82,13 @@ fn run(host: &Host, _: &View<'_>, out: &mut Findings<'_>) -> Judged {
         engine?;
         let source = listeners.source.clone();
         let what = "the owner of a socket is visible to root only".to_owned();
-        return Err(Gap { source, why: facts::Why::Denied { what } });
+        return Err(Gap { source, why: facts::GapReason::Denied { what } });
     }
     Ok(())
 }
 
 /// A copy has no sockets. Its log shows whether the last start of gossip found the port in use.
-fn of_copy(host: &Host, gap: Gap, out: &mut Findings<'_>) -> Judged {
+fn of_copy(host: &Host, gap: Gap, out: &mut Findings<'_>) -> CheckResult {
     let log = host.log.get()?;
     let in_use = format!(":{GOSSIP_PORT}: bind: address already in use");
     let failed = |line: &&Line| line.message.contains("rror in agentInit") && line.text().contains(&in_use);

@@ -3,7 +3,7 @@ use facts::host::Protocol;
 use facts::service::PublishedPort;
 use facts::swarm::GOSSIP_PORT;
 use model::links::swarm_ports::is_swarm_port;
-use model::{Evidence, Findings, Judged, Subject, Target, View, port_option};
+use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target, port_option};
 
 check! {
     /// A service publishes a port that the swarm itself uses.
@@ -28,9 +28,9 @@ check! {
     for each Cluster: run
 }
 
-fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let mut published: Vec<(String, PublishedPort, Evidence)> = Vec::new();
-    match view.snapshot.services.get() {
+    match ctx.snapshot.services.get() {
         Ok(services) => {
             for service in services.iter() {
                 let ports = service.ports.iter().filter(|port| port.ingress);
@@ -43,19 +43,19 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
             }
         }
         // A worker knows the ports of the routing mesh.
-        Err(gap) if !gap.why.leaves_open() => of_mesh(view, &mut published)?,
+        Err(gap) if !gap.why.is_inconclusive() => of_mesh(ctx, &mut published)?,
         Err(gap) => return Err(gap),
     }
     for (service, old, proof) in published {
         let port = old.published;
-        let commands = port_option::replace(&service, &old, None, &port_option::ports_of(&service, view));
+        let commands = port_option::replace(&service, &old, None, &port_option::ports_of(&service, ctx));
         let protocol = old.protocol.unwrap_or(Protocol::Tcp);
         let use_of = if port == GOSSIP_PORT { "gossip" } else { "the managers" };
         let summary = format!(
             "the routing mesh sends traffic meant for {use_of} to {service} because {service} publishes {port}/{protocol}"
         );
         let finding = out.report(Subject::Service(service.clone()), summary, proof);
-        finding.also_affects_all(&view.snapshot.hosts);
+        finding.also_affects_all(&ctx.snapshot.hosts);
         finding.remedy(
             remedy!("network/remove-published-port", Target::AnyManager, port, service).running(commands),
         );
@@ -63,10 +63,13 @@ fn run(view: &View<'_>, out: &mut Findings<'_>) -> Judged {
     Ok(())
 }
 
-fn of_mesh(view: &View<'_>, published: &mut Vec<(String, PublishedPort, Evidence)>) -> Result<(), Gap> {
+fn of_mesh(
+    ctx: &CheckContext<'_>,
+    published: &mut Vec<(String, PublishedPort, Evidence)>,
+) -> Result<(), Gap> {
     // The ingress network lists its ports without a protocol; TCP is the default.
     let protocol = Some(Protocol::Tcp);
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         let networks = host.networks.get()?;
         let ports = networks.iter().filter(|network| network.ingress).flat_map(|network| &network.ports);
         for port in ports.filter(|port| is_swarm_port(port.published, protocol)) {

@@ -1,7 +1,7 @@
 use facts::Host;
 use facts::host::{Interface, NeighbourState};
 use model::links::table::{Path, paths};
-use model::{Confidence, Evidence, Findings, Judged, View};
+use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// A queueing discipline of the interface drops or delays the packets to all other nodes.
@@ -28,7 +28,7 @@ check! {
 /// Queueing disciplines that drop or delay packets, or limit their rate.
 const SHAPING: [&str; 5] = ["netem", "tbf", "htb", "hfsc", "cbq"];
 
-fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let interfaces = host.interfaces.get()?;
     let shaped = |interface: &&Interface| SHAPING.contains(&interface.qdisc.as_str());
     if !interfaces.iter().any(|interface| shaped(&interface)) {
@@ -48,8 +48,8 @@ fn run(host: &Host, view: &View<'_>, out: &mut Findings<'_>) -> Judged {
         };
         // A host that answers ARP runs, although nothing else arrives.
         let is_seen =
-            through.iter().any(|path| path.is_bad(view) || (!path.reach.host_answers() && answers_arp(path)));
-        if !is_seen || !through.iter().all(|path| path.is_bad(view) || !path.reach.host_answers()) {
+            through.iter().any(|path| path.is_bad(ctx) || (!path.reach.host_answers() && answers_arp(path)));
+        if !is_seen || !through.iter().all(|path| path.is_bad(ctx) || !path.reach.host_answers()) {
             continue;
         }
         let Interface { name, qdisc, .. } = interface;

@@ -2,7 +2,7 @@
 
 use facts::service::Service;
 use model::remedy::shell_quote;
-use model::tasks::last_words::is_error;
+use model::tasks::exit_output::is_error;
 use model::tasks::mounted_files::print_lines;
 use model::{Claim, Remedy, Target};
 

@@ -2,7 +2,7 @@
 
 use super::Reason;
 use facts::service::{Changed, Service};
-use model::View;
+use model::CheckContext;
 use model::remedies::roll_back::roll_back;
 use model::tasks::last_update::SuspectUpdate;
 
@@ -26,7 +26,7 @@ pub(super) fn removed(missing: &str, service: &Service) -> Option<Reason> {
 }
 
 /// The update that gave the program a user which is denied something.
-pub(super) fn other_user(service: &Service, view: &View<'_>) -> Option<Reason> {
-    SuspectUpdate::of(service, view).filter(|_| service.changed.contains(&Changed::User))?;
+pub(super) fn other_user(service: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
+    SuspectUpdate::of(service, ctx).filter(|_| service.changed.contains(&Changed::User))?;
     Some(Reason { clause: "its last update changed the user".to_owned(), remedy: roll_back(service) })
 }

@@ -3,11 +3,11 @@
 use super::Reason;
 use facts::service::Service;
 use model::networks::network_names::network_name;
-use model::{Target, View};
+use model::{CheckContext, Target};
 
-pub(super) fn reason(service: &Service, view: &View<'_>) -> Reason {
+pub(super) fn reason(service: &Service, ctx: &CheckContext<'_>) -> Reason {
     let name = &service.name;
-    if service.networks.iter().any(|id| network_name(id, view) == "host") {
+    if service.networks.iter().any(|id| network_name(id, ctx) == "host") {
         let clause = "on the network host that needs root with CAP_NET_BIND_SERVICE".to_owned();
         return Reason {
             clause,

@@ -3,11 +3,11 @@
 use super::Reason;
 use facts::service::Service;
 use model::remedies::spec_value;
-use model::tasks::last_words::Explained;
-use model::{Step, Target, View};
+use model::tasks::exit_output::Explained;
+use model::{CheckContext, Step, Target};
 
 /// `None` where the service sets it, or where its value is empty, which `service/value-lost` reports.
-pub(super) fn reason(cause: &Explained<'_>, service: &Service, view: &View<'_>) -> Option<Reason> {
+pub(super) fn reason(cause: &Explained<'_>, service: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
     let (claim, required) = (cause.claim(), cause.error.cause());
     let variable = claim.unconfirmed();
     if let Some(removed) = super::last_update::removed(variable, service) {
@@ -24,7 +24,7 @@ pub(super) fn reason(cause: &Explained<'_>, service: &Service, view: &View<'_>) 
         |own: &&String| strsim::osa_distance(&own.to_ascii_uppercase(), variable) <= variable.len() / 8;
     let is_file = |own: &&String| own.eq_ignore_ascii_case(&format!("{variable}_FILE"));
     let secret = service.secrets.iter().find(|(_, file)| file.to_ascii_uppercase().ends_with(variable));
-    let all = view.snapshot.services.get().ok()?;
+    let all = ctx.snapshot.services.get().ok()?;
     let mut of_stack = all.iter().filter(|it| it.stack().is_some() && it.stack() == service.stack());
     let (clause, text, value) = if let Some(own) = service.env.keys().filter(is_plain).find(is_near) {
         (

@@ -18,9 +18,9 @@ pub(super) use needed_service::{Needed, needed};
 use catalogue::Kind;
 use catalogue::claim::Writer;
 use facts::service::Service;
-use model::paths::Caller;
-use model::tasks::last_words::Explained;
-use model::{Remedy, View};
+use model::paths::ClientService;
+use model::tasks::exit_output::Explained;
+use model::{CheckContext, Remedy};
 
 /// The reason for an error.
 pub(super) struct Reason {
@@ -40,19 +40,23 @@ pub(super) fn with_reason(cause: &Explained<'_>, reason: Option<&str>) -> String
 }
 
 /// `None` where the specifications show no reason.
-pub(super) fn reason<'a>(cause: &Explained<'_>, service: &'a Service, view: &View<'a>) -> Option<Reason> {
+pub(super) fn reason<'a>(
+    cause: &Explained<'_>,
+    service: &'a Service,
+    ctx: &CheckContext<'a>,
+) -> Option<Reason> {
     let removed = || last_update::removed(cause.claim().unconfirmed(), service);
     let reason = match cause.error.row.kind? {
-        Kind::RefusedLogin => refused_login::reason(cause, service, view),
+        Kind::RefusedLogin => refused_login::reason(cause, service, ctx),
         Kind::MissingFile => removed().or_else(|| missing_file::reason(cause.claim(), cause.writer, service)),
         Kind::OwnMount => denied_path::closed_config(cause.line, service)
-            .or_else(|| last_update::other_user(service, view))
+            .or_else(|| last_update::other_user(service, ctx))
             .or_else(|| denied_path::reason(cause.claim(), service)),
-        Kind::DamagedData => shared_folder::reason(cause, service, view),
-        Kind::LowPort => Some(low_port::reason(service, view)),
-        Kind::MissingVariable => missing_variable::reason(cause, service, view),
-        Kind::AsksWorker => socket_proxy::reason(service, view),
-        Kind::Underscore => underscore::reason(service, view),
+        Kind::DamagedData => shared_folder::reason(cause, service, ctx),
+        Kind::LowPort => Some(low_port::reason(service, ctx)),
+        Kind::MissingVariable => missing_variable::reason(cause, service, ctx),
+        Kind::AsksWorker => socket_proxy::reason(service, ctx),
+        Kind::Underscore => underscore::reason(service, ctx),
         _ => None,
     }?;
     // While the program runs, nothing but its output says that anything is wrong. For a refused login or name, the
@@ -63,7 +67,11 @@ pub(super) fn reason<'a>(cause: &Explained<'_>, service: &'a Service, view: &Vie
 }
 
 /// The service that answers with the error, so that a fault in its settings may be the cause.
-pub(super) fn refusing<'a>(cause: &Explained<'_>, service: &'a Service, view: &View<'a>) -> Option<&'a str> {
-    let caller = Caller::of_service(service, view).filter(|_| cause.error.is(Kind::RefusedLogin))?;
-    Some(refused_login::server(cause, &caller, view)?.name)
+pub(super) fn refusing<'a>(
+    cause: &Explained<'_>,
+    service: &'a Service,
+    ctx: &CheckContext<'a>,
+) -> Option<&'a str> {
+    let caller = ClientService::of_service(service, ctx).filter(|_| cause.error.is(Kind::RefusedLogin))?;
+    Some(refused_login::server(cause, &caller, ctx)?.name)
 }

@@ -2,16 +2,16 @@
 
 use catalogue::Kind;
 use facts::service::{Service, Task};
-use facts::{Seen, TaskState, Timestamp};
+use facts::{Sourced, TaskState, Timestamp};
 use model::apps::configured_hosts::configured_hosts;
-use model::tasks::last_words::Explained;
-use model::{Evidence, Remedy, Target, View};
+use model::tasks::exit_output::Explained;
+use model::{CheckContext, Evidence, Remedy, Target};
 use std::net::IpAddr;
 
 /// A service that another one needs.
 pub(in crate::service) struct Needed<'a> {
     pub(in crate::service) service: &'a Service,
-    services: &'a Seen<Vec<Service>>,
+    services: &'a Sourced<Vec<Service>>,
     running: usize,
     /// When the first of its running tasks began to run.
     since: Option<Timestamp>,
@@ -23,19 +23,19 @@ pub(in crate::service) struct Needed<'a> {
 pub(in crate::service) fn needed<'a>(
     cause: &Explained<'_>,
     by: &Service,
-    view: &View<'a>,
+    ctx: &CheckContext<'a>,
 ) -> Option<Needed<'a>> {
     if !cause.error.is(Kind::WithoutHost) {
-        return behind(cause.claim().unconfirmed(), by, view);
+        return behind(cause.claim().unconfirmed(), by, ctx);
     }
-    let mut configured = configured_hosts(by).filter_map(|(_, host)| behind(host, by, view));
+    let mut configured = configured_hosts(by).filter_map(|(_, host)| behind(host, by, ctx));
     configured.find(|needed| needed.is_called && needed.running == 0)
 }
 
 /// The service that a host stands for on the networks of the service that needs it: a name, an alias, a VIP or the address of a
 /// task.
-fn behind<'a>(host: &str, by: &Service, view: &View<'a>) -> Option<Needed<'a>> {
-    let (services, tasks) = (view.snapshot.services.get().ok()?, view.snapshot.tasks.get().ok()?);
+fn behind<'a>(host: &str, by: &Service, ctx: &CheckContext<'a>) -> Option<Needed<'a>> {
+    let (services, tasks) = (ctx.snapshot.services.get().ok()?, ctx.snapshot.tasks.get().ok()?);
     let name = host.strip_prefix("tasks.").unwrap_or(host);
     let addr: Option<IpAddr> = host.parse().ok();
     let has = |service: &Service, addr: IpAddr| {
@@ -55,7 +55,7 @@ fn behind<'a>(host: &str, by: &Service, view: &View<'a>) -> Option<Needed<'a>> {
     };
     let called = services.iter().filter(|service| service.id != by.id).find(stands_for);
     let service = called.or_else(|| services.iter().find(is_meant))?;
-    let running = || view.tasks_of(service).filter(|task| task.state == TaskState::Running);
+    let running = || ctx.tasks_of(service).filter(|task| task.state == TaskState::Running);
     let since = running().filter_map(|task| task.since).min();
     Some(Needed { service, services, running: running().count(), since, is_called: called.is_some() })
 }

@@ -5,30 +5,38 @@ use facts::connection::Origin;
 use facts::hidden::is_password;
 use facts::service::Service;
 use model::apps::workload::{base_name, is_stateful};
-use model::paths::{Caller, Server};
+use model::paths::{ClientService, Server};
 use model::remedies::spec_value;
 use model::remedy::shell_quote;
-use model::tasks::last_words::Explained;
-use model::{Target, View};
+use model::tasks::exit_output::Explained;
+use model::{CheckContext, Target};
 
 /// The database that refuses the login. `None` also where its name leads to several services.
-pub(super) fn server<'a>(cause: &Explained<'_>, caller: &Caller<'a>, view: &View<'a>) -> Option<Server<'a>> {
+pub(super) fn server<'a>(
+    cause: &Explained<'_>,
+    caller: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+) -> Option<Server<'a>> {
     let own = caller.networks();
     let is_unique = |host: &str| {
-        view.services_called(host).filter(|it| own.iter().any(|id| it.goes_by(host, id))).nth(1).is_none()
+        ctx.services_called(host).filter(|it| own.iter().any(|id| it.goes_by(host, id))).nth(1).is_none()
     };
     let configured = caller.dependencies.iter().filter(|dependency| dependency.origin != Origin::Output);
     let hosts = configured.map(|it| it.host.as_str()).filter(|host| is_unique(host));
-    let servers = hosts.filter_map(|host| Server::behind(host, caller, view));
+    let servers = hosts.filter_map(|host| Server::behind(host, caller, ctx));
     let databases = servers.filter(|it| it.service.is_some_and(|it| is_stateful(&it.image)));
     // Of several, the one that the line names.
     let is_named = |it: &Service| it.names().any(|name| cause.line.contains(name));
     databases.min_by_key(|it| !it.service.is_some_and(is_named)).filter(|_| !cause.error.row.ambiguous)
 }
 
-pub(super) fn reason<'a>(cause: &Explained<'_>, client: &'a Service, view: &View<'a>) -> Option<Reason> {
-    let caller = Caller::of_service(client, view)?;
-    let server = server(cause, &caller, view);
+pub(super) fn reason<'a>(
+    cause: &Explained<'_>,
+    client: &'a Service,
+    ctx: &CheckContext<'a>,
+) -> Option<Reason> {
+    let caller = ClientService::of_service(client, ctx)?;
+    let server = server(cause, &caller, ctx);
     let database = server.as_ref().and_then(|it| it.service);
     let is_shared =
         |secret: &String| database.is_some_and(|it| it.secrets.iter().any(|(own, _)| own == secret));
@@ -48,14 +56,14 @@ pub(super) fn reason<'a>(cause: &Explained<'_>, client: &'a Service, view: &View
         || client.hidden.logins.iter().any(is_same)
     {
         // PostgreSQL answers an unknown user in the same words, and only its own log has the difference.
-        true if lacks_user(database, view) => None,
+        true if lacks_user(database, ctx) => None,
         true => older_in_data(&server, database),
         false => different(client, database),
     }
 }
 
 /// The official images remove the line break when they read a secret, and most programs do not.
-fn line_break(client: &Caller<'_>, secret: &str, file: &str) -> Reason {
+fn line_break(client: &ClientService<'_>, secret: &str, file: &str) -> Reason {
     let (name, new) = (shell_quote(client.name), format!("{secret}.2"));
     let container = client.container.map(|(it, _)| shell_quote(&it.name)).unwrap_or_default();
     let path = shell_quote(&format!("/run/secrets/{file}"));
@@ -77,8 +85,8 @@ fn line_break(client: &Caller<'_>, secret: &str, file: &str) -> Reason {
     }
 }
 
-fn lacks_user<'a>(database: &'a Service, view: &View<'a>) -> bool {
-    let log = Caller::of_service(database, view).and_then(|server| server.read);
+fn lacks_user<'a>(database: &'a Service, ctx: &CheckContext<'a>) -> bool {
+    let log = ClientService::of_service(database, ctx).and_then(|server| server.read);
     log.is_some_and(|(log, _)| {
         log.present_errors().any(|line| line.contains("Role \"") && line.contains("does not exist"))
     })

@@ -3,11 +3,11 @@
 use super::Reason;
 use facts::TaskState;
 use facts::service::{Mount, Service, base_name};
-use model::tasks::last_words::Explained;
-use model::{Step, Target, View};
+use model::tasks::exit_output::Explained;
+use model::{CheckContext, Step, Target};
 use std::path::Path;
 
-pub(super) fn reason(cause: &Explained<'_>, service: &Service, view: &View<'_>) -> Option<Reason> {
+pub(super) fn reason(cause: &Explained<'_>, service: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
     let is_shared = service.update_config.start_first && service.previous_image.is_some();
     let mount =
         service.mounts.iter().find(|mount| is_shared && !mount.read_only && !mount.source.is_empty())?;
@@ -17,7 +17,7 @@ pub(super) fn reason(cause: &Explained<'_>, service: &Service, view: &View<'_>) 
         name,
         Some(service),
         Target::AnyManager,
-        view,
+        ctx,
     );
     let text = "keep the next update from doing the same, in the stack file too";
     remedy.steps.insert(
@@ -28,7 +28,7 @@ pub(super) fn reason(cause: &Explained<'_>, service: &Service, view: &View<'_>) 
             "-d --update-order stop-first --rollback-order stop-first".to_owned(),
         ),
     );
-    remedy.steps.extend(reset_postgres(service, mount, view).into_iter().flatten());
+    remedy.steps.extend(reset_postgres(service, mount, ctx).into_iter().flatten());
     Some(Reason {
         clause: format!("its update order start-first runs two tasks on {}", mount.source),
         remedy,
@@ -36,16 +36,16 @@ pub(super) fn reason(cause: &Explained<'_>, service: &Service, view: &View<'_>) 
 }
 
 /// The steps that start PostgreSQL again where there is no backup.
-fn reset_postgres(service: &Service, mount: &Mount, view: &View<'_>) -> Option<[Step; 3]> {
+fn reset_postgres(service: &Service, mount: &Mount, ctx: &CheckContext<'_>) -> Option<[Step; 3]> {
     let data = service.env.get("PGDATA").map_or("/var/lib/postgresql/data", String::as_str);
     if base_name(&service.image) != "postgres" || !Path::new(data).starts_with(&mount.target) {
         return None;
     }
-    let last = view
+    let last = ctx
         .tasks_of(service)
         .filter(|task| task.state == TaskState::Failed)
         .max_by_key(|task| task.created)?;
-    let node = &view.node(last.node.as_ref()?).ok()??.name;
+    let node = &ctx.node(last.node.as_ref()?).ok()??.name;
     let (volume, image) = (format!("{}:{}", mount.source, mount.target), &service.image);
     let copy = format!("{}-{}", service.name, last.id);
     Some([

@@ -3,19 +3,19 @@
 use super::Reason;
 use facts::TaskState;
 use facts::service::{Service, Task};
-use model::{Target, View};
+use model::{CheckContext, Target};
 
-pub(super) fn reason(client: &Service, view: &View<'_>) -> Option<Reason> {
+pub(super) fn reason(client: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
     let has_socket = Service::mounts_engine_socket;
     let is_near = |other: &Service| other.networks.iter().any(|network| client.networks.contains(network));
-    let services = view.snapshot.services.get().ok().filter(|_| !has_socket(client))?;
+    let services = ctx.snapshot.services.get().ok().filter(|_| !has_socket(client))?;
     let mut proxies = services.iter().filter(|other| has_socket(other) && is_near(other));
     let proxy = proxies.next().filter(|_| proxies.next().is_none())?;
     let is_on_worker = |task: &Task| {
-        let node = task.node.as_ref().and_then(|id| view.node(id).ok().flatten());
+        let node = task.node.as_ref().and_then(|id| ctx.node(id).ok().flatten());
         task.state == TaskState::Running && node.is_some_and(|node| !node.wants_manager)
     };
-    view.tasks_of(proxy).any(is_on_worker).then(|| Reason {
+    ctx.tasks_of(proxy).any(is_on_worker).then(|| Reason {
         clause: format!("{} has the socket and runs there", proxy.name),
         remedy: remedy!("service/keep-on-managers", Target::AnyManager, service = proxy.name),
     })

@@ -2,19 +2,19 @@
 
 use super::Reason;
 use facts::service::Service;
-use model::View;
+use model::CheckContext;
 use model::paths::{Trace, callers, readdress};
 
-pub(super) fn reason<'a>(server: &'a Service, view: &View<'a>) -> Option<Reason> {
-    callers(view, |_, _| ()).iter().find_map(|caller| {
+pub(super) fn reason<'a>(server: &'a Service, ctx: &CheckContext<'a>) -> Option<Reason> {
+    callers(ctx, |_, _| ()).iter().find_map(|caller| {
         let named =
             caller.dependencies.iter().filter(|it| it.host.contains('_') && server.is_called(&it.host));
-        let trace = named.map(|it| Trace::of(caller, it, view)).next()?;
+        let trace = named.map(|it| Trace::of(caller, it, ctx)).next()?;
         let network = trace.server.as_ref()?.network?;
         let alias = server.aliases().find(|alias| !alias.contains('_') && server.goes_by(alias, network))?;
         Some(Reason {
             clause: format!("{} calls it {}", caller.name, trace.dependency.host),
-            remedy: readdress(&trace, alias, trace.dependency.port, view),
+            remedy: readdress(&trace, alias, trace.dependency.port, ctx),
         })
     })
 }

@@ -3,9 +3,9 @@
 use super::{Symptom, usage_of};
 use facts::SignedDuration;
 use facts::usage::{Gauge, Resource};
-use model::View;
+use model::CheckContext;
 use model::apps::workload::is_stateful;
-use model::paths::{Caller, Server};
+use model::paths::{ClientService, Server};
 
 /// Through how many services a failure is followed.
 const LONGEST: usize = 5;
@@ -13,10 +13,10 @@ const LONGEST: usize = 5;
 pub(super) const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_secs(15);
 
 /// The other services that one connects to.
-pub fn servers<'a>(caller: &Caller<'a>, view: &View<'a>) -> Vec<Server<'a>> {
+pub fn servers<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Vec<Server<'a>> {
     let mut servers: Vec<Server<'a>> = Vec::new();
     for server in
-        caller.dependencies.iter().filter_map(|dependency| Server::behind(&dependency.host, caller, view))
+        caller.dependencies.iter().filter_map(|dependency| Server::behind(&dependency.host, caller, ctx))
     {
         if server.name != caller.name && servers.iter().all(|known| known.name != server.name) {
             servers.push(server);
@@ -27,23 +27,23 @@ pub fn servers<'a>(caller: &Caller<'a>, view: &View<'a>) -> Vec<Server<'a>> {
 
 /// A service, and behind it each next one that is seen to fail too. `has_error` says whether a check has found a service broken.
 pub fn chain<'a, 'c>(
-    first: &'c Caller<'a>,
+    first: &'c ClientService<'a>,
     symptom: Symptom,
-    callers: &'c [Caller<'a>],
+    callers: &'c [ClientService<'a>],
     has_error: &dyn Fn(&str) -> bool,
-    view: &View<'a>,
-) -> Vec<&'c Caller<'a>> {
+    ctx: &CheckContext<'a>,
+) -> Vec<&'c ClientService<'a>> {
     let (mut chain, mut last) = (vec![first], first);
     while chain.len() < LONGEST {
-        let behind = servers(last, view)
+        let behind = servers(last, ctx)
             .into_iter()
             .filter_map(|server| callers.iter().find(|caller| caller.name == server.name));
         let mut new = behind.filter(|server| chain.iter().all(|passed| passed.name != server.name));
         // A proxy in front of this service only repeats its failures.
         let calls_back =
-            |server: &Caller<'a>| servers(server, view).iter().any(|called| called.name == last.name);
+            |server: &ClientService<'a>| servers(server, ctx).iter().any(|called| called.name == last.name);
         let Some(next) = new.find(|server| {
-            !calls_back(server) && (has_error(server.name) || is_failing(server, symptom, view))
+            !calls_back(server) && (has_error(server.name) || is_failing(server, symptom, ctx))
         }) else {
             break;
         };
@@ -53,11 +53,10 @@ pub fn chain<'a, 'c>(
     chain
 }
 
-fn is_failing(server: &Caller<'_>, symptom: Symptom, view: &View<'_>) -> bool {
+fn is_failing(server: &ClientService<'_>, symptom: Symptom, ctx: &CheckContext<'_>) -> bool {
     let holds_back =
         |gauge: &Gauge| gauge.is_reached() && (gauge.resource != Resource::Cpu || symptom == Symptom::Delay);
-    if usage_of(server.name, view)
-        .any(|(_, usage)| usage.is_overloaded || usage.gauges.iter().any(holds_back))
+    if usage_of(server.name, ctx).any(|(_, usage)| usage.is_overloaded || usage.gauges.iter().any(holds_back))
     {
         return true;
     }
@@ -70,5 +69,5 @@ fn is_failing(server: &Caller<'_>, symptom: Symptom, view: &View<'_>) -> bool {
     client.present_errors().next().is_some()
         || failed_requests
             .chain(failed_connections)
-            .any(|at| at.is_some() && view.age_of(at) <= MAX_FAILURE_AGE)
+            .any(|at| at.is_some() && ctx.age_of(at) <= MAX_FAILURE_AGE)
 }

@@ -1,30 +1,35 @@
 //! A limit that a task has reached, and how to raise it.
 
-use super::{Lead, Symptom};
+use super::{Hypothesis, Symptom};
 use catalogue::quote::field;
 use facts::NodeName;
 use facts::usage::{Gauge, Resource, Usage};
 use model::phrase::bytes;
-use model::{Remedy, Step, Target, View, shell_quote};
+use model::{CheckContext, Remedy, Step, Target, shell_quote};
 
 /// What the examined tasks of a service use, each with its node.
-pub fn usage_of<'a>(service: &str, view: &View<'a>) -> impl Iterator<Item = (&'a NodeName, &'a Usage)> {
-    let all = view
-        .snapshot
-        .hosts
-        .iter()
-        .flat_map(|host| host.usage.items().iter().map(|usage| (&host.name, usage)));
+pub fn usage_of<'a>(
+    service: &str,
+    ctx: &CheckContext<'a>,
+) -> impl Iterator<Item = (&'a NodeName, &'a Usage)> {
+    let all =
+        ctx.snapshot.hosts.iter().flat_map(|host| host.usage.items().iter().map(|usage| (&host.name, usage)));
     all.filter(move |(_, usage)| usage.service == service)
 }
 
 /// A stopped process or a limit that fits the symptom, or the error of the C library that the program logs.
-pub(super) fn lead(name: &str, symptom: Symptom, error: Option<&str>, view: &View<'_>) -> Option<Lead> {
+pub(super) fn lead(
+    name: &str,
+    symptom: Symptom,
+    error: Option<&str>,
+    ctx: &CheckContext<'_>,
+) -> Option<Hypothesis> {
     if let Some((node, usage)) =
-        usage_of(name, view).find(|(_, usage)| symptom == Symptom::Delay && !usage.stopped.is_empty())
+        usage_of(name, ctx).find(|(_, usage)| symptom == Symptom::Delay && !usage.stopped.is_empty())
     {
         let pids = usage.stopped.iter().map(u32::to_string).collect::<Vec<_>>().join(" ");
         let remedy = remedy!("service/unpause", node, name).running([format!("kill -CONT {pids}")]);
-        return Some(Lead::reason(
+        return Some(Hypothesis::reason(
             format!(" because a signal has stopped processes of {name} on {node}"),
             remedy,
         ));
@@ -47,32 +52,32 @@ pub(super) fn lead(name: &str, symptom: Symptom, error: Option<&str>, view: &Vie
                 && (error.is_none() || logs("thread") || logs("fork") || logs("temporarily unavailable"))
         }
     };
-    let gauge = usage_of(name, view)
+    let gauge = usage_of(name, ctx)
         .flat_map(|(_, usage)| &usage.gauges)
         .filter(fits)
         .min_by_key(|gauge| (!gauge.is_reached(), gauge.limit))?;
-    let mut lead = Lead::reason(format!(" because {name} {}", state(gauge)), raise(name, gauge));
+    let mut lead = Hypothesis::reason(format!(" because {name} {}", state(gauge)), raise(name, gauge));
     if !gauge.was_reached() {
         lead.remedy = lead.remedy.on_claim();
     }
     let is_idle = |usage: &Usage| {
         usage.gauges.iter().any(|own| own.resource == Resource::Cpu && own.hits == 0 && own.used < 25)
     };
-    if gauge.resource == Resource::Cpu && usage_of(name, view).any(|(_, usage)| is_idle(usage)) {
+    if gauge.resource == Resource::Cpu && usage_of(name, ctx).any(|(_, usage)| is_idle(usage)) {
         lead.clause += " in one task while another is idle, so its clients do not spread their requests";
     }
     Some(lead)
 }
 
 /// A limit that has killed the program, or that leaves it too little CPU time to start.
-pub fn starved(name: &str, view: &View<'_>) -> Option<Lead> {
+pub fn blocking_limit(name: &str, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
     let gauge =
-        usage_of(name, view).flat_map(|(_, usage)| &usage.gauges).find(|gauge| match gauge.resource {
+        usage_of(name, ctx).flat_map(|(_, usage)| &usage.gauges).find(|gauge| match gauge.resource {
             Resource::Memory => gauge.was_reached(),
             Resource::Cpu => gauge.is_reached(),
             Resource::Processes | Resource::Files | Resource::Space(_) => false,
         })?;
-    Some(Lead::reason(format!(" because {name} {}", state(gauge)), raise(name, gauge)))
+    Some(Hypothesis::reason(format!(" because {name} {}", state(gauge)), raise(name, gauge)))
 }
 
 /// As it follows the name of the service.

@@ -9,7 +9,7 @@ mod setting;
 mod waiting;
 
 pub use chain::{chain, servers};
-pub use limits::{describe as describe_gauge, starved, usage_of};
+pub use limits::{blocking_limit, describe as describe_gauge, usage_of};
 pub(super) use limits::{raise, state};
 pub use overload::overload;
 pub use pointer::point;
@@ -18,11 +18,11 @@ pub use route::unrouted;
 use super::reasons::reason;
 use catalogue::claim::Writer;
 use facts::service::{Service, base_name};
-use model::paths::Caller;
+use model::paths::ClientService;
 use model::remedies::roll_back::{has_way_back, reverts, roll_back};
+use model::tasks::exit_output::{explained, is_error, last_error};
 use model::tasks::last_update::main_edits;
-use model::tasks::last_words::{explained, is_error, last_error};
-use model::{Confidence, Finding, Remedy, Target, View};
+use model::{CheckContext, Confidence, Finding, Remedy, Target};
 use waiting::{timing_out, waiting};
 
 /// How requests fail.
@@ -35,7 +35,7 @@ pub enum Symptom {
 }
 
 /// What points to the reason.
-pub struct Lead {
+pub struct Hypothesis {
     /// As it follows the symptom, with the punctuation before it.
     pub clause: String,
     /// What to do about it.
@@ -44,7 +44,7 @@ pub struct Lead {
     pub is_reason: bool,
 }
 
-impl Lead {
+impl Hypothesis {
     fn reason(clause: String, remedy: Remedy) -> Self {
         Self { clause, remedy, is_reason: true }
     }
@@ -57,16 +57,16 @@ impl Lead {
 
     /// Adds what a recent update of the service changed. The rollback comes first only if `is_tied`: an update may just as well have
     /// been the repair of something else.
-    pub fn with_update(mut self, service: Option<&Service>, is_tied: bool, view: &View<'_>) -> Self {
-        let is_recent = |service: &&Service| service.was_just_updated(view.snapshot.taken);
+    pub fn with_update(mut self, service: Option<&Service>, is_tied: bool, ctx: &CheckContext<'_>) -> Self {
+        let is_recent = |service: &&Service| service.was_just_updated(ctx.snapshot.taken);
         // A change of labels alone replaces no task.
         let can_return = |service: &&Service| {
-            has_way_back(service, view) || service.changed.is_empty() && !service.edits.is_empty()
+            has_way_back(service, ctx) || service.changed.is_empty() && !service.edits.is_empty()
         };
         let Some(service) = service.filter(is_recent).filter(can_return) else { return self };
         let name = &service.name;
         self.clause
-            .extend(main_edits(service, view).map(|edits| format!("; the last update of {name} {edits}")));
+            .extend(main_edits(service, ctx).map(|edits| format!("; the last update of {name} {edits}")));
         if is_tied {
             return Self::reason(self.clause, roll_back(service));
         }
@@ -81,72 +81,67 @@ impl Lead {
 }
 
 /// The best lead at the service where requests fail. What the kernel shows comes before what the program says.
-pub fn lead<'a>(caller: &Caller<'a>, symptom: Symptom, view: &View<'a>) -> Lead {
+pub fn lead<'a>(caller: &ClientService<'a>, symptom: Symptom, ctx: &CheckContext<'a>) -> Hypothesis {
     let (name, client) = (caller.name, caller.read.map(|(client, _)| client));
     let errors = client.into_iter().flat_map(|client| {
         if symptom == Symptom::Delay { &[][..] } else { &client.repeated }.iter().chain(&client.meanwhile)
     });
     let error = errors.rev().find(|line| is_error(line));
-    let known = error.and_then(|line| explained(std::slice::from_ref(line), Writer::Running, view.errors));
-    if let Some(lead) = limits::lead(name, symptom, error.map(String::as_str), view) {
+    let known = error.and_then(|line| explained(std::slice::from_ref(line), Writer::Running, ctx.errors));
+    if let Some(lead) = limits::lead(name, symptom, error.map(String::as_str), ctx) {
         return lead;
     }
-    if let Some(lead) = overload(name, None, view).filter(|_| symptom == Symptom::Delay) {
+    if let Some(lead) = overload(name, None, ctx).filter(|_| symptom == Symptom::Delay) {
         return lead;
     }
-    let mut lead = Lead {
+    let mut lead = Hypothesis {
         clause: String::new(),
         remedy: remedy!("paths/read-request-log", Target::AnyManager, name),
         is_reason: false,
     };
     let Some(error) = error else {
-        lead.clause = timing_out(caller, view)
-            .or_else(|| waiting(caller, view).filter(|_| symptom == Symptom::Delay))
+        lead.clause = timing_out(caller, ctx)
+            .or_else(|| waiting(caller, ctx).filter(|_| symptom == Symptom::Delay))
             .unwrap_or_default();
-        return lead.with_update(caller.service, false, view);
+        return lead.with_update(caller.service, false, ctx);
     };
     lead.clause =
         format!("; {name} logs: {}", last_error(&[without_time(error).to_owned()]).unwrap_or_default());
     let suspect = setting::quoted_by(error, caller);
     if let Some(found) =
-        known.as_ref().zip(caller.service).and_then(|(cause, service)| reason(cause, service, view))
+        known.as_ref().zip(caller.service).and_then(|(cause, service)| reason(cause, service, ctx))
     {
-        lead = Lead::reason(format!("{}, because {}", lead.clause, found.clause), found.remedy);
+        lead = Hypothesis::reason(format!("{}, because {}", lead.clause, found.clause), found.remedy);
     } else if let Some(suspect) = &suspect {
-        lead = Lead::reason(
+        lead = Hypothesis::reason(
             format!("{} ({})", lead.clause, suspect.text),
             remedy!("paths/check-setting", Target::AnyManager, name, setting = suspect.name),
         );
     }
     if let Some(cause) = known.filter(|cause| cause.error.row.kind.is_some() && !lead.is_reason) {
-        lead.remedy = cause.remedy(
-            format!("Fix the error that {name} logs"),
-            name,
-            caller.service,
-            caller.node(),
-            view,
-        );
+        lead.remedy =
+            cause.remedy(format!("Fix the error that {name} logs"), name, caller.service, caller.node(), ctx);
     }
     let is_tied = client.is_some_and(|client| client.fails_since_start)
-        || caller.service.is_some_and(|service| setting::was_edited(error, suspect.as_ref(), service, view));
-    lead = lead.with_update(caller.service, is_tied, view);
-    match answering(error, caller, view).filter(|_| !lead.is_reason) {
+        || caller.service.is_some_and(|service| setting::was_edited(error, suspect.as_ref(), service, ctx));
+    lead = lead.with_update(caller.service, is_tied, ctx);
+    match answering(error, caller, ctx).filter(|_| !lead.is_reason) {
         Some(server) => {
             lead.clause += &format!("; that is about its connection to {}", server.name);
-            lead.with_update(Some(server), !server.replaced_configs.is_empty(), view)
+            lead.with_update(Some(server), !server.replaced_configs.is_empty(), ctx)
         }
         None => lead,
     }
 }
 
 /// The server that an error names by its host or its program.
-fn answering<'a>(error: &str, caller: &Caller<'a>, view: &View<'a>) -> Option<&'a Service> {
+fn answering<'a>(error: &str, caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<&'a Service> {
     let has = |name: &str| {
         error
             .split(|char: char| !char.is_alphanumeric() && char != '_')
             .any(|word| word.eq_ignore_ascii_case(name))
     };
-    servers(caller, view)
+    servers(caller, ctx)
         .into_iter()
         .filter_map(|server| server.service)
         .find(|server| has(base_name(&server.image)) || server.names().any(has))

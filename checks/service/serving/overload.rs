@@ -1,13 +1,13 @@
 //! A task that gets more connections than its program accepts.
 
-use super::{Lead, raise, state, usage_of};
+use super::{Hypothesis, raise, state, usage_of};
 use facts::usage::Resource;
-use model::{Target, View};
+use model::{CheckContext, Target};
 
 /// `client` is the service whose connections go unanswered, where it is known.
-pub fn overload(name: &str, client: Option<&str>, view: &View<'_>) -> Option<Lead> {
+pub fn overload(name: &str, client: Option<&str>, ctx: &CheckContext<'_>) -> Option<Hypothesis> {
     let (node, usage) =
-        usage_of(name, view).find(|(_, usage)| usage.is_overloaded && usage.stopped.is_empty())?;
+        usage_of(name, ctx).find(|(_, usage)| usage.is_overloaded && usage.stopped.is_empty())?;
     let limit = usage
         .gauges
         .iter()
@@ -16,8 +16,8 @@ pub fn overload(name: &str, client: Option<&str>, view: &View<'_>) -> Option<Lea
     clause.extend(limit.map(|gauge| format!("; it {}", state(gauge))));
 
     // A VIP spreads connections. Without one, a client that has resolved the name once stays with the tasks that it got then.
-    let has_no_vip = view.service_meant(name).is_some_and(|service| service.dnsrr);
-    let is_uneven = has_no_vip && usage_of(name, view).any(|(_, other)| !other.is_overloaded);
+    let has_no_vip = ctx.service_meant(name).is_some_and(|service| service.dnsrr);
+    let is_uneven = has_no_vip && usage_of(name, ctx).any(|(_, other)| !other.is_overloaded);
     let remedy = match (client.filter(|_| is_uneven), limit) {
         (Some(client), _) => {
             clause += ", while other tasks keep up";
@@ -26,5 +26,5 @@ pub fn overload(name: &str, client: Option<&str>, view: &View<'_>) -> Option<Lea
         (None, Some(gauge)) => raise(name, gauge),
         (None, None) => remedy!("paths/relieve-server", Target::AnyManager, name),
     };
-    Some(Lead::reason(clause, remedy))
+    Some(Hypothesis::reason(clause, remedy))
 }

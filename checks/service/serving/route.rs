@@ -1,12 +1,12 @@
 //! Why a proxy that was seen to refuse a request has no route for it.
 
 use super::super::traefik_proxy::Traefik;
-use super::{Lead, without_time};
+use super::{Hypothesis, without_time};
 use facts::connection::request::{Routed, Routing, Url};
 use facts::connection::router::Router;
 use facts::service::Service;
-use model::paths::Caller;
-use model::{Effect, Step, Target, View, shell_quote};
+use model::paths::ClientService;
+use model::{CheckContext, Effect, Step, Target, shell_quote};
 use strsim::levenshtein;
 
 /// How many letters of a host in a rule may be wrong.
@@ -14,32 +14,32 @@ const TYPOS: usize = 2;
 
 /// The service whose settings lack the route, and what they lack.
 pub fn unrouted<'a>(
-    proxy: &Caller<'a>,
+    proxy: &ClientService<'a>,
     url: &Url,
     routing: Option<&Routing>,
-    view: &View<'a>,
-) -> Option<(&'a str, Lead)> {
+    ctx: &CheckContext<'a>,
+) -> Option<(&'a str, Hypothesis)> {
     if let Some(routing) = routing {
         let has_new_config = proxy
             .service
             .is_some_and(|service| service.replaced_configs.iter().any(|old| old.path == routing.file));
         return Some((
             proxy.name,
-            of_nginx(proxy.name, url, routing)?.with_update(proxy.service, has_new_config, view),
+            of_nginx(proxy.name, url, routing)?.with_update(proxy.service, has_new_config, ctx),
         ));
     }
-    let options = Traefik::of(proxy.service?, view)?.settings()?;
-    let service = meant(url, view.snapshot.services.items())?;
+    let options = Traefik::find(proxy.service?, ctx)?.settings()?;
+    let service = meant(url, ctx.snapshot.services.items())?;
     let has_new_labels = service.edits.iter().any(|edit| edit.name.starts_with("traefik."));
     let lead = rejected(proxy, service).or_else(|| of_labels(service, url, &options))?;
-    Some((&service.name, lead.with_update(Some(service), has_new_labels, view)))
+    Some((&service.name, lead.with_update(Some(service), has_new_labels, ctx)))
 }
 
-fn check(name: &str, clause: String, setting: &str) -> Lead {
-    Lead::reason(clause, remedy!("paths/check-setting", Target::AnyManager, name, setting))
+fn check(name: &str, clause: String, setting: &str) -> Hypothesis {
+    Hypothesis::reason(clause, remedy!("paths/check-setting", Target::AnyManager, name, setting))
 }
 
-fn of_nginx(name: &str, url: &Url, Routing { routed, file, line }: &Routing) -> Option<Lead> {
+fn of_nginx(name: &str, url: &Url, Routing { routed, file, line }: &Routing) -> Option<Hypothesis> {
     let place = format!("line {line} of {file}");
     let clause = match routed {
         Routed::NoServer => {
@@ -74,7 +74,7 @@ fn meant<'a>(url: &Url, services: &'a [Service]) -> Option<&'a Service> {
 }
 
 /// A label that the service has, and that Traefik logs as unknown.
-fn rejected(proxy: &Caller<'_>, service: &Service) -> Option<Lead> {
+fn rejected(proxy: &ClientService<'_>, service: &Service) -> Option<Hypothesis> {
     let (client, name) = (proxy.read?.0, &service.name);
     let mut errors = client
         .present_errors()
@@ -94,7 +94,7 @@ fn rejected(proxy: &Caller<'_>, service: &Service) -> Option<Lead> {
     })
 }
 
-fn of_labels(service: &Service, url: &Url, options: &[(String, String)]) -> Option<Lead> {
+fn of_labels(service: &Service, url: &Url, options: &[(String, String)]) -> Option<Hypothesis> {
     let name = &service.name;
     let lacks = |label: &str, value: &str| {
         let label = format!("{label}={value}");
@@ -102,7 +102,7 @@ fn of_labels(service: &Service, url: &Url, options: &[(String, String)]) -> Opti
         let step = Step::update_by_hand(name, text, format!("--label-add {}", shell_quote(&label)))
             .with_effect(Effect::GrantsAccess);
         let remedy = remedy!("service/add-route", Target::AnyManager, name).then([step]);
-        Some(Lead::reason(format!(" because {name} lacks the label {label}"), remedy))
+        Some(Hypothesis::reason(format!(" because {name} lacks the label {label}"), remedy))
     };
     let is_exposed =
         !options.iter().any(|(option, value)| option.ends_with(".exposedbydefault") && value == "false");

@@ -2,8 +2,8 @@
 
 use facts::connection::{FileLine, quoted};
 use facts::service::{Changed, Service};
-use model::View;
-use model::paths::Caller;
+use model::CheckContext;
+use model::paths::ClientService;
 use model::tasks::last_update::changed_files;
 use std::path::Path;
 
@@ -14,7 +14,7 @@ pub(super) struct Suspect {
     pub(super) text: String,
 }
 
-pub(super) fn quoted_by(error: &str, caller: &Caller<'_>) -> Option<Suspect> {
+pub(super) fn quoted_by(error: &str, caller: &ClientService<'_>) -> Option<Suspect> {
     let (word, service) = (*quoted(error).first()?, caller.service?);
     let is_below =
         |folder: &str| folder.len() > 1 && folder.starts_with('/') && Path::new(word).starts_with(folder);
@@ -34,11 +34,16 @@ pub(super) fn quoted_by(error: &str, caller: &Caller<'_>) -> Option<Suspect> {
 }
 
 /// Whether the last update changed something that the error names.
-pub(super) fn was_edited(error: &str, suspect: Option<&Suspect>, service: &Service, view: &View<'_>) -> bool {
+pub(super) fn was_edited(
+    error: &str,
+    suspect: Option<&Suspect>,
+    service: &Service,
+    ctx: &CheckContext<'_>,
+) -> bool {
     let is_named = |name: &String| {
         name.len() > 3 && error.contains(name) || suspect.is_some_and(|suspect| suspect.name == *name)
     };
-    let mut lines = changed_files(service, view).flat_map(|file| file.removed.iter().chain(&file.added));
+    let mut lines = changed_files(service, ctx).flat_map(|file| file.removed.iter().chain(&file.added));
     service
         .changed
         .iter()

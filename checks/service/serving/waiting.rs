@@ -3,35 +3,35 @@
 use super::{chain, usage_of};
 use facts::connection::Error;
 use facts::usage::Connections;
-use model::View;
-use model::paths::{Caller, Server};
+use model::CheckContext;
+use model::paths::{ClientService, Server};
 
 /// The server to which a slow service has the most connections open.
-fn busiest<'a>(caller: &Caller<'a>, view: &View<'a>) -> Option<(&'a str, &'a Connections)> {
+fn busiest<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<(&'a str, &'a Connections)> {
     let open =
-        usage_of(caller.name, view).flat_map(|(_, usage)| &usage.connections).filter(|open| !open.is_inbound);
+        usage_of(caller.name, ctx).flat_map(|(_, usage)| &usage.connections).filter(|open| !open.is_inbound);
     let most = open.max_by_key(|open| open.count)?;
-    Some((Server::behind(&most.peer.to_string(), caller, view)?.name, most))
+    Some((Server::behind(&most.peer.to_string(), caller, ctx)?.name, most))
 }
 
 /// A server that accepts the connections of a service, but answers later than that service is willing to wait.
-pub(super) fn timing_out<'a>(caller: &Caller<'a>, view: &View<'a>) -> Option<String> {
-    let (server, open) = busiest(caller, view)?;
+pub(super) fn timing_out<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<String> {
+    let (server, open) = busiest(caller, ctx)?;
     let failure = caller
         .dependencies
         .iter()
         .filter(|known| known.port == Some(open.port))
         .find_map(|known| known.failure.as_ref())?;
-    let is_present = failure.error == Error::Unanswered && view.age_of(failure.at) <= chain::MAX_FAILURE_AGE;
+    let is_present = failure.error == Error::Unanswered && ctx.age_of(failure.at) <= chain::MAX_FAILURE_AGE;
     is_present.then(|| {
         format!("; its calls to {server}:{} keep timing out, although {server} accepts them", open.port)
     })
 }
 
 /// The connections that it has open, and the locks that they wait for.
-pub(super) fn waiting<'a>(caller: &Caller<'a>, view: &View<'a>) -> Option<String> {
-    let (server, most) = busiest(caller, view)?;
-    let sessions = usage_of(server, view).flat_map(|(_, usage)| &usage.processes);
+pub(super) fn waiting<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<String> {
+    let (server, most) = busiest(caller, ctx)?;
+    let sessions = usage_of(server, ctx).flat_map(|(_, usage)| &usage.processes);
     let locked = match sessions
         .filter(|session| session.line.ends_with(" waiting"))
         .map(|session| session.count)

@@ -12,7 +12,7 @@ use super::withhold::note_changes;
 use addresses::Addresses;
 use facts::artifact::{self, Artifact as _};
 use facts::bundle::{ArtifactStatus, Bundle};
-use facts::{Need, NodeName, Why};
+use facts::{FactGroup, GapReason, NodeName};
 use names::Names;
 use serde_json::Value;
 
@@ -48,7 +48,7 @@ impl Pseudonyms {
 
     /// Learns the names and the subnets of a bundle.
     pub fn learn(&mut self, bundle: &Bundle) {
-        let snapshot = facts::Snapshot::of(bundle);
+        let snapshot = facts::Snapshot::from_bundle(bundle);
         self.names.learn(bundle, &snapshot);
         self.addresses.learn(bundle, &snapshot);
     }
@@ -70,8 +70,10 @@ impl Pseudonyms {
         bundle.artifacts.remove(artifact::Details::PATH);
         output::keep_matched_words(&mut bundle);
         // Checks of a stack file judge how names are written, which a pseudonym does not keep.
-        let before =
-            bundle.artifacts.contains_key(artifact::Stack::PATH).then(|| facts::Snapshot::of(&bundle));
+        let before = bundle
+            .artifacts
+            .contains_key(artifact::Stack::PATH)
+            .then(|| facts::Snapshot::from_bundle(&bundle));
         let manifest = &mut bundle.manifest;
         manifest.host = NodeName(self.text(manifest.host.as_str()));
         manifest.root = manifest.root.as_deref().map(|root| self.text(root));
@@ -85,7 +87,7 @@ impl Pseudonyms {
             *content = self.artifact(name, content);
         }
         if let Some(before) = before {
-            note_changes(&before, &[Need::Stack].into(), &mut bundle, &|name| self.text(name));
+            note_changes(&before, &[FactGroup::Stack].into(), &mut bundle, &|name| self.text(name));
         }
         bundle
     }
@@ -146,14 +148,14 @@ impl Pseudonyms {
         }
     }
 
-    fn why(&self, why: &mut Why) {
-        let (Why::NotAsked { reason: what }
-        | Why::NotApplicable { reason: what }
-        | Why::Denied { what }
-        | Why::Unreachable { what }
-        | Why::Refused { what, .. }
-        | Why::Undecidable { what }
-        | Why::Malformed { what, .. }) = why
+    fn why(&self, why: &mut GapReason) {
+        let (GapReason::NotAsked { reason: what }
+        | GapReason::NotApplicable { reason: what }
+        | GapReason::Denied { what }
+        | GapReason::Unreachable { what }
+        | GapReason::Refused { what, .. }
+        | GapReason::Undecidable { what }
+        | GapReason::Malformed { what, .. }) = why
         else {
             return;
         };

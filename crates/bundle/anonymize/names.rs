@@ -5,7 +5,7 @@ use crate::withhold::{hosts_in_values, is_setting};
 use facts::app::PROGRAMS;
 use facts::bundle::Bundle;
 use facts::stack::{Kind, Stack};
-use facts::{Need, Snapshot};
+use facts::{FactGroup, Snapshot};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -211,7 +211,7 @@ impl Names {
         snapshot.stack.get().iter().for_each(|stack| self.stack(stack));
         self.hosts.extend(hosts_in_values(bundle, snapshot));
         self.hosts.extend(hosts::named_in(bundle, snapshot));
-        for entry in bundle.entries(Need::ResolvConf).chain(bundle.entries(Need::TaskNetns)) {
+        for entry in bundle.entries(FactGroup::ResolvConf).chain(bundle.entries(FactGroup::TaskNetns)) {
             let content = bundle.artifacts.get(&entry.artifact).map(|it| String::from_utf8_lossy(it));
             for line in content.iter().flat_map(|text| text.lines()) {
                 let mut words = line.split_whitespace();

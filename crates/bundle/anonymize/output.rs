@@ -3,7 +3,7 @@
 use crate::withhold::{drop_unused, hosts_in_values, names, note_changes};
 use facts::bundle::Bundle;
 use facts::messages::{OF_PROGRAMS, edit_under};
-use facts::{Need, Snapshot};
+use facts::{FactGroup, Snapshot};
 use model::program_output::matched_words;
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
@@ -12,15 +12,16 @@ use std::net::IpAddr;
 /// Takes all other words out, and notes the results that change by it.
 pub(super) fn keep_matched_words(bundle: &mut Bundle) {
     let whole = bundle.clone();
-    let before = LazyCell::new(|| Snapshot::of(&whole));
+    let before = LazyCell::new(|| Snapshot::from_bundle(&whole));
     let names = LazyCell::new(|| public_names(&whole, &before));
     let is_public = |word: &str| names.contains(word) || word.parse::<IpAddr>().is_ok();
     // The answers of NiFi's API are documents, which are parsed.
     let keys: Vec<&str> = OF_PROGRAMS.into_iter().filter(|key| *key != "body").collect();
     drop_unused(bundle);
     let mut changed = BTreeSet::new();
-    for entry in
-        [Need::Apps, Need::Connections, Need::Containers].into_iter().flat_map(|need| whole.entries(need))
+    for entry in [FactGroup::Apps, FactGroup::Connections, FactGroup::Containers]
+        .into_iter()
+        .flat_map(|need| whole.entries(need))
     {
         let Some(content) = bundle.artifacts.get_mut(&entry.artifact) else { continue };
         edit_under(&keys, content, &|line| matched_words(line, &is_public));

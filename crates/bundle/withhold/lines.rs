@@ -21,7 +21,7 @@ pub(crate) fn drop_unused(bundle: &mut Bundle) {
             .flatten()
             .filter_map(|detail| detail.get_mut("output")?.as_array_mut())
         {
-            output.retain(|folded| folded["line"].as_str().is_some_and(model::tasks::last_words::is_error));
+            output.retain(|folded| folded["line"].as_str().is_some_and(model::tasks::exit_output::is_error));
         }
     });
     edit::<artifact::Clients>(bundle, |clients| {

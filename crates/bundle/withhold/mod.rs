@@ -22,7 +22,7 @@ use values::Values;
 
 /// The bundle as it is written: without the values that may be secrets, and with a note on each result that depends on one.
 pub fn withheld(bundle: &Bundle) -> Bundle {
-    let before = Snapshot::of(bundle);
+    let before = Snapshot::from_bundle(bundle);
     let mut stored = bundle.clone();
     let Values { harmless, shown, .. } = withhold_values(&mut stored, &before);
     let words = shown.remaining(harmless.withheld().clone());

@@ -2,8 +2,8 @@
 //! manifest; on such a bundle the check is unknown instead of wrong.
 
 use facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest};
-use facts::{Gap, Need, Snapshot, Source, Why};
-use model::{Check, Findings, Severity, Subject, View};
+use facts::{FactGroup, Gap, GapReason, Snapshot, Source};
+use model::{Check, CheckContext, Findings, Severity, Subject};
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -14,15 +14,15 @@ const NOTES: &str = "withheld/";
 /// became of a name.
 pub(crate) fn note_changes(
     before: &Snapshot,
-    changed: &BTreeSet<Need>,
+    changed: &BTreeSet<FactGroup>,
     stored: &mut Bundle,
     renamed: &dyn Fn(&str) -> String,
 ) {
     if changed.is_empty() {
         return;
     }
-    let after = Snapshot::of(stored);
-    let (before, after) = (View::of(before), View::of(&after));
+    let after = Snapshot::from_bundle(stored);
+    let (before, after) = (CheckContext::new(before), CheckContext::new(&after));
     for check in checks::built_in().filter(|check| check.meta.needs.iter().any(|need| changed.contains(need)))
     {
         let (before, after) = (results(check, &before, renamed), results(check, &after, &str::to_owned));
@@ -32,7 +32,7 @@ pub(crate) fn note_changes(
             let entries = &mut stored.manifest.entries;
             entries.push(Entry {
                 // Every run collects it, and nothing reads its other entries.
-                need: Need::Ping,
+                need: FactGroup::Ping,
                 artifact: format!("{NOTES}{}/{}", check.meta.id, entries.len()),
                 origin: subject.clone(),
                 status: ArtifactStatus::Absent,
@@ -46,12 +46,12 @@ pub(crate) fn note_changes(
 /// The findings of a check, numbered within their subject, and without a severity what it leaves open.
 fn results(
     check: &dyn Check,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     renamed: &dyn Fn(&str) -> String,
 ) -> BTreeSet<(String, Option<Severity>, usize)> {
-    let mut out = Findings::of(check.meta());
+    let mut out = Findings::new(check.meta());
     // The judge reports a check that panics.
-    drop(catch_unwind(AssertUnwindSafe(|| check.judge(view, &mut out))));
+    drop(catch_unwind(AssertUnwindSafe(|| check.judge(ctx, &mut out))));
     let mut found: Vec<_> =
         out.found.into_iter().map(|it| (renamed(&it.subject.to_string()), Some(it.severity))).collect();
     found.sort();
@@ -75,6 +75,6 @@ pub fn leave_unknown(out: &mut Findings<'_>, manifest: &Manifest) {
             "the result for {} depends on a value that the bundle withholds or replaces; run the check on the node",
             entry.origin
         );
-        out.inconclusive(Subject::Cluster, Gap { source, why: Why::Undecidable { what } });
+        out.inconclusive(Subject::Cluster, Gap { source, why: GapReason::Undecidable { what } });
     }
 }

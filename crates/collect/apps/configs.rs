@@ -4,7 +4,7 @@ use crate::Session;
 use crate::join_all;
 use crate::swarm_config::config;
 use facts::app::{App, Program, Settings};
-use facts::{ServiceId, Why, artifact};
+use facts::{GapReason, ServiceId, artifact};
 use std::collections::BTreeMap;
 
 /// The most services whose configs are read.
@@ -31,10 +31,10 @@ pub(super) async fn elsewhere(session: &Session, here: &[App]) -> BTreeMap<Servi
 }
 
 /// The text behind an empty file of a container that ended: a config is mounted only while its container runs.
-pub(super) async fn unmounted(session: &Session, app: &App, path: &str) -> Result<Option<String>, Why> {
+pub(super) async fn unmounted(session: &Session, app: &App, path: &str) -> Result<Option<String>, GapReason> {
     let services = session.fact::<artifact::Services>().await;
     let unseen =
-        || Why::Undecidable { what: "only a manager can read the config of a task that ended".into() };
+        || GapReason::Undecidable { what: "only a manager can read the config of a task that ended".into() };
     let services = services.get().map_err(|_| unseen())?;
     let service = services.iter().find(|service| service.id == app.service);
     match service.and_then(|service| service.configs.iter().find(|file| file.path == path)) {

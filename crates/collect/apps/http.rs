@@ -1,7 +1,7 @@
 //! HTTP requests to NiFi, from inside the network namespace that this thread is in.
 
 use crate::{join_all, sockets, tls, why};
-use facts::Why;
+use facts::GapReason;
 use facts::app::{Config, HttpProbe, Reply, Resolved};
 use facts::container::Container;
 use facts::host::Protocol;
@@ -45,7 +45,7 @@ pub(super) fn ask(
     config: &Config,
     names: &[Resolved],
     published: &[Published],
-) -> Result<Vec<HttpProbe>, Why> {
+) -> Result<Vec<HttpProbe>, GapReason> {
     let Some(web) = config.endpoints.first() else { return Ok(Vec::new()) };
     let scheme = if config.tls { "https" } else { "http" };
     let ports = match web.port {
@@ -145,8 +145,8 @@ fn targets(container: &Container, config: &Config, names: &[Resolved]) -> Vec<Ta
 }
 
 /// A client that resolves nothing on its own, follows nothing and trusts anyone.
-fn client(targets: &[Target]) -> Result<Client, Why> {
-    let failed = |error: &(dyn Error + 'static)| Why::Unreachable {
+fn client(targets: &[Target]) -> Result<Client, GapReason> {
+    let failed = |error: &(dyn Error + 'static)| GapReason::Unreachable {
         what: format!("set up HTTP: {}", describe_cause(error)),
     };
     let mut builder = Client::builder()

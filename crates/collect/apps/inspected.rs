@@ -4,7 +4,7 @@ use crate::log_driver::{LogConfig, is_removed};
 use crate::{Session, filters};
 use facts::app::{App, Exited, LABEL, Program, Settings, setting_names};
 use facts::bundle::ArtifactStatus;
-use facts::{ContainerId, Need, SignedDuration, Timestamp, Why};
+use facts::{ContainerId, FactGroup, GapReason, SignedDuration, Timestamp};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -114,10 +114,10 @@ pub(super) async fn inspected(
     session: &Session,
     named: &BTreeMap<String, String>,
     exited: Vec<Inspected>,
-) -> Result<Vec<(&'static Program, Inspected)>, Why> {
+) -> Result<Vec<(&'static Program, Inspected)>, GapReason> {
     let mut found = Vec::new();
     // The first one is the list, or the reason why there is none.
-    let containers = session.artifacts(Need::Containers).await;
+    let containers = session.artifacts(FactGroup::Containers).await;
     if let Some(ArtifactStatus::Failed { why }) = containers.first().map(|list| &list.entry.status) {
         return Err(why.clone());
     }
@@ -131,7 +131,7 @@ pub(super) async fn inspected(
 }
 
 /// The last exited container of each service, where that was within the last minutes.
-pub(super) async fn exited(session: &Session) -> Result<Vec<Inspected>, Why> {
+pub(super) async fn exited(session: &Session) -> Result<Vec<Inspected>, GapReason> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
     struct Listed {

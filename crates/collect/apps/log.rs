@@ -3,7 +3,7 @@
 use super::inspected::Inspected;
 use crate::Session;
 use catalogue::{Kind, is_about_member, shows};
-use facts::Why;
+use facts::GapReason;
 use facts::app::Program;
 use std::collections::BTreeSet;
 
@@ -27,7 +27,7 @@ pub(super) async fn lines(
     session: &Session,
     inspected: &Inspected,
     program: &Program,
-) -> Result<Vec<String>, Why> {
+) -> Result<Vec<String>, GapReason> {
     let repeats = program.name == "nifi";
     let text = text(session, inspected, if repeats { TAIL_OF_NIFI } else { TAIL }).await?;
     let about_peer = |line: &str| names_address(line) && shows(Kind::PeerUnreached, line);
@@ -69,7 +69,7 @@ fn says_something(line: &str) -> bool {
     !(line.is_empty() || is_frame || line.starts_with("... "))
 }
 
-async fn text(session: &Session, inspected: &Inspected, tail: u32) -> Result<String, Why> {
+async fn text(session: &Session, inspected: &Inspected, tail: u32) -> Result<String, GapReason> {
     inspected.log_config().ensure_readable()?;
     let output = session.engine().await?.container_log(inspected.id.as_str(), Some(tail)).await?;
     Ok(session.secrets.mask(inspected.id.as_str(), &output))

@@ -8,13 +8,13 @@ mod http;
 mod inspected;
 mod log;
 
-use super::{Artifact, Place, Session, apart, netns};
+use super::{Artifact, ArtifactLocation, Session, netns, spawn_detached};
 use crate::join_at_most;
 use crate::log_driver::is_removed;
 use facts::app::{App, Apps, Config, Program, Resolved, version};
 use facts::artifact::{self, Artifact as _};
 use facts::container::{Container, HostsFile};
-use facts::{Need, SignedDuration, Why};
+use facts::{FactGroup, GapReason, SignedDuration};
 use futures_util::stream::{self, StreamExt};
 use inspected::Inspected;
 use std::collections::BTreeMap;
@@ -32,14 +32,14 @@ const START_SCRIPT_GRACE: SignedDuration = SignedDuration::from_secs(20);
 const AT_ONCE: usize = 8;
 
 pub(super) async fn apps(session: &Session) -> Vec<Artifact> {
-    let place = Place::of::<artifact::Apps>("the containers of tasks");
+    let place = ArtifactLocation::of::<artifact::Apps>("the containers of tasks");
     if let Some(why) = session.elsewhere() {
-        return vec![place.missed(why)];
+        return vec![place.unavailable(why)];
     }
     let named = session.options.apps.clone();
     let exited = match inspected::exited(session).await {
         Ok(exited) => exited,
-        Err(why) => return vec![place.missed(why)],
+        Err(why) => return vec![place.unavailable(why)],
     };
     let crashed = stream::iter(exited.iter().take(MAX_EXITED))
         .map(|it| async move { it.exited(log::last(session, it).await) });
@@ -47,7 +47,7 @@ pub(super) async fn apps(session: &Session) -> Vec<Artifact> {
     crashed.extend(elsewhere::exited(session, &crashed).await);
     let inspected = match inspected::inspected(session, &named, exited).await {
         Ok(inspected) => inspected,
-        Err(why) => return vec![place.missed(why)],
+        Err(why) => return vec![place.unavailable(why)],
     };
     let containers = containers(session).await;
     let known = inspected.into_iter().take(MAX_CONTAINERS).map(|(program, it)| {
@@ -56,12 +56,12 @@ pub(super) async fn apps(session: &Session) -> Vec<Artifact> {
     });
     let apps: Vec<App> = join_at_most(AT_ONCE, known).await;
     let configured = configs::elsewhere(session, &apps).await;
-    vec![place.kept_as_json(&Apps { named, apps, exited: crashed, configured })]
+    vec![place.collected_as_json(&Apps { named, apps, exited: crashed, configured })]
 }
 
 /// The containers that run, as the checks see them.
 async fn containers(session: &Session) -> Vec<Container> {
-    let bundle = session.partial(&[Need::Containers, Need::TaskNetns]).await;
+    let bundle = session.partial(&[FactGroup::Containers, FactGroup::TaskNetns]).await;
     artifact::Containers::read(&bundle).get().map(|containers| containers.value.clone()).unwrap_or_default()
 }
 
@@ -101,7 +101,7 @@ async fn examine(
     }
     let config = program.config(&app.settings, version(&app.image), &app.service_name);
     let published = published(session, &app).await;
-    let seen = apart(move || inside(&container, program, &config, &published)).await;
+    let seen = spawn_detached(move || inside(&container, program, &config, &published)).await;
     match seen {
         Ok((names, asked)) => (app.names, app.http_probes) = (names, asked),
         Err(why) => note_unread(&mut app, "its network namespace", why),
@@ -109,16 +109,16 @@ async fn examine(
     app
 }
 
-fn note_unread(app: &mut App, part: &str, why: Why) {
+fn note_unread(app: &mut App, part: &str, why: GapReason) {
     app.unread.push(format!("{part}: {why}"));
     // The other reasons are a container that has just stopped, and a mount that is no file of settings.
-    if app.running && matches!(why, Why::Denied { .. }) {
+    if app.running && matches!(why, GapReason::Denied { .. }) {
         app.unseen = Some(why);
     }
 }
 
 /// A file of a container: `None` where there is none.
-type Read = (String, Result<Option<String>, Why>);
+type Read = (String, Result<Option<String>, GapReason>);
 
 /// The files of a container: of one that runs from its own root, of one that ended from the engine.
 async fn files(
@@ -136,7 +136,7 @@ async fn files(
                 Err(why) => Err(why),
             };
             let read = match read {
-                Err(Why::Refused { status: 404, .. }) => Ok(None),
+                Err(GapReason::Refused { status: 404, .. }) => Ok(None),
                 read => read.map(|content| Some(text(content))),
             };
             files.push((path, read));
@@ -144,7 +144,7 @@ async fn files(
         return (files, None);
     };
     let kept = container.clone();
-    let read = apart(move || {
+    let read = spawn_detached(move || {
         let process = netns::Process::open(&container)?;
         let read = |path: String| {
             let content = process.file(path.trim_start_matches('/'));
@@ -186,7 +186,7 @@ fn inside(
     program: &Program,
     config: &Config,
     published: &[http::Published],
-) -> Result<(Vec<Resolved>, Vec<facts::app::HttpProbe>), Why> {
+) -> Result<(Vec<Resolved>, Vec<facts::app::HttpProbe>), GapReason> {
     let process = netns::Process::open(container)?;
     process.enter()?;
     let names = resolved(container, config)?;
@@ -198,7 +198,7 @@ fn inside(
 }
 
 /// The names in the settings and the container's own, resolved from the hosts file and by the engine.
-fn resolved(container: &Container, config: &Config) -> Result<Vec<Resolved>, Why> {
+fn resolved(container: &Container, config: &Config) -> Result<Vec<Resolved>, GapReason> {
     let host_settings =
         config.endpoints.iter().flat_map(|it| it.bind.iter().chain(&it.advertise)).map(|it| it.host.clone());
     let own = [container.service_name.clone(), container.hostname.clone()];

@@ -8,7 +8,7 @@ use super::output::{LAST_LINES, failures, note_requests};
 use crate::engine_api::is_container_gone;
 use crate::log_driver::{ensure_readable, is_removed};
 use crate::swarm_config::config;
-use crate::{Session, apart, join_all};
+use crate::{Session, join_all, spawn_detached};
 use facts::connection::{
     self, Client, Line, Proxy, add_failures, announced, errors, loopback_line, of_files,
 };
@@ -143,7 +143,9 @@ async fn client(
         .collect();
     let paths: Vec<_> = binds.iter().map(|it| (it.source.clone(), it.destination.clone())).collect();
     if !paths.is_empty() {
-        texts.extend(apart(move || Ok(paths.into_iter().filter_map(bound).collect::<Vec<_>>())).await.ok()?);
+        texts.extend(
+            spawn_detached(move || Ok(paths.into_iter().filter_map(bound).collect::<Vec<_>>())).await.ok()?,
+        );
     }
     client.quoted_setting = connection::quoted_setting(client.present_errors().chain(&last_error), &texts)
         .or_else(|| last_error.and_then(|_| connection::echoed_setting(&output, &texts)));

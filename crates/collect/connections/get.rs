@@ -1,7 +1,7 @@
 //! One GET to one address. It asks no DNS server, follows no redirect, carries no credentials and keeps no body.
 
 use crate::{millis, tls};
-use facts::Why;
+use facts::GapReason;
 use facts::connection::request::{Exchange, Reply, Url};
 use reqwest::header::HOST;
 use reqwest::{Client, Response};
@@ -22,8 +22,14 @@ pub(super) struct Answered {
 }
 
 /// Sends the request for `url` to `addr`, over TLS if `tls` says so.
-pub(super) async fn get(url: &Url, addr: SocketAddr, tls: bool, limit: Duration) -> Result<Answered, Why> {
-    let not_sent = |error: &dyn Error| Why::Unreachable { what: format!("set up the request: {error}") };
+pub(super) async fn get(
+    url: &Url,
+    addr: SocketAddr,
+    tls: bool,
+    limit: Duration,
+) -> Result<Answered, GapReason> {
+    let not_sent =
+        |error: &dyn Error| GapReason::Unreachable { what: format!("set up the request: {error}") };
     let (config, chain) = tls::recording().map_err(|error| not_sent(&error))?;
     let client = Client::builder()
         .tls_backend_preconfigured(config)

@@ -4,7 +4,7 @@ use super::directory::Directory;
 use crate::netns::{Process, ask};
 use crate::probe::tcp;
 use crate::{join_all, sockets, why};
-use facts::Why;
+use facts::GapReason;
 use facts::connection::{Client, Dependency, Error, Failure, Origin, Probe};
 use facts::container::{Attachment, Connect, HostsFile};
 use facts::host::Listener;
@@ -41,7 +41,7 @@ pub(super) fn text(process: &Process, path: &str) -> String {
 }
 
 /// The listening sockets of the container.
-pub(super) fn listeners(process: &Process) -> Result<Vec<Listener>, Why> {
+pub(super) fn listeners(process: &Process) -> Result<Vec<Listener>, GapReason> {
     process.enter()?;
     sockets::listeners_of(process.pid()).map_err(|error| why(&error, "list the sockets of the container"))
 }
@@ -63,7 +63,7 @@ pub(super) fn probe(
     client: &mut Client,
     hosts: &HostsFile,
     directory: &Directory,
-) -> Result<(), Why> {
+) -> Result<(), GapReason> {
     let Client { dependencies, attachments, .. } = client;
     let addresses = |host: &str| addresses(host, hosts, directory, attachments);
     for addr in unanswered(&process.tcp_table()).into_iter().take(MAX_ADDRESSES) {

@@ -3,7 +3,7 @@
 use crate::Session;
 use crate::log_driver::LogConfig;
 use facts::connection::Client;
-use facts::{Need, Timestamp, Why, artifact};
+use facts::{FactGroup, GapReason, Timestamp, artifact};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -83,10 +83,10 @@ pub(super) struct Mount {
 }
 
 /// What the run knows of a task's container already, else the engine's answer. That of a plain container is not stored.
-pub(super) async fn inspected(session: &Session, client: &Client) -> Result<Inspected, Why> {
+pub(super) async fn inspected(session: &Session, client: &Client) -> Result<Inspected, GapReason> {
     use artifact::Artifact as _;
     let path = artifact::member(artifact::Containers::PATH, client.container.as_str());
-    let known = session.artifacts(Need::Containers).await.iter().find(|it| it.entry.artifact == path);
+    let known = session.artifacts(FactGroup::Containers).await.iter().find(|it| it.entry.artifact == path);
     match known.and_then(|it| serde_json::from_slice(it.content.as_deref()?).ok()) {
         Some(inspected) => Ok(inspected),
         None => session.inspect_as(client.container.as_str()).await,

@@ -12,7 +12,7 @@ mod inspected;
 mod output;
 pub(super) mod request;
 
-use super::{Artifact, Place, Session, apart};
+use super::{Artifact, ArtifactLocation, Session, spawn_detached};
 use crate::engine_api::running;
 use crate::join_at_most;
 use crate::log_driver::is_removed;
@@ -24,7 +24,7 @@ use facts::connection::{
 use facts::container::Attachment;
 use facts::host::{Listener, Protocol};
 use facts::swarm::LocalState;
-use facts::{ContainerId, Why, artifact};
+use facts::{ContainerId, GapReason, artifact};
 use inspected::{Endpoint, existing_tag, inspected, is_image_id};
 use output::{failures, output};
 use serde::Deserialize;
@@ -64,21 +64,21 @@ struct ListedPort {
 }
 
 pub(super) async fn clients(session: &Session) -> Vec<Artifact> {
-    let place = Place::of::<artifact::Clients>("what the containers connect to");
+    let place = ArtifactLocation::of::<artifact::Clients>("what the containers connect to");
     match examine_all(session).await {
         Ok(clients) => {
-            let kept = place.kept_as_json(&clients);
+            let kept = place.collected_as_json(&clients);
             let losses = tokio::time::timeout(
                 session.patience(FOLLOWED_WITHIN),
                 crate::trace::losses(session, &clients),
             );
             [kept].into_iter().chain(losses.await.ok().flatten()).collect()
         }
-        Err(why) => vec![place.missed(why)],
+        Err(why) => vec![place.unavailable(why)],
     }
 }
 
-async fn examine_all(session: &Session) -> Result<Vec<Client>, Why> {
+async fn examine_all(session: &Session) -> Result<Vec<Client>, GapReason> {
     if let Some(why) = session.elsewhere() {
         return Err(why);
     }
@@ -87,7 +87,9 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, Why> {
     let until = Instant::now() + session.options.deadline / 2;
     if session.fact::<artifact::Info>().await.get().map_err(|gap| gap.why)?.swarm.state != LocalState::Active
     {
-        return Err(Why::NotApplicable { reason: "this node is not an active member of a swarm".into() });
+        return Err(GapReason::NotApplicable {
+            reason: "this node is not an active member of a swarm".into(),
+        });
     }
     // A request that fails may take seconds, in which tasks are replaced.
     let listed: Vec<Listed> = if may_have_failed {
@@ -104,11 +106,11 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, Why> {
     let directory = Directory::of(session).await;
     let one = async |(at, client): (usize, Client)| {
         let unseen = match () {
-            () if at >= MAX_CLIENTS => {
-                Why::NotAsked { reason: format!("a run examines {MAX_CLIENTS} services and containers") }
-            }
+            () if at >= MAX_CLIENTS => GapReason::NotAsked {
+                reason: format!("a run examines {MAX_CLIENTS} services and containers"),
+            },
             () if Instant::now() > until => {
-                Why::TimedOut { after_ms: super::millis(session.options.deadline / 2) }
+                GapReason::TimedOut { after_ms: super::millis(session.options.deadline / 2) }
             }
             () => match examine(session, client.clone(), Arc::clone(directory)).await {
                 Ok(client) => return client,
@@ -152,7 +154,11 @@ fn asked<'a>(session: &'a Session, client: &'a Client) -> impl Iterator<Item = D
     of_it.map(|it| Dependency::new(&it.host, it.port, Origin::Asked))
 }
 
-async fn examine(session: &Session, mut client: Client, directory: Arc<Directory>) -> Result<Client, Why> {
+async fn examine(
+    session: &Session,
+    mut client: Client,
+    directory: Arc<Directory>,
+) -> Result<Client, GapReason> {
     let inspected =
         inspected(session, &client).await.map_err(|why| if is_removed(&why) { ended() } else { why })?;
     if client.replaced_image.take().is_some() && !client.service.is_empty() {
@@ -180,7 +186,7 @@ async fn examine(session: &Session, mut client: Client, directory: Arc<Directory
     let [start, output] = [start, output].map(|text| session.secrets.mask(client.container.as_str(), &text));
     output::note_requests(&mut client, &output, session);
     let taken = session.taken;
-    apart(move || {
+    spawn_detached(move || {
         if !client.service.is_empty() {
             let lines = Line::all(&start).chain(Line::all(&output));
             (client.repeated, client.errors) = errors(lines.clone(), taken);
@@ -191,7 +197,7 @@ async fn examine(session: &Session, mut client: Client, directory: Arc<Directory
             };
             client.fails_since_start = has_any_error(lines.filter(is_early), &client.repeated);
         }
-        let process = super::netns::Process::of(inspected.state.pid, &client.container).map_err(stopped)?;
+        let process = super::netns::Process::new(inspected.state.pid, &client.container).map_err(stopped)?;
         let mounts = inspected.mounts.as_deref().unwrap_or_default();
         let settings = || {
             files::settings(
@@ -258,13 +264,13 @@ fn loopback_ports(listeners: &[Listener]) -> Vec<u16> {
 }
 
 /// A process that is gone leaves no question open.
-fn stopped(why: Why) -> Why {
+fn stopped(why: GapReason) -> GapReason {
     match why {
-        Why::Unreachable { .. } => ended(),
+        GapReason::Unreachable { .. } => ended(),
         why => why,
     }
 }
 
-fn ended() -> Why {
-    Why::NotApplicable { reason: "the container stopped while it was examined".into() }
+fn ended() -> GapReason {
+    GapReason::NotApplicable { reason: "the container stopped while it was examined".into() }
 }

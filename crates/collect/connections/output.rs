@@ -3,7 +3,7 @@
 use super::inspected::Inspected;
 use crate::Session;
 use facts::connection::{Client, Line, MAX_FAILURE_AGE, access, errors, errors_since};
-use facts::{SignedDuration, Timestamp, Why};
+use facts::{GapReason, SignedDuration, Timestamp};
 use std::time::Duration;
 
 /// How many of the last lines of a container are read.
@@ -21,7 +21,7 @@ pub(super) async fn output(
     session: &Session,
     client: &Client,
     inspected: &Inspected,
-) -> Result<(String, String), Why> {
+) -> Result<(String, String), GapReason> {
     const LOG_TIMEOUT: Duration = Duration::from_secs(1);
     inspected.host_config.log_config.ensure_readable()?;
     let engine = session.engine().await?;

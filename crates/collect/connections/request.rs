@@ -7,7 +7,7 @@ use super::files;
 use super::get::{Answered, get};
 use super::inspected::inspected;
 use crate::netns::Process;
-use crate::{Artifact, Place, Session, apart, join_all, why};
+use crate::{Artifact, ArtifactLocation, Session, join_all, spawn_detached, why};
 use facts::connection::refusal::Failed;
 use facts::connection::request::{Backend, Request, Routing, Url};
 use facts::connection::router::Router;
@@ -16,7 +16,7 @@ use facts::container::Container;
 use facts::host::Protocol;
 use facts::service::PublishedPort;
 use facts::swarm::{Node, NodeState};
-use facts::{Need, NodeName, Snapshot, TaskState, Why, artifact};
+use facts::{FactGroup, GapReason, NodeName, Snapshot, TaskState, artifact};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -37,16 +37,16 @@ const NOT_HTTP_PORTS: [u16; 8] = [22, 1883, 3306, 5432, 5672, 6379, 11211, 27017
 const TLS_PORTS: [u16; 3] = [443, 8443, 9443];
 
 pub(crate) async fn request(session: &Session) -> Vec<Artifact> {
-    let place = Place::of::<artifact::Request>("the request that was sent");
+    let place = ArtifactLocation::of::<artifact::Request>("the request that was sent");
     match sent(session).await {
         None => Vec::new(),
-        Some(Ok(request)) => vec![place.kept_as_json(request)],
-        Some(Err(why)) => vec![place.missed(why.clone())],
+        Some(Ok(request)) => vec![place.collected_as_json(request)],
+        Some(Err(why)) => vec![place.unavailable(why.clone())],
     }
 }
 
 /// The request, which is sent at the first call; `None` where the user asks for none.
-pub(crate) async fn sent(session: &Session) -> Option<&Result<Request, Why>> {
+pub(crate) async fn sent(session: &Session) -> Option<&Result<Request, GapReason>> {
     let url = session.options.request.as_ref()?;
     Some(session.request.get_or_init(|| send(session, url)).await)
 }
@@ -70,29 +70,29 @@ pub async fn entrance(session: &Session) -> Option<IpAddr> {
     Some(Entrance::find(url, &snapshot, session.peers().await, None).ok()?.addr)
 }
 
-async fn surroundings(session: &Session) -> Result<Snapshot, Why> {
+async fn surroundings(session: &Session) -> Result<Snapshot, GapReason> {
     if let Some(why) = session.elsewhere() {
         return Err(why);
     }
     let needs = [
-        Need::Info,
-        Need::Nodes,
-        Need::Services,
-        Need::Tasks,
-        Need::Networks,
-        Need::Containers,
-        Need::Interfaces,
-        Need::Sockets,
+        FactGroup::Info,
+        FactGroup::Nodes,
+        FactGroup::Services,
+        FactGroup::Tasks,
+        FactGroup::Networks,
+        FactGroup::Containers,
+        FactGroup::Interfaces,
+        FactGroup::Sockets,
     ];
-    Ok(Snapshot::of(&session.partial(&needs).await))
+    Ok(Snapshot::from_bundle(&session.partial(&needs).await))
 }
 
-async fn send(session: &Session, url: &Url) -> Result<Request, Why> {
+async fn send(session: &Session, url: &Url) -> Result<Request, GapReason> {
     let snapshot = surroundings(session).await?;
     let entrance = Entrance::find(url, &snapshot, session.peers().await, session.options.request_at)?;
     if session.options.swarm_only && !entrance.is_public(url.port, &snapshot, session.options.request_at) {
         let reason = format!("port {} of {} is not published", url.port, entrance.addr);
-        return Err(Why::NotApplicable { reason });
+        return Err(GapReason::NotApplicable { reason });
     }
     let answered = get(url, SocketAddr::new(entrance.addr, url.port), url.tls, FRONT_LIMIT).await?;
     let front = &answered.exchange;
@@ -148,8 +148,8 @@ impl<'a> Entrance<'a> {
         snapshot: &'a Snapshot,
         peers: &[facts::link::Peer],
         serving: Option<IpAddr>,
-    ) -> Result<Self, Why> {
-        let not_here = |reason: &str| Why::NotApplicable { reason: reason.to_owned() };
+    ) -> Result<Self, GapReason> {
+        let not_here = |reason: &str| GapReason::NotApplicable { reason: reason.to_owned() };
         let host = snapshot.hosts.first().ok_or_else(|| not_here("no node was examined"))?;
         let own = &host.info.get().map_err(|gap| gap.why)?.swarm;
         let is_asked =
@@ -237,13 +237,13 @@ async fn look_behind(
     url: &Url,
     proxy: &Container,
     front: &Answered,
-) -> Result<BehindProxy, Why> {
+) -> Result<BehindProxy, GapReason> {
     let (reply, length) = (front.exchange.reply, front.length);
     let client =
         Client { container: proxy.id.clone(), service: proxy.service_name.clone(), ..Client::default() };
     let inspected = inspected(session, &client).await?;
     let (directory, url, proxy) = (Arc::clone(Directory::of(session).await), url.clone(), proxy.clone());
-    apart(move || {
+    spawn_detached(move || {
         let process = Process::open(&proxy)?;
         let mut upstreams = directory.routes_of(&inspected.config.image, &client);
         if let Some(router) = Router::taking(&url, directory.services()) {

@@ -3,7 +3,7 @@
 use crate::connections::Directory;
 use crate::netns::Process;
 use crate::swarm_config::config;
-use crate::{Session, apart};
+use crate::{Session, spawn_detached};
 use facts::container::Container;
 use facts::detail::File;
 use facts::service::Service;
@@ -44,7 +44,8 @@ pub(super) async fn files(
         files.push(file);
     }
     if let Some(container) = container.cloned().filter(|_| session.elsewhere().is_none()) {
-        let mounted = apart(move || Ok(mounted(&Process::open(&container)?))).await.unwrap_or_default();
+        let mounted =
+            spawn_detached(move || Ok(mounted(&Process::open(&container)?))).await.unwrap_or_default();
         files.extend(mounted.into_iter().map(|(path, text)| File {
             path,
             text: harmless.file(&text),

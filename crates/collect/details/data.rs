@@ -1,7 +1,7 @@
 //! Where the data of a service lives: outside any mount, or in a volume that covers newer files of its image.
 
 use crate::netns::Process;
-use crate::{Session, apart, filters};
+use crate::{Session, filters, spawn_detached};
 use facts::container::Container;
 use facts::detail::Unmounted;
 use serde::Deserialize;
@@ -94,7 +94,7 @@ fn by_folder(paths: &BTreeSet<PathBuf>, container: &str, is_lost: bool) -> Vec<U
 pub(super) async fn covered(session: &Session, running: &[&Container]) -> Option<Vec<String>> {
     let container = (*running.first().filter(|_| session.elsewhere().is_none())?).clone();
     let mut volumes = mounts(session, container.id.as_str()).await;
-    apart(move || {
+    spawn_detached(move || {
         let process = Process::open(&container)?;
         let local = process.local_mounts();
         volumes.retain(|mount| {

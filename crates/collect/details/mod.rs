@@ -5,7 +5,7 @@ mod data;
 mod log;
 
 use crate::connections::Directory;
-use crate::{Artifact, Place, Session, join_all};
+use crate::{Artifact, ArtifactLocation, Session, join_all};
 use facts::artifact;
 use facts::detail::Detail;
 
@@ -13,7 +13,7 @@ use facts::detail::Detail;
 const MAX_SERVICES: usize = 8;
 
 pub(super) async fn details(session: &Session) -> Vec<Artifact> {
-    let place = Place::of::<artifact::Details>("the logs, configs and files of services");
+    let place = ArtifactLocation::of::<artifact::Details>("the logs, configs and files of services");
     let services = Directory::of(session).await.services();
     let focus = session.options.focus.as_deref();
     let containers = match focus {
@@ -55,5 +55,5 @@ pub(super) async fn details(session: &Session) -> Vec<Artifact> {
         }
     };
     let details = join_all(names.into_iter().take(MAX_SERVICES).map(read)).await;
-    if details.is_empty() { Vec::new() } else { vec![place.kept_as_json(&details)] }
+    if details.is_empty() { Vec::new() } else { vec![place.collected_as_json(&details)] }
 }

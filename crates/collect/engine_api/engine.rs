@@ -1,14 +1,14 @@
 //! An engine that answers, and requests to it.
 
-use super::transport::{Answer, Transport};
+use super::transport::{EngineResponse, Transport};
 use crate::engine_process::awaits_activation;
-use crate::{Options, apart, millis};
+use crate::{Options, millis, spawn_detached};
 use bollard::container::LogOutput;
 use bollard::errors::Error;
 use bollard::query_parameters::{DownloadFromContainerOptionsBuilder, LogsOptions, LogsOptionsBuilder};
 use bollard::{API_DEFAULT_VERSION, BollardRequest, Docker};
 use bytes::Bytes;
-use facts::Why;
+use facts::GapReason;
 use futures_util::future::BoxFuture;
 use futures_util::{Stream, StreamExt, TryStreamExt};
 use hyper::Method;
@@ -49,13 +49,13 @@ pub struct Engine {
     client: Docker,
     deadline: Duration,
     version: Option<ApiVersion>,
-    ping: Answer,
+    ping: EngineResponse,
 }
 
 impl Engine {
     /// Pings the engine and negotiates the API version as the docker CLI does: the newest that both sides support. Any
     /// answer to the ping, also an error, counts as a running engine.
-    pub fn connect(options: &Options) -> BoxFuture<'_, Result<Self, Why>> {
+    pub fn connect(options: &Options) -> BoxFuture<'_, Result<Self, GapReason>> {
         Box::pin(async move {
             let deadline = options.request_deadline.min(CONNECT_DEADLINE.mul_f64(load_factor()));
             within(deadline, ensure_no_activation(options)).await?;
@@ -73,7 +73,7 @@ impl Engine {
     }
 
     /// The answer to the ping.
-    pub(super) fn ping(&self) -> Result<Answer, Why> {
+    pub(super) fn ping(&self) -> Result<EngineResponse, GapReason> {
         self.ping.clone().good()?;
         Ok(self.ping.clone())
     }
@@ -84,14 +84,14 @@ impl Engine {
     }
 
     /// The JSON answer to a GET, unchanged.
-    pub(crate) async fn json(&self, path: &str) -> Result<Vec<u8>, Why> {
+    pub(crate) async fn json(&self, path: &str) -> Result<Vec<u8>, GapReason> {
         let body = self.body(path).await?;
         serde_json::from_slice::<IgnoredAny>(&body).map_err(|error| malformed(&error))?;
         Ok(body)
     }
 
     /// The answer to a GET, whatever it is.
-    pub(super) fn body<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Vec<u8>, Why>> {
+    pub(super) fn body<'a>(&'a self, path: &'a str) -> BoxFuture<'a, Result<Vec<u8>, GapReason>> {
         Box::pin(async move {
             let answer = within(self.deadline, get(&self.transport, &prefix(self.version), path)).await?;
             Ok(answer.good()?.to_vec())
@@ -99,10 +99,10 @@ impl Engine {
     }
 
     /// The answer to a GET, read with a type that has only the fields in use.
-    pub async fn read<T: DeserializeOwned>(&self, path: &str) -> Result<T, Why> {
+    pub async fn read<T: DeserializeOwned>(&self, path: &str) -> Result<T, GapReason> {
         let body = self.json(path).await?;
         serde_json::from_slice(&body)
-            .map_err(|error| Why::Malformed { line: 0, what: format!("GET {path}: {error}") })
+            .map_err(|error| GapReason::Malformed { line: 0, what: format!("GET {path}: {error}") })
     }
 
     /// A typed request, within a time limit.
@@ -110,7 +110,7 @@ impl Engine {
         &'a self,
         limit: Duration,
         request: impl FnOnce(&'a Docker) -> R,
-    ) -> Result<T, Why>
+    ) -> Result<T, GapReason>
     where
         R: Future<Output = Result<T, Error>>,
     {
@@ -118,24 +118,29 @@ impl Engine {
     }
 
     /// The content of a file in a container.
-    pub(crate) async fn archive(&self, container: &str, path: &str) -> Result<Vec<u8>, Why> {
+    pub(crate) async fn archive(&self, container: &str, path: &str) -> Result<Vec<u8>, GapReason> {
         let options = DownloadFromContainerOptionsBuilder::new().path(path).build();
         let most = MAX_FILE + ARCHIVE_FRAME;
         let download = self.call(self.deadline, |client| {
             whole(client.download_from_container(container, Some(options)), most)
         });
         let archive = download.await?;
-        only_file(&archive).map_err(|what| Why::Malformed { line: 0, what: format!("{path}: {what}") })
+        only_file(&archive).map_err(|what| GapReason::Malformed { line: 0, what: format!("{path}: {what}") })
     }
 
     /// The last lines that a container wrote, or all.
-    pub async fn container_log(&self, container: &str, last: Option<u32>) -> Result<String, Why> {
+    pub async fn container_log(&self, container: &str, last: Option<u32>) -> Result<String, GapReason> {
         self.call(self.deadline, |client| text(client.logs(container, Some(log_options(last))), MAX_ANSWER))
             .await
     }
 
     /// The last lines that a container wrote, each after its time.
-    pub(crate) async fn timed_log(&self, container: &str, last: u32, limit: Duration) -> Result<String, Why> {
+    pub(crate) async fn timed_log(
+        &self,
+        container: &str,
+        last: u32,
+        limit: Duration,
+    ) -> Result<String, GapReason> {
         self.call(limit, |client| last_lines(client.logs(container, Some(timed(last))))).await
     }
 
@@ -145,19 +150,29 @@ impl Engine {
         container: &str,
         until: i64,
         limit: Duration,
-    ) -> Result<String, Why> {
+    ) -> Result<String, GapReason> {
         let until = i32::try_from(until).unwrap_or(i32::MAX);
         let options = || LogsOptions { until, timestamps: true, ..log_options(None) };
         self.call(limit, |client| text(client.logs(container, Some(options())), MAX_OUTPUT / 8)).await
     }
 
     /// The last lines of a task on any node, each after its time.
-    pub(crate) async fn timed_task_log(&self, task: &str, last: u32, limit: Duration) -> Result<String, Why> {
+    pub(crate) async fn timed_task_log(
+        &self,
+        task: &str,
+        last: u32,
+        limit: Duration,
+    ) -> Result<String, GapReason> {
         self.call(limit, |client| last_lines(client.task_logs(task, Some(timed(last))))).await
     }
 
     /// The last lines that the container of a task wrote on any node, or all.
-    pub async fn task_log(&self, task: &str, last: Option<u32>, limit: Duration) -> Result<String, Why> {
+    pub async fn task_log(
+        &self,
+        task: &str,
+        last: Option<u32>,
+        limit: Duration,
+    ) -> Result<String, GapReason> {
         self.call(limit, |client| text(client.task_logs(task, Some(log_options(last))), MAX_ANSWER)).await
     }
 
@@ -168,7 +183,7 @@ impl Engine {
         path: &str,
         body: &serde_json::Value,
         deadline: Duration,
-    ) -> Result<Vec<u8>, Why> {
+    ) -> Result<Vec<u8>, GapReason> {
         let text = if body.is_null() { String::new() } else { body.to_string() };
         let prefix = prefix(self.version);
         let answer = ask(&self.transport, &prefix, method, path, text);
@@ -177,13 +192,13 @@ impl Engine {
 }
 
 /// Fails where a connection would start a stopped engine.
-async fn ensure_no_activation(options: &Options) -> Result<(), Why> {
+async fn ensure_no_activation(options: &Options) -> Result<(), GapReason> {
     let Some(socket) = options.endpoint.local_socket().map(Path::to_owned) else { return Ok(()) };
-    if !apart(move || Ok(awaits_activation(Path::new("/"), &socket))).await? {
+    if !spawn_detached(move || Ok(awaits_activation(Path::new("/"), &socket))).await? {
         return Ok(());
     }
     let what = "dockerd is not running, and a connection to docker.socket would start it".into();
-    Err(Why::Unreachable { what })
+    Err(GapReason::Unreachable { what })
 }
 
 /// Runnable tasks per CPU, from the load average of the last minute; at least 1.
@@ -209,7 +224,7 @@ fn prefix(version: Option<ApiVersion>) -> String {
     version.map(|(major, minor)| format!("/v{major}.{minor}")).unwrap_or_default()
 }
 
-async fn get(transport: &Transport, prefix: &str, path: &str) -> Result<Answer, Why> {
+async fn get(transport: &Transport, prefix: &str, path: &str) -> Result<EngineResponse, GapReason> {
     ask(transport, prefix, Method::GET, path, String::new()).await
 }
 
@@ -219,24 +234,24 @@ async fn ask(
     method: Method,
     path: &str,
     body: String,
-) -> Result<Answer, Why> {
+) -> Result<EngineResponse, GapReason> {
     let asked = format!("{method} {path}");
     let request = hyper::Request::builder()
         .method(method)
         .uri(path)
         .header("Content-Type", "application/json")
         .body(bollard::body_full(body.into()))
-        .map_err(|error| Why::Malformed { line: 0, what: format!("{path}: {error}") })?;
-    Answer::read(asked, transport.send(request, prefix).await?, MAX_ANSWER).await
+        .map_err(|error| GapReason::Malformed { line: 0, what: format!("{path}: {error}") })?;
+    EngineResponse::read(asked, transport.send(request, prefix).await?, MAX_ANSWER).await
 }
 
 /// A gap on its way through the client.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-struct Unanswered(Why);
+struct Unanswered(GapReason);
 
 /// A client that sends its requests through the transport. It leaves the version out of the path.
-fn client(transport: Arc<Transport>, prefix: String) -> Result<Docker, Why> {
+fn client(transport: Arc<Transport>, prefix: String) -> Result<Docker, GapReason> {
     let send = move |request: BollardRequest| {
         let (transport, prefix) = (transport.clone(), prefix.clone());
         async move {
@@ -249,18 +264,20 @@ fn client(transport: Arc<Transport>, prefix: String) -> Result<Docker, Why> {
 }
 
 /// The gap that an error of the client leaves.
-fn reason(error: Error) -> Why {
+fn reason(error: Error) -> GapReason {
     match error {
-        Error::DockerResponseServerError { status_code: 401 | 403, message } => Why::Denied { what: message },
+        Error::DockerResponseServerError { status_code: 401 | 403, message } => {
+            GapReason::Denied { what: message }
+        }
         Error::DockerResponseServerError { status_code, message } => {
-            Why::Refused { status: status_code, what: message }
+            GapReason::Refused { status: status_code, what: message }
         }
         Error::IOError { err } => match err.downcast::<Unanswered>() {
             Ok(Unanswered(why)) => why,
-            Err(error) => Why::Unreachable { what: error.to_string() },
+            Err(error) => GapReason::Unreachable { what: error.to_string() },
         },
-        Error::JsonDataError { message, .. } => Why::Malformed { line: 0, what: message },
-        error => Why::Unreachable { what: error.to_string() },
+        Error::JsonDataError { message, .. } => GapReason::Malformed { line: 0, what: message },
+        error => GapReason::Unreachable { what: error.to_string() },
     }
 }
 
@@ -316,13 +333,16 @@ async fn whole(pieces: impl Stream<Item = Result<Bytes, Error>>, most: usize) ->
     Ok(all)
 }
 
-async fn within<T>(deadline: Duration, work: impl Future<Output = Result<T, Why>>) -> Result<T, Why> {
-    let timed_out = |_| Err(Why::TimedOut { after_ms: millis(deadline) });
+async fn within<T>(
+    deadline: Duration,
+    work: impl Future<Output = Result<T, GapReason>>,
+) -> Result<T, GapReason> {
+    let timed_out = |_| Err(GapReason::TimedOut { after_ms: millis(deadline) });
     tokio::time::timeout(deadline, work).await.unwrap_or_else(timed_out)
 }
 
-fn malformed(error: &serde_json::Error) -> Why {
-    Why::Malformed { line: u32::try_from(error.line()).unwrap_or(0), what: error.to_string() }
+fn malformed(error: &serde_json::Error) -> GapReason {
+    GapReason::Malformed { line: u32::try_from(error.line()).unwrap_or(0), what: error.to_string() }
 }
 
 fn api_version(text: &str) -> Option<ApiVersion> {

@@ -1,8 +1,8 @@
 //! The past events of the engine, for the timeline.
 
-use super::{Artifact, Place, Session};
+use super::{Artifact, ArtifactLocation, Session};
 use facts::events::{Event, Events, KEPT};
-use facts::{Timestamp, Why, artifact};
+use facts::{GapReason, Timestamp, artifact};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -29,10 +29,10 @@ struct Actor {
 
 /// `docker events`, up to the start of this run.
 pub(crate) async fn events(session: &Session) -> Vec<Artifact> {
-    let place = Place::of::<artifact::Events>("GET /events");
+    let place = ArtifactLocation::of::<artifact::Events>("GET /events");
     // An engine answers once its own clock has reached `until`.
     if let Some(why) = session.remote() {
-        return vec![place.missed(why)];
+        return vec![place.unavailable(why)];
     }
     let path = format!(
         "/events?since=1&until={}.{:09}",
@@ -41,9 +41,9 @@ pub(crate) async fn events(session: &Session) -> Vec<Artifact> {
     );
     let answer = async { session.engine().await?.body(&path).await };
     vec![match answer.await {
-        Ok(body) => place.kept_as_json(&kept(&body)),
+        Ok(body) => place.collected_as_json(&kept(&body)),
         // No check reads them, so they leave nothing open.
-        Err(why) => place.missed(Why::NotAsked { reason: why.to_string() }),
+        Err(why) => place.unavailable(GapReason::NotAsked { reason: why.to_string() }),
     }]
 }
 

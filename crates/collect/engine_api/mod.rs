@@ -8,12 +8,12 @@ mod transport;
 #[cfg(test)]
 mod tests;
 
-use super::{Artifact, Place, Session};
+use super::{Artifact, ArtifactLocation, Session};
 use crate::join_at_most;
 use facts::bundle::ArtifactStatus;
 use facts::engine::Ping;
 use facts::service::{Service, Task};
-use facts::{Fact, Need, Why, artifact};
+use facts::{Fact, FactGroup, GapReason, artifact};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,14 +31,14 @@ const AT_ONCE: usize = 16;
 
 /// Status and headers of the answer to `GET /_ping`.
 pub(super) async fn ping(session: &Session) -> Vec<Artifact> {
-    let place = Place::of::<artifact::Ping>("GET /_ping");
+    let place = ArtifactLocation::of::<artifact::Ping>("GET /_ping");
     let answer = session.engine().await.and_then(Engine::ping);
     vec![match answer {
         Ok(answer) => {
             let (api_version, swarm) = (answer.header("Api-Version"), answer.header("Swarm"));
-            place.kept_as_json(&Ping { api_version, swarm })
+            place.collected_as_json(&Ping { api_version, swarm })
         }
-        Err(why) => place.missed(why),
+        Err(why) => place.unavailable(why),
     }]
 }
 
@@ -58,7 +58,7 @@ pub(super) async fn version(session: &Session) -> Vec<Artifact> {
     });
     vec![match pinged {
         Some(version) if !may_refuse_a_service(session).await => {
-            Place::of::<artifact::Version>("GET /_ping").kept_as_json(&version)
+            ArtifactLocation::of::<artifact::Version>("GET /_ping").collected_as_json(&version)
         }
         _ => get::<artifact::Version>(session, "/version").await,
     }]
@@ -72,7 +72,7 @@ async fn may_refuse_a_service(session: &Session) -> bool {
     let services = tokio::time::timeout(session.options.deadline / 4, session.fact::<artifact::Services>());
     match services.await {
         Ok(Fact::Seen(services)) => services.iter().any(Service::mounts_engine_socket),
-        Ok(Fact::Unseen(gap)) => gap.why.leaves_open(),
+        Ok(Fact::Unseen(gap)) => gap.why.is_inconclusive(),
         Err(_) => true,
     }
 }
@@ -98,7 +98,7 @@ pub(super) async fn services(session: &Session) -> Vec<Artifact> {
     // A leader before 20.10 does not count them for a newer manager.
     let uncounted = matches!(
         &listed.entry.status,
-        ArtifactStatus::Failed { why: Why::Refused { what, .. } } if what.contains("ListServiceStatuses")
+        ArtifactStatus::Failed { why: GapReason::Refused { what, .. } } if what.contains("ListServiceStatuses")
     );
     vec![if uncounted { list("/services").await } else { listed }]
 }
@@ -158,13 +158,14 @@ pub(super) async fn networks(session: &Session) -> Vec<Artifact> {
     let wanted = listed.into_iter().filter(|it| has_details(it) && (it.ingress || is_attached(it)));
     let inspect = async |id: String| {
         let path = format!("/networks/{id}?verbose=true");
-        answer(session, Place::member::<artifact::Networks>(&id, format!("GET {path}")), &path).await
+        answer(session, ArtifactLocation::member::<artifact::Networks>(&id, format!("GET {path}")), &path)
+            .await
     };
-    let rest = Place::member::<artifact::Networks>("rest", "GET /networks/ID?verbose=true");
+    let rest = ArtifactLocation::member::<artifact::Networks>("rest", "GET /networks/ID?verbose=true");
     artifacts.extend(each(wanted.map(|network| network.id), MAX_NETWORKS, rest.clone(), inspect).await);
     // If the list failed as well, its artifact already has the reason.
     if let (Err(why), ArtifactStatus::Collected) = (attached, &artifacts[0].entry.status) {
-        artifacts.push(rest.missed(why));
+        artifacts.push(rest.unavailable(why));
     }
     artifacts
 }
@@ -176,21 +177,22 @@ pub(super) async fn containers(session: &Session) -> Vec<Artifact> {
     struct Listed {
         id: String,
     }
-    let place = Place::of::<artifact::Containers>("GET /containers/json");
+    let place = ArtifactLocation::of::<artifact::Containers>("GET /containers/json");
     let list = match running::of_tasks(session).await {
-        Ok(body) => place.kept(body),
-        Err(why) => place.missed(why),
+        Ok(body) => place.collected(body),
+        Err(why) => place.unavailable(why),
     };
     let mut listed: Vec<Listed> = read(&list).unwrap_or_default();
     listed.sort_by(|a, b| a.id.cmp(&b.id));
     let inspect = async |id: String| {
-        let place = Place::member::<artifact::Containers>(&id, format!("GET /containers/{id}/json"));
+        let place =
+            ArtifactLocation::member::<artifact::Containers>(&id, format!("GET /containers/{id}/json"));
         match session.inspect(&id).await {
-            Ok(body) => place.kept(body),
-            Err(why) => place.missed(why),
+            Ok(body) => place.collected(body),
+            Err(why) => place.unavailable(why),
         }
     };
-    let rest = Place::member::<artifact::Containers>("rest", "GET /containers/ID/json");
+    let rest = ArtifactLocation::member::<artifact::Containers>("rest", "GET /containers/ID/json");
     let mut artifacts = vec![list];
     artifacts.extend(each(listed.into_iter().map(|it| it.id), MAX_CONTAINERS, rest, inspect).await);
     artifacts
@@ -201,11 +203,11 @@ pub(super) async fn is_container_gone(session: &Session, task: &Task) -> bool {
     let info = session.fact::<artifact::Info>().await;
     let is_here = info.get().is_ok_and(|info| task.node.as_ref() == Some(&info.swarm.node_id));
     let Some(container) = task.container.as_ref().filter(|_| is_here) else { return false };
-    matches!(session.inspect(container.as_str()).await, Err(Why::Refused { status: 404, .. }))
+    matches!(session.inspect(container.as_str()).await, Err(GapReason::Refused { status: 404, .. }))
 }
 
 /// The ids of the networks to which local running containers are attached.
-async fn attached(session: &Session) -> Result<BTreeSet<String>, Why> {
+async fn attached(session: &Session) -> Result<BTreeSet<String>, GapReason> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
     struct Running {
@@ -230,7 +232,7 @@ async fn attached(session: &Session) -> Result<BTreeSet<String>, Why> {
 async fn each<F: Future<Output = Artifact>>(
     ids: impl Iterator<Item = String>,
     most: usize,
-    rest: Place,
+    rest: ArtifactLocation,
     inspect: impl Fn(String) -> F,
 ) -> Vec<Artifact> {
     // An id becomes part of a path in the bundle and must not traverse directories.
@@ -240,7 +242,7 @@ async fn each<F: Future<Output = Artifact>>(
     let mut artifacts: Vec<_> = join_at_most(AT_ONCE, ids.into_iter().take(most).map(inspect)).await;
     if left > 0 {
         let reason = format!("{left} of {} are left out; this run inspects no more than {most}", left + most);
-        artifacts.push(rest.missed(Why::NotAsked { reason }));
+        artifacts.push(rest.unavailable(GapReason::NotAsked { reason }));
     }
     artifacts
 }
@@ -249,12 +251,12 @@ async fn each<F: Future<Output = Artifact>>(
 async fn get_from_manager<A: artifact::Artifact>(session: &Session, path: &str, only: &str) -> Artifact {
     match manages(session, only).await {
         Ok(()) => get::<A>(session, path).await,
-        Err(why) => Place::of::<A>(format!("GET {path}")).missed(why),
+        Err(why) => ArtifactLocation::of::<A>(format!("GET {path}")).unavailable(why),
     }
 }
 
 /// Whether the engine reports itself as a manager; a worker would answer with an error.
-async fn manages(session: &Session, only: &str) -> Result<(), Why> {
+async fn manages(session: &Session, only: &str) -> Result<(), GapReason> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
     struct Info {
@@ -268,16 +270,16 @@ async fn manages(session: &Session, only: &str) -> Result<(), Why> {
         control_available: bool,
         error: Option<String>,
     }
-    let artifacts = session.artifacts(Need::Info).await;
+    let artifacts = session.artifacts(FactGroup::Info).await;
     if let Some(ArtifactStatus::Failed { why }) = artifacts.first().map(|artifact| &artifact.entry.status) {
         return Err(why.clone());
     }
     let info: Option<Info> = artifacts.first().and_then(read);
     let Some(Info { swarm }) = info else {
-        return Err(Why::Malformed { line: 0, what: "GET /info: it does not tell of a swarm".into() });
+        return Err(GapReason::Malformed { line: 0, what: "GET /info: it does not tell of a swarm".into() });
     };
-    let reason = |reason: &str| Err(Why::NotApplicable { reason: reason.to_owned() });
-    let stuck = |what: String| Err(Why::Unreachable { what });
+    let reason = |reason: &str| Err(GapReason::NotApplicable { reason: reason.to_owned() });
+    let stuck = |what: String| Err(GapReason::Unreachable { what });
     match swarm.local_node_state.as_str() {
         _ if swarm.control_available => Ok(()),
         "" | "inactive" => reason("this node is in no swarm"),
@@ -290,22 +292,22 @@ async fn manages(session: &Session, only: &str) -> Result<(), Why> {
 }
 
 async fn get<A: artifact::Artifact>(session: &Session, path: &str) -> Artifact {
-    answer(session, Place::of::<A>(format!("GET {path}")), path).await
+    answer(session, ArtifactLocation::of::<A>(format!("GET {path}")), path).await
 }
 
-async fn answer(session: &Session, place: Place, path: &str) -> Artifact {
+async fn answer(session: &Session, place: ArtifactLocation, path: &str) -> Artifact {
     let answer = match session.engine().await {
         Ok(engine) => engine.json(path).await,
         Err(why) => Err(why),
     };
     match answer {
-        Ok(body) if place.need == Need::Services => {
-            let kept = place.kept(body.clone());
+        Ok(body) if place.need == FactGroup::Services => {
+            let kept = place.collected(body.clone());
             session.secrets.learn_services(&body, kept.content.as_deref().unwrap_or_default());
             kept
         }
-        Ok(body) => place.kept(body),
-        Err(why) => place.missed(why),
+        Ok(body) => place.collected(body),
+        Err(why) => place.unavailable(why),
     }
 }
 

@@ -39,7 +39,7 @@ fn session(host: &str, deadline_ms: u64) -> Session {
         listen: deadline,
         deadline: Duration::from_secs(20),
         apps: Default::default(),
-        needs: Need::ALL.to_vec(),
+        needs: FactGroup::ALL.to_vec(),
     })
 }
 
@@ -78,18 +78,18 @@ impl Fake {
         asked
     }
 
-    async fn look(&self, need: Need) -> ArtifactStatus {
+    async fn look(&self, need: FactGroup) -> ArtifactStatus {
         self.session.artifacts(need).await[0].entry.status.clone()
     }
 
-    async fn why(&self, need: Need) -> Why {
+    async fn why(&self, need: FactGroup) -> GapReason {
         match self.look(need).await {
             ArtifactStatus::Failed { why } => why,
             look => panic!("{look:?}"),
         }
     }
 
-    async fn text(&self, need: Need) -> String {
+    async fn text(&self, need: FactGroup) -> String {
         let artifact = &self.session.artifacts(need).await[0];
         String::from_utf8(artifact.content.clone().unwrap()).unwrap()
     }
@@ -133,8 +133,8 @@ fn manager(path: &str) -> (&'static str, &'static str, &'static str) {
 #[tokio::test]
 async fn uses_the_api_version_of_an_older_engine() {
     let fake = fake(manager);
-    assert_eq!(fake.text(Need::Info).await, INFO_OF_MANAGER);
-    let ping: Ping = serde_json::from_str(&fake.text(Need::Ping).await).unwrap();
+    assert_eq!(fake.text(FactGroup::Info).await, INFO_OF_MANAGER);
+    let ping: Ping = serde_json::from_str(&fake.text(FactGroup::Ping).await).unwrap();
     assert_eq!(ping, Ping { api_version: Some("1.41".into()), swarm: Some("active/manager".into()) });
     assert_eq!(fake.asked(), ["/_ping", "/v1.41/info"]);
 }
@@ -150,7 +150,7 @@ async fn lists_services_without_their_tasks_under_an_older_leader() {
         "/v1.41/services" => ("200 OK", "", r#"[{"ID":"a1"}]"#),
         path => manager(path),
     });
-    assert_eq!(fake.text(Need::Services).await, r#"[{"ID":"a1"}]"#);
+    assert_eq!(fake.text(FactGroup::Services).await, r#"[{"ID":"a1"}]"#);
 }
 
 #[tokio::test]
@@ -159,7 +159,7 @@ async fn uses_its_newest_api_version_with_a_newer_engine() {
         "/_ping" => ("200 OK", "Api-Version: 1.999\r\n", "OK"),
         _ => ("200 OK", "", "{}"),
     });
-    fake.look(Need::Info).await;
+    fake.look(FactGroup::Info).await;
     let ours = bollard::API_DEFAULT_VERSION;
     assert_eq!(fake.asked()[1], format!("/v{}.{}/info", ours.major_version, ours.minor_version));
 }
@@ -171,25 +171,31 @@ async fn asks_an_engine_without_the_header_for_its_version() {
         "/v1.27/info" => ("200 OK", "", r#"{"Swarm":{"LocalNodeState":"active","ControlAvailable":true}}"#),
         _ => ("200 OK", "", "[]"),
     });
-    assert_eq!(old.look(Need::Services).await, ArtifactStatus::Collected);
+    assert_eq!(old.look(FactGroup::Services).await, ArtifactStatus::Collected);
     assert_eq!(old.asked(), ["/_ping", "/v1.27/info", "/v1.27/services", "/version"]);
     let proxy = fake(|path| match path {
         "/info" => ("200 OK", "", "{}"),
         _ => ("403 Forbidden", "", "<html>no</html>"),
     });
-    assert_eq!(proxy.look(Need::Info).await, ArtifactStatus::Collected);
-    assert_eq!(proxy.why(Need::Ping).await, Why::Denied { what: "GET /_ping: <html>no</html>".into() });
+    assert_eq!(proxy.look(FactGroup::Info).await, ArtifactStatus::Collected);
+    assert_eq!(
+        proxy.why(FactGroup::Ping).await,
+        GapReason::Denied { what: "GET /_ping: <html>no</html>".into() }
+    );
 }
 
 #[tokio::test]
 async fn a_failed_request_does_not_affect_the_others() {
     let fake = fake(manager);
-    assert_eq!(fake.look(Need::Services).await, ArtifactStatus::Collected);
-    let no_leader = Why::Refused { status: 500, what: "The swarm does not have a leader.".into() };
-    assert_eq!(fake.why(Need::Tasks).await, no_leader);
-    assert_eq!(fake.why(Need::Swarm).await, Why::Denied { what: "GET /swarm: no plugin allows it".into() });
-    assert!(matches!(fake.why(Need::Version).await, Why::Malformed { line: 2, .. }));
-    assert_eq!(fake.why(Need::Nodes).await, Why::TimedOut { after_ms: 300 });
+    assert_eq!(fake.look(FactGroup::Services).await, ArtifactStatus::Collected);
+    let no_leader = GapReason::Refused { status: 500, what: "The swarm does not have a leader.".into() };
+    assert_eq!(fake.why(FactGroup::Tasks).await, no_leader);
+    assert_eq!(
+        fake.why(FactGroup::Swarm).await,
+        GapReason::Denied { what: "GET /swarm: no plugin allows it".into() }
+    );
+    assert!(matches!(fake.why(FactGroup::Version).await, GapReason::Malformed { line: 2, .. }));
+    assert_eq!(fake.why(FactGroup::Nodes).await, GapReason::TimedOut { after_ms: 300 });
 }
 
 #[tokio::test]
@@ -197,13 +203,13 @@ async fn inspects_what_this_node_is_attached_to() {
     let fake = fake(manager);
     let paths =
         |artifacts: &[Artifact]| artifacts.iter().map(|it| it.entry.artifact.clone()).collect::<Vec<_>>();
-    let networks = paths(fake.session.artifacts(Need::Networks).await);
+    let networks = paths(fake.session.artifacts(FactGroup::Networks).await);
     assert_eq!(networks, ["engine/networks.json", "engine/networks/d4.json", "engine/networks/b2.json"]);
-    let containers = fake.session.artifacts(Need::Containers).await;
+    let containers = fake.session.artifacts(FactGroup::Containers).await;
     assert_eq!(containers[1].entry.status, ArtifactStatus::Collected);
     assert!(matches!(
         &containers[2].entry.status,
-        ArtifactStatus::Failed { why: Why::Refused { status: 404, .. } }
+        ArtifactStatus::Failed { why: GapReason::Refused { status: 404, .. } }
     ));
     let asked = fake.asked();
     assert!(asked.contains(&"/v1.41/networks/b2?verbose=true".into()), "{asked:?}");
@@ -216,8 +222,8 @@ async fn inspects_what_this_node_is_attached_to() {
 
 #[tokio::test]
 async fn the_gap_has_the_number_of_networks_over_the_limit() {
-    let rest = Place::new(Need::Containers, "engine/containers/rest.json", "");
-    let inspect = async |id: String| Place::new(Need::Containers, id, "").absent();
+    let rest = ArtifactLocation::new(FactGroup::Containers, "engine/containers/rest.json", "");
+    let inspect = async |id: String| ArtifactLocation::new(FactGroup::Containers, id, "").absent();
     let artifacts = each((0..7).map(|n| n.to_string()), 5, rest, inspect).await;
     assert_eq!(artifacts.len(), 6);
     let ArtifactStatus::Failed { why } = &artifacts[5].entry.status else { panic!("{artifacts:?}") };
@@ -232,27 +238,27 @@ async fn asks_only_managers_about_the_swarm() {
             path => manager(path),
         }
     }
-    let cases: [(Answers, Why); 4] = [
+    let cases: [(Answers, GapReason); 4] = [
         (
             |path| of_state(path, r#"{"Swarm":{"LocalNodeState":"active","ControlAvailable":false}}"#),
-            Why::NotApplicable { reason: "this node is a worker; only managers list nodes".into() },
+            GapReason::NotApplicable { reason: "this node is a worker; only managers list nodes".into() },
         ),
         (
             |path| of_state(path, r#"{"Swarm":{"LocalNodeState":"inactive"}}"#),
-            Why::NotApplicable { reason: "this node is in no swarm".into() },
+            GapReason::NotApplicable { reason: "this node is in no swarm".into() },
         ),
         (
             |path| of_state(path, r#"{"Swarm":{"LocalNodeState":"locked"}}"#),
-            Why::Unreachable { what: "the swarm component is locked".into() },
+            GapReason::Unreachable { what: "the swarm component is locked".into() },
         ),
         (
             |path| of_state(path, r#"{"Swarm":{"LocalNodeState":"error","Error":"expired"}}"#),
-            Why::Unreachable { what: "the swarm component has stopped: expired".into() },
+            GapReason::Unreachable { what: "the swarm component has stopped: expired".into() },
         ),
     ];
     for (answers, why) in cases {
         let fake = fake(answers);
-        assert_eq!(fake.why(Need::Nodes).await, why);
+        assert_eq!(fake.why(FactGroup::Nodes).await, why);
         assert_eq!(fake.asked(), ["/_ping", "/v1.41/info"]);
     }
 }
@@ -265,17 +271,17 @@ async fn a_failed_connection_has_its_reason() {
 
     let absent = session(&host, 300);
     let what = format!("connect {host}: No such file or directory");
-    assert_eq!(missed(&absent, Need::Nodes).await, Why::Unreachable { what });
+    assert_eq!(missed(&absent, FactGroup::Nodes).await, GapReason::Unreachable { what });
 
     drop(UnixListener::bind(&path).unwrap());
     let what = format!("connect {host}: Connection refused");
-    assert_eq!(missed(&session(&host, 300), Need::Ping).await, Why::Unreachable { what });
+    assert_eq!(missed(&session(&host, 300), FactGroup::Ping).await, GapReason::Unreachable { what });
 
     // Nothing accepts: the first connections wait in the accept queue, and the kernel refuses later ones with EAGAIN.
     std::fs::remove_file(&path).unwrap();
     let listener = std::os::unix::net::UnixListener::bind(&path).unwrap();
     let began = Instant::now();
-    assert_eq!(missed(&session(&host, 200), Need::Info).await, Why::TimedOut { after_ms: 200 });
+    assert_eq!(missed(&session(&host, 200), FactGroup::Info).await, GapReason::TimedOut { after_ms: 200 });
     let mut waiting = Vec::new();
     let full = loop {
         let socket = nix::sys::socket::socket(
@@ -292,12 +298,12 @@ async fn a_failed_connection_has_its_reason() {
         }
     };
     assert_eq!(full.kind(), ErrorKind::WouldBlock);
-    assert_eq!(missed(&session(&host, 200), Need::Info).await, Why::TimedOut { after_ms: 200 });
+    assert_eq!(missed(&session(&host, 200), FactGroup::Info).await, GapReason::TimedOut { after_ms: 200 });
     assert!(began.elapsed() < Duration::from_secs(2));
     drop(listener);
 }
 
-async fn missed(session: &Session, need: Need) -> Why {
+async fn missed(session: &Session, need: FactGroup) -> GapReason {
     match &session.artifacts(need).await[0].entry.status {
         ArtifactStatus::Failed { why } => why.clone(),
         status => panic!("{status:?}"),
@@ -314,7 +320,10 @@ fn a_forbidden_socket_is_denied() {
         let host = format!("unix://{}", closed.display());
         let what = format!("connect {host}");
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        assert_eq!(runtime.block_on(missed(&session(&host, 5000), Need::Info)), Why::Denied { what });
+        assert_eq!(
+            runtime.block_on(missed(&session(&host, 5000), FactGroup::Info)),
+            GapReason::Denied { what }
+        );
     });
 }
 
@@ -332,10 +341,13 @@ async fn refuses_what_is_not_http() {
     });
     let host = format!("unix://{}", path.display());
     let odd = Engine::connect(&session(&host, 300).options).await.err();
-    assert!(matches!(&odd, Some(Why::Malformed { what, .. }) if what.starts_with("GET /_ping: ")), "{odd:?}");
+    assert!(
+        matches!(&odd, Some(GapReason::Malformed { what, .. }) if what.starts_with("GET /_ping: ")),
+        "{odd:?}"
+    );
     let closed = Engine::connect(&session(&host, 300).options).await.err();
     assert!(
-        matches!(&closed, Some(Why::Unreachable { what }) if what.starts_with("GET /_ping: ")),
+        matches!(&closed, Some(GapReason::Unreachable { what }) if what.starts_with("GET /_ping: ")),
         "{closed:?}"
     );
 }
@@ -350,6 +362,6 @@ async fn takes_a_file_out_of_a_container() {
     let engine = fake.session.engine().await.unwrap();
     let empty = engine.archive("f6", "/etc/hosts").await.unwrap_err();
     assert_eq!(empty.to_string(), "malformed: /etc/hosts: the archive is empty");
-    assert!(matches!(engine.archive("f6", "/etc/none").await, Err(Why::Refused { status: 404, .. })));
+    assert!(matches!(engine.archive("f6", "/etc/none").await, Err(GapReason::Refused { status: 404, .. })));
     drop(fake.directory);
 }

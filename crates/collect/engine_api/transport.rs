@@ -2,10 +2,10 @@
 
 use crate::endpoint::{Address, Endpoint, Tcp, Tls};
 use crate::tls::Unverified;
-use crate::{apart, why};
+use crate::{spawn_detached, why};
 use bollard::BollardRequest;
 use bytes::Bytes;
-use facts::Why;
+use facts::GapReason;
 use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt, Limited};
 use hyper::header::{HOST, HeaderMap, HeaderValue};
@@ -35,7 +35,7 @@ pub(super) struct Transport {
 
 /// An HTTP answer of the engine.
 #[derive(Clone, Debug)]
-pub(super) struct Answer {
+pub(super) struct EngineResponse {
     /// The request, such as `GET /info`.
     pub(super) asked: String,
     pub(super) status: StatusCode,
@@ -43,18 +43,24 @@ pub(super) struct Answer {
     pub(super) body: Bytes,
 }
 
-impl Answer {
+impl EngineResponse {
     /// Reads an answer of at most `most` bytes to the end.
-    pub(super) async fn read(asked: String, answer: Response<Incoming>, most: usize) -> Result<Self, Why> {
+    pub(super) async fn read(
+        asked: String,
+        answer: Response<Incoming>,
+        most: usize,
+    ) -> Result<Self, GapReason> {
         let (parts, body) = answer.into_parts();
         let body = match Limited::new(body, most).collect().await {
             Ok(body) => body.to_bytes(),
             Err(error) if error.is::<http_body_util::LengthLimitError>() => {
                 let what = format!("{asked}: the answer is longer than {most} bytes");
-                return Err(Why::Malformed { line: 0, what });
+                return Err(GapReason::Malformed { line: 0, what });
             }
             Err(error) => {
-                return Err(Why::Unreachable { what: format!("{asked}: the answer broke off: {error}") });
+                return Err(GapReason::Unreachable {
+                    what: format!("{asked}: the answer broke off: {error}"),
+                });
             }
         };
         Ok(Self { asked, status: parts.status, headers: parts.headers, body })
@@ -64,7 +70,7 @@ impl Answer {
     ///
     /// # Errors
     /// The engine's error message for any other status.
-    pub(super) fn good(self) -> Result<Bytes, Why> {
+    pub(super) fn good(self) -> Result<Bytes, GapReason> {
         #[derive(Deserialize)]
         struct Message {
             message: String,
@@ -83,9 +89,9 @@ impl Answer {
         };
         Err(match self.status {
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
-                Why::Denied { what: format!("{}: {what}", self.asked) }
+                GapReason::Denied { what: format!("{}: {what}", self.asked) }
             }
-            status => Why::Refused { status: status.as_u16(), what },
+            status => GapReason::Refused { status: status.as_u16(), what },
         })
     }
 
@@ -97,11 +103,11 @@ impl Answer {
 
 impl Transport {
     /// Reads certificates and key for TLS. Does not connect.
-    pub(super) async fn to(endpoint: Endpoint) -> Result<Self, Why> {
+    pub(super) async fn to(endpoint: Endpoint) -> Result<Self, GapReason> {
         let tls = match &endpoint.address {
             Address::Tcp(Tcp { tls: Some(tls), .. }) => {
                 let tls = tls.clone();
-                Some(TlsConnector::from(Arc::new(apart(move || configuration(&tls)).await?)))
+                Some(TlsConnector::from(Arc::new(spawn_detached(move || configuration(&tls)).await?)))
             }
             Address::Tcp(_) | Address::Unix(_) => None,
         };
@@ -113,7 +119,7 @@ impl Transport {
         &'a self,
         request: BollardRequest,
         prefix: &'a str,
-    ) -> BoxFuture<'a, Result<Response<Incoming>, Why>> {
+    ) -> BoxFuture<'a, Result<Response<Incoming>, GapReason>> {
         Box::pin(async move {
             match &self.endpoint.address {
                 Address::Unix(path) => {
@@ -136,12 +142,12 @@ impl Transport {
         })
     }
 
-    fn unconnected(&self, error: &io::Error) -> Why {
+    fn unconnected(&self, error: &io::Error) -> GapReason {
         let doing = format!("connect {}", self.endpoint);
         match error.raw_os_error() {
             // The system's message without the error number that std appends.
             Some(code) if error.kind() != io::ErrorKind::PermissionDenied => {
-                Why::Unreachable { what: format!("{doing}: {}", nix::Error::from_raw(code).desc()) }
+                GapReason::Unreachable { what: format!("{doing}: {}", nix::Error::from_raw(code).desc()) }
             }
             _ => why(error, &doing),
         }
@@ -164,7 +170,7 @@ async fn exchange(
     mut request: BollardRequest,
     prefix: &str,
     host: HeaderValue,
-) -> Result<Response<Incoming>, Why> {
+) -> Result<Response<Incoming>, GapReason> {
     let path = request.uri().path_and_query().map_or("/", |path| path.as_str()).to_owned();
     let asked = format!("{} {path}", request.method());
     request.headers_mut().insert(HOST, host);
@@ -176,21 +182,21 @@ async fn exchange(
     sender.send_request(request).await.map_err(|error| unanswered(&asked, &error))
 }
 
-fn unanswered(asked: &str, error: &hyper::Error) -> Why {
+fn unanswered(asked: &str, error: &hyper::Error) -> GapReason {
     if error.is_parse() {
         return malformed(asked, error);
     }
     let what = os::error_chain::innermost(error);
-    Why::Unreachable { what: format!("{asked}: {what}") }
+    GapReason::Unreachable { what: format!("{asked}: {what}") }
 }
 
-fn malformed(asked: &str, error: &dyn std::fmt::Display) -> Why {
-    Why::Malformed { line: 0, what: format!("{asked}: {error}") }
+fn malformed(asked: &str, error: &dyn std::fmt::Display) -> GapReason {
+    GapReason::Malformed { line: 0, what: format!("{asked}: {error}") }
 }
 
-fn configuration(tls: &Tls) -> Result<ClientConfig, Why> {
+fn configuration(tls: &Tls) -> Result<ClientConfig, GapReason> {
     let provider = Arc::new(ring::default_provider());
-    let wrong = |error: rustls::Error| Why::Unreachable { what: format!("set up TLS: {error}") };
+    let wrong = |error: rustls::Error| GapReason::Unreachable { what: format!("set up TLS: {error}") };
     let builder = ClientConfig::builder_with_provider(provider.clone());
     let builder = builder.with_safe_default_protocol_versions().map_err(wrong)?;
     let builder = match tls.unverified {
@@ -206,7 +212,7 @@ fn configuration(tls: &Tls) -> Result<ClientConfig, Why> {
     }
 }
 
-fn roots(authority: Option<&Path>) -> Result<RootCertStore, Why> {
+fn roots(authority: Option<&Path>) -> Result<RootCertStore, GapReason> {
     let mut roots = RootCertStore::empty();
     let certificates = match authority {
         Some(path) => chain(path)?,
@@ -216,20 +222,20 @@ fn roots(authority: Option<&Path>) -> Result<RootCertStore, Why> {
     match roots.is_empty() {
         true => {
             let file = authority.map_or_else(|| PathBuf::from("the system's store"), Path::to_owned);
-            Err(Why::Unreachable { what: format!("set up TLS: no authority in {}", file.display()) })
+            Err(GapReason::Unreachable { what: format!("set up TLS: no authority in {}", file.display()) })
         }
         false => Ok(roots),
     }
 }
 
-fn chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, Why> {
+fn chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, GapReason> {
     CertificateDer::pem_file_iter(path).and_then(Iterator::collect).map_err(|error| unread(path, error))
 }
 
-fn unread(path: &Path, error: pem::Error) -> Why {
+fn unread(path: &Path, error: pem::Error) -> GapReason {
     let doing = format!("read {}", path.display());
     match error {
         pem::Error::Io(error) => why(&error, &doing),
-        error => Why::Malformed { line: 0, what: format!("{doing}: {error}") },
+        error => GapReason::Malformed { line: 0, what: format!("{doing}: {error}") },
     }
 }

@@ -2,9 +2,9 @@
 
 use super::below::{Root, is_absent};
 use super::tail::{self, Kept};
-use super::{Artifact, Place, Span, artifact, broken, gap, mebibytes, why};
+use super::{Artifact, ArtifactLocation, Span, artifact, broken, gap, mebibytes, why};
 use facts::parse::log::without_echoes;
-use facts::{Need, Timestamp, Why};
+use facts::{FactGroup, GapReason, Timestamp};
 use flate2::read::MultiGzDecoder;
 use jiff::SignedDuration;
 use std::fs::File;
@@ -36,7 +36,7 @@ enum Packing {
 
 /// A log file that was written late enough to matter.
 struct Log {
-    place: Place,
+    place: ArtifactLocation,
     path: PathBuf,
     file: File,
     packing: Packing,
@@ -139,9 +139,12 @@ fn packing(name: &str) -> Option<Packing> {
 }
 
 /// Opens a file; `None` where there is none.
-fn open(root: &Root, path: &Path, packing: Packing) -> Result<Option<Log>, Why> {
-    let place =
-        Place::new(Need::EngineLog, artifact(path), format!("{} (engine lines only)", path.display()));
+fn open(root: &Root, path: &Path, packing: Packing) -> Result<Option<Log>, GapReason> {
+    let place = ArtifactLocation::new(
+        FactGroup::EngineLog,
+        artifact(path),
+        format!("{} (engine lines only)", path.display()),
+    );
     let file = match root.open_regular(path) {
         Ok(file) => file,
         Err(error) if is_absent(&error) => return Ok(None),
@@ -157,11 +160,11 @@ fn open(root: &Root, path: &Path, packing: Packing) -> Result<Option<Log>, Why> 
 fn read(log: Log, span: &Span, room: &mut usize, artifacts: &mut Vec<Artifact>) {
     let Log { place, path, file, packing, written } = log;
     let written = written.min(span.latest);
-    let not_asked = |reason: String| Why::NotAsked { reason };
+    let not_asked = |reason: String| GapReason::NotAsked { reason };
     let name = path.display();
     if packing == Packing::Other {
         let what = format!("{name} is packed in a way that this program does not read");
-        return artifacts.push(gap(&path, Why::Unreachable { what }));
+        return artifacts.push(gap(&path, GapReason::Unreachable { what }));
     }
     if Instant::now() >= span.until {
         return artifacts.push(gap(&path, not_asked(format!("no time was left to read {name}"))));
@@ -183,7 +186,7 @@ fn read(log: Log, span: &Span, room: &mut usize, artifacts: &mut Vec<Artifact>) 
     if !lines.is_empty() {
         let lines = without_echoes(lines);
         *room -= lines.len();
-        let mut artifact = place.kept(lines);
+        let mut artifact = place.collected(lines);
         artifact.entry.written = Some(written);
         artifacts.push(artifact);
     }

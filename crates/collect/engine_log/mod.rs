@@ -11,13 +11,13 @@ mod files;
 mod journal;
 mod tail;
 
-use super::{Artifact, Place, Session, apart, why};
+use super::{Artifact, ArtifactLocation, Session, spawn_detached, why};
 use below::Root;
 use catalogue::{Kind, shows};
 use facts::bundle::{ArtifactStatus, Bundle};
 use facts::log::Program;
 use facts::parse::log::{Reading, read};
-use facts::{Need, Timestamp, Why};
+use facts::{FactGroup, GapReason, Timestamp};
 use jiff::SignedDuration;
 use std::io;
 use std::path::Path;
@@ -40,7 +40,7 @@ struct Span {
 pub(super) async fn engine_log(session: &Session) -> Vec<Artifact> {
     let place = whole();
     if let Some(why) = session.remote() {
-        return vec![place.missed(why)];
+        return vec![place.unavailable(why)];
     }
     let back = SignedDuration::try_from(session.options.since).unwrap_or(SignedDuration::MAX);
     let taken = session.taken;
@@ -55,13 +55,13 @@ pub(super) async fn engine_log(session: &Session) -> Vec<Artifact> {
         let since = end.saturating_sub(back).unwrap_or(Timestamp::MIN);
         Ok(collected(&root, &Span { since, offset_seconds, latest, until }))
     };
-    apart(collect).await.unwrap_or_else(|why| vec![place.missed(why)])
+    spawn_detached(collect).await.unwrap_or_else(|why| vec![place.unavailable(why)])
 }
 
 /// What syslog calls the machine, where nothing but its logs is there.
 pub(super) fn host(bundle: &Bundle) -> Option<String> {
     let reading = Reading { written: bundle.manifest.taken, offset_seconds: 0, since: None };
-    let mut entries = bundle.entries(Need::EngineLog);
+    let mut entries = bundle.entries(FactGroup::EngineLog);
     entries.find_map(|entry| {
         let text = String::from_utf8_lossy(bundle.artifacts.get(&entry.artifact)?).into_owned();
         text.lines().rev().find_map(|line| read("", line, &reading).lines.pop()?.host)
@@ -74,8 +74,8 @@ fn end(root: &Root, offset_seconds: i32, latest: Timestamp) -> Option<Timestamp>
 }
 
 /// The log as a whole.
-fn whole() -> Place {
-    Place::new(Need::EngineLog, "unseen/log", "the log of the engine")
+fn whole() -> ArtifactLocation {
+    ArtifactLocation::new(FactGroup::EngineLog, "unseen/log", "the log of the engine")
 }
 
 fn collected(root: &Root, span: &Span) -> Vec<Artifact> {
@@ -96,12 +96,12 @@ fn collected(root: &Root, span: &Span) -> Vec<Artifact> {
         journal::DIRECTORIES.join(" and "),
     );
     if !ends_with_crash(&artifacts) {
-        artifacts.push(whole().missed(Why::Unreachable { what }));
+        artifacts.push(whole().unavailable(GapReason::Unreachable { what }));
     }
     // The first of the gaps is taken for the reason.
     artifacts.sort_by_cached_key(|artifact| match &artifact.entry.status {
-        ArtifactStatus::Failed { why: Why::Denied { .. } } => 0,
-        ArtifactStatus::Failed { why } if why.leaves_open() => 1,
+        ArtifactStatus::Failed { why: GapReason::Denied { .. } } => 0,
+        ArtifactStatus::Failed { why } if why.is_inconclusive() => 1,
         _ => 2,
     });
     artifacts
@@ -134,9 +134,9 @@ fn has_engine_lines(artifact: &Artifact) -> bool {
 }
 
 /// A gap for what is wrong with a file, beside what was kept of it.
-fn gap(path: &Path, why: Why) -> Artifact {
+fn gap(path: &Path, why: GapReason) -> Artifact {
     let artifact = format!("unseen/{}", artifact(path));
-    Place::new(Need::EngineLog, artifact, path.display().to_string()).missed(why)
+    ArtifactLocation::new(FactGroup::EngineLog, artifact, path.display().to_string()).unavailable(why)
 }
 
 /// The artifact of a file. `/var/log/upstart/docker.log` has to stay apart from `/var/log/docker.log`.
@@ -146,12 +146,12 @@ fn artifact(path: &Path) -> String {
 }
 
 /// What is wrong with a file that cannot be opened, or not read to its end.
-fn broken(error: &io::Error, path: &Path) -> Why {
+fn broken(error: &io::Error, path: &Path) -> GapReason {
     use io::ErrorKind::{InvalidData, InvalidInput, Other, UnexpectedEof};
     match error.kind() {
         // No system call ends like this: it is what we and the unpackers say of a file that is not as it should be.
         InvalidData | InvalidInput | Other | UnexpectedEof => {
-            Why::Malformed { line: 0, what: format!("{}: {error}", path.display()) }
+            GapReason::Malformed { line: 0, what: format!("{}: {error}", path.display()) }
         }
         _ => why(error, &format!("read {}", path.display())),
     }

@@ -5,10 +5,10 @@
 
 use super::attributes::{Attributes, ip};
 use super::message::{Message, TooShort};
-use crate::{Artifact, Place, Session, modules, netlink};
+use crate::{Artifact, ArtifactLocation, Session, modules, netlink};
 use facts::log::BULK_SYNC;
 use facts::swarm::GOSSIP_PORT;
-use facts::{Need, Why, artifact};
+use facts::{FactGroup, GapReason, artifact};
 use netlink_packet_core::{NetlinkDeserializable, NetlinkHeader};
 use netlink_sys::protocols::NETLINK_NETFILTER;
 use std::collections::BTreeSet;
@@ -22,13 +22,14 @@ const GET: u16 = 1 << 8 | 1;
 /// listed only if the log gives a reason.
 pub(crate) async fn gossip_clients(session: &Session) -> Vec<Artifact> {
     let origin = "netlink: conntrack, connections to 7946/tcp";
-    let missed = |why| vec![Place::of::<artifact::GossipClients>(origin).missed(why)];
-    let mut logs = session.artifacts(Need::EngineLog).await.iter().filter_map(|log| log.content.as_deref());
+    let missed = |why| vec![ArtifactLocation::of::<artifact::GossipClients>(origin).unavailable(why)];
+    let mut logs =
+        session.artifacts(FactGroup::EngineLog).await.iter().filter_map(|log| log.content.as_deref());
     if !logs.any(|log| memchr::memmem::find(log, BULK_SYNC.as_bytes()).is_some()) {
-        return missed(Why::NotAsked { reason: "no table exchange of gossip timed out".into() });
+        return missed(GapReason::NotAsked { reason: "no table exchange of gossip timed out".into() });
     }
     if modules::is_unloaded(session, "nf_conntrack_netlink").await {
-        return missed(Why::NotApplicable { reason: "nf_conntrack_netlink is not loaded".into() });
+        return missed(GapReason::NotApplicable { reason: "nf_conntrack_netlink is not loaded".into() });
     }
     let read = || clients().map_err(|error| netlink::gap(&error));
     session.read_here::<artifact::GossipClients>(origin, read).await

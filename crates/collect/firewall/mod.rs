@@ -15,7 +15,7 @@ mod xt;
 
 use super::{Artifact, Session, modules, why};
 use facts::firewall::{Expr, Family, Ruleset, Table, Verdict};
-use facts::{Why, artifact};
+use facts::{GapReason, artifact};
 use std::time::Duration;
 use std::{io, thread};
 
@@ -98,10 +98,10 @@ fn ruleset(nf_tables: bool) -> io::Result<Ruleset> {
     Ok(Ruleset { tables, ipsets })
 }
 
-fn gap(error: &io::Error) -> Why {
+fn gap(error: &io::Error) -> GapReason {
     match error.kind() {
-        io::ErrorKind::InvalidData => Why::Malformed { line: 0, what: error.to_string() },
-        io::ErrorKind::Unsupported => Why::NotApplicable { reason: error.to_string() },
+        io::ErrorKind::InvalidData => GapReason::Malformed { line: 0, what: error.to_string() },
+        io::ErrorKind::Unsupported => GapReason::NotApplicable { reason: error.to_string() },
         _ => why(error, "read the packet filter's rules"),
     }
 }

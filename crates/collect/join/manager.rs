@@ -5,7 +5,7 @@
 
 use crate::tls::accepting;
 use bytes::Bytes;
-use facts::join::{Greeting, RootCa, TlsAnswer};
+use facts::join::{RootCa, TlsAnswer, TlsHandshake};
 use facts::parse::{certificate_of_der, certificate_of_pem};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http2;
@@ -30,8 +30,8 @@ const EMPTY: &[u8] = &[0, 0, 0, 0, 0];
 const MAX_SIZE: usize = 1 << 16;
 
 /// Performs the handshake and requests the root CA, each within `deadline`.
-pub async fn greet(addr: SocketAddr, deadline: Duration) -> Greeting {
-    let no_tls = |what: String| Greeting::NoTls { what };
+pub async fn greet(addr: SocketAddr, deadline: Duration) -> TlsHandshake {
+    let no_tls = |what: String| TlsHandshake::NoTls { what };
     let timed_out = || format!("no answer within {} ms", deadline.as_millis());
     let stream = match timeout(deadline, handshake(addr)).await {
         Ok(Ok(stream)) => stream,
@@ -47,7 +47,7 @@ pub async fn greet(addr: SocketAddr, deadline: Duration) -> Greeting {
         Ok(Err(what)) => RootCa::Unavailable { what },
         Err(_) => RootCa::Unavailable { what: timed_out() },
     };
-    Greeting::Tls(Box::new(TlsAnswer { protocol, certificate, root_ca }))
+    TlsHandshake::Tls(Box::new(TlsAnswer { protocol, certificate, root_ca }))
 }
 
 async fn handshake(addr: SocketAddr) -> Result<TlsStream<TcpStream>, String> {

@@ -5,9 +5,9 @@ pub(super) mod manager;
 pub use manager::greet;
 
 use super::probe::tcp::connect_despite_loss;
-use super::{Artifact, Place, Session};
+use super::{Artifact, ArtifactLocation, Session};
 use facts::artifact;
-use facts::join::{Found, Join, Manager};
+use facts::join::{Join, Manager, Resolution};
 use facts::link::Outcome;
 use facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
 use std::fmt;
@@ -40,17 +40,17 @@ impl fmt::Debug for Secret {
 pub(super) async fn join(session: &Session) -> Vec<Artifact> {
     let Some(target) = &session.options.join else { return Vec::new() };
     let named = with_port(&target.manager);
-    let place = Place::of::<artifact::Join>(format!("the manager at {named}"));
+    let place = ArtifactLocation::of::<artifact::Join>(format!("the manager at {named}"));
     if let Some(why) = session.elsewhere() {
-        return vec![place.missed(why)];
+        return vec![place.unavailable(why)];
     }
     let found = match tokio::net::lookup_host(&named).await.map(|mut addrs| addrs.next()) {
-        Ok(Some(addr)) => Found::Resolved(Box::new(probe(addr, session.options.probe_deadline).await)),
-        Ok(None) => Found::Unresolved { what: "the name has no address".into() },
-        Err(error) => Found::Unresolved { what: error.to_string() },
+        Ok(Some(addr)) => Resolution::Resolved(Box::new(probe(addr, session.options.probe_deadline).await)),
+        Ok(None) => Resolution::Unresolved { what: "the name has no address".into() },
+        Err(error) => Resolution::Unresolved { what: error.to_string() },
     };
     let token = target.token.as_ref().map(|token| facts::parse::token(token.0.trim()));
-    vec![place.kept_as_json(&Join { target: named, token, found })]
+    vec![place.collected_as_json(&Join { target: named, token, found })]
 }
 
 /// The manager with its port, parsed as `docker swarm join` does.

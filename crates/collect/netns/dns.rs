@@ -3,7 +3,7 @@
 use super::{Duration, Instant};
 use crate::join_all;
 use crate::probe::tcp;
-use facts::container::{Answer, NameServer};
+use facts::container::{DnsAnswer, NameServer};
 use facts::link::Outcome;
 use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{NameServerConfig, ResolveHosts, ResolverConfig, ResolverOpts};
@@ -23,7 +23,7 @@ pub(super) const EMBEDDED: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);
 const QUERY_TIMEOUT: Duration = Duration::from_millis(700);
 
 /// Asks the embedded DNS server for the IPv4 addresses of all names at once, from the namespace of this thread.
-pub(crate) fn ask(names: &[String]) -> io::Result<Vec<Answer>> {
+pub(crate) fn ask(names: &[String]) -> io::Result<Vec<DnsAnswer>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         let resolver = resolver().map_err(io::Error::other)?;
@@ -72,7 +72,7 @@ async fn probe_server(addr: IpAddr) -> Result<(), String> {
     match timeout(QUERY_TIMEOUT, exchange).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(error)) => Err(error.to_string()),
-        Err(_) => Err(format!("{} within {} ms", Answer::SILENT, QUERY_TIMEOUT.as_millis())),
+        Err(_) => Err(format!("{} within {} ms", DnsAnswer::SILENT, QUERY_TIMEOUT.as_millis())),
     }
 }
 
@@ -90,7 +90,7 @@ fn resolver() -> Result<TokioResolver, NetError> {
     builder.build()
 }
 
-async fn answer(resolver: &TokioResolver, name: &str) -> Answer {
+async fn answer(resolver: &TokioResolver, name: &str) -> DnsAnswer {
     let began = Instant::now();
     let lookup = async { resolver.lookup(fqdn(name)?, RecordType::A).await };
     let result = match timeout(QUERY_TIMEOUT, lookup).await {
@@ -107,7 +107,7 @@ async fn answer(resolver: &TokioResolver, name: &str) -> Answer {
         Err(_) => Err(error_text(&NetError::Timeout)),
     };
     debug!(took = ?began.elapsed(), "probe dns {name}: {result:?}");
-    Answer {
+    DnsAnswer {
         name: name.to_owned(),
         result,
         took_us: u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX),
@@ -124,7 +124,7 @@ fn error_text(error: &NetError) -> String {
     let code = match error {
         NetError::Dns(DnsError::NoRecordsFound(none)) => none.response_code,
         NetError::Dns(DnsError::ResponseCode(code)) => *code,
-        NetError::Timeout => return format!("{} within {} ms", Answer::SILENT, QUERY_TIMEOUT.as_millis()),
+        NetError::Timeout => return format!("{} within {} ms", DnsAnswer::SILENT, QUERY_TIMEOUT.as_millis()),
         NetError::Io(error) => return error.to_string(),
         error => return error.to_string(),
     };
@@ -132,7 +132,7 @@ fn error_text(error: &NetError) -> String {
         ResponseCode::NXDomain => "NXDOMAIN".into(),
         ResponseCode::ServFail => "SERVFAIL".into(),
         ResponseCode::Refused => "REFUSED".into(),
-        ResponseCode::NoError => Answer::NO_ADDRESS.into(),
+        ResponseCode::NoError => DnsAnswer::NO_ADDRESS.into(),
         code => code.to_string(),
     }
 }

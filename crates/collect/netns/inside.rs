@@ -2,7 +2,7 @@
 
 use super::{dns, vip_probe};
 use crate::{firewall, in_root, netlink, sockets, why};
-use facts::Why;
+use facts::GapReason;
 use facts::container::{Container, Netns, dns_query};
 use facts::firewall::{Outcome, Ruleset, evaluate};
 use nix::fcntl::{OFlag, open, openat};
@@ -20,9 +20,9 @@ const MAX_BYTES: u64 = 1 << 20;
 
 /// The state inside one container. A file is `None` if the container has none.
 pub(super) struct Inside {
-    pub(super) netns: Result<Netns, Why>,
-    pub(super) hosts: Result<Option<Vec<u8>>, Why>,
-    pub(super) resolv_conf: Result<Option<Vec<u8>>, Why>,
+    pub(super) netns: Result<Netns, GapReason>,
+    pub(super) hosts: Result<Option<Vec<u8>>, GapReason>,
+    pub(super) resolv_conf: Result<Option<Vec<u8>>, GapReason>,
 }
 
 /// Examines a container. This thread stays in the network namespace of the container.
@@ -99,7 +99,9 @@ pub(super) fn examine(
         let netns = collect().map_err(|error| why(&error, "examine the network namespace"))?;
         // The engine takes the DNS server down with the container, and this thread outlives both in the namespace.
         if process.has_ended() {
-            return Err(Why::NotApplicable { reason: "the container stopped while it was examined".into() });
+            return Err(GapReason::NotApplicable {
+                reason: "the container stopped while it was examined".into(),
+            });
         }
         Ok(netns)
     });
@@ -161,17 +163,17 @@ fn names_in_hosts(hosts: &str, known: &[String]) -> Vec<String> {
 pub(crate) struct Process {
     pid: u32,
     directory: OwnedFd,
-    first_failure: OnceLock<Why>,
+    first_failure: OnceLock<GapReason>,
 }
 
 impl Process {
     /// The first process of a container, if the pid still belongs to it.
-    pub(crate) fn open(container: &Container) -> Result<Self, Why> {
-        Self::of(container.pid, &container.id)
+    pub(crate) fn open(container: &Container) -> Result<Self, GapReason> {
+        Self::new(container.pid, &container.id)
     }
 
     /// The same for any container.
-    pub(crate) fn of(pid: u32, container: &facts::ContainerId) -> Result<Self, Why> {
+    pub(crate) fn new(pid: u32, container: &facts::ContainerId) -> Result<Self, GapReason> {
         let flags = OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC;
         let directory = open(format!("/proc/{pid}").as_str(), flags, Mode::empty())
             .map_err(|errno| why(&errno.into(), &format!("open /proc/{pid}")))?;
@@ -183,15 +185,17 @@ impl Process {
                 return Ok(process);
             }
         }
-        Err(Why::Unreachable { what: format!("process {pid} does not belong to the container (any more)") })
+        Err(GapReason::Unreachable {
+            what: format!("process {pid} does not belong to the container (any more)"),
+        })
     }
 
-    fn open_at(&self, path: &str, flags: OFlag) -> Result<OwnedFd, Why> {
+    fn open_at(&self, path: &str, flags: OFlag) -> Result<OwnedFd, GapReason> {
         openat(&self.directory, path, flags | OFlag::O_CLOEXEC, Mode::empty())
             .map_err(|errno| why(&errno.into(), &format!("open /proc/{}/{path}", self.pid)))
     }
 
-    fn read(&self, path: &str, flags: OFlag) -> Result<Vec<u8>, Why> {
+    fn read(&self, path: &str, flags: OFlag) -> Result<Vec<u8>, GapReason> {
         let mut content = Vec::new();
         File::from(self.open_at(path, flags)?)
             .take(MAX_BYTES)
@@ -201,7 +205,7 @@ impl Process {
     }
 
     /// Moves this thread into the network namespace of the process.
-    pub(crate) fn enter(&self) -> Result<(), Why> {
+    pub(crate) fn enter(&self) -> Result<(), GapReason> {
         let namespace = self.open_at("ns/net", OFlag::O_RDONLY)?;
         setns(namespace, CloneFlags::CLONE_NEWNET).map_err(|errno| {
             why(&errno.into(), &format!("enter the network namespace of process {}", self.pid))
@@ -218,21 +222,21 @@ impl Process {
     }
 
     /// Why a table, folder or file that exists could not be read so far. An empty result means nothing unless this is `None`.
-    pub(crate) fn failure(&self) -> Option<Why> {
+    pub(crate) fn failure(&self) -> Option<GapReason> {
         self.first_failure.get().cloned()
     }
 
-    fn note_failure(&self, why: Why) -> Why {
+    fn note_failure(&self, why: GapReason) -> GapReason {
         self.first_failure.get_or_init(|| why.clone());
         why
     }
 
-    fn root(&self) -> Result<OwnedFd, Why> {
+    fn root(&self) -> Result<OwnedFd, GapReason> {
         self.open_at("root", OFlag::O_PATH | OFlag::O_DIRECTORY).map_err(|why| self.note_failure(why))
     }
 
     /// Opens a path of the container; `None` if there is no such file.
-    fn open_inside(&self, path: &Path, flags: OFlag) -> Result<Option<OwnedFd>, Why> {
+    fn open_inside(&self, path: &Path, flags: OFlag) -> Result<Option<OwnedFd>, GapReason> {
         match in_root::open(self.root()?, path, flags) {
             Ok(file) => Ok(Some(file)),
             Err(nix::Error::ENOENT | nix::Error::ENOTDIR) => Ok(None),
@@ -240,7 +244,7 @@ impl Process {
         }
     }
 
-    fn unreadable(&self, path: &Path, error: &io::Error) -> Why {
+    fn unreadable(&self, path: &Path, error: &io::Error) -> GapReason {
         let doing = format!("read {} below /proc/{}/root", Path::new("/").join(path).display(), self.pid);
         self.note_failure(why(error, &doing))
     }
@@ -271,7 +275,7 @@ impl Process {
     pub(crate) fn table(&self, name: &str) -> String {
         let content = self.read(name, OFlag::O_RDONLY);
         // A kernel without a feature, such as IPv6, lacks its table.
-        if let Err(why @ Why::Denied { .. }) = &content {
+        if let Err(why @ GapReason::Denied { .. }) = &content {
             self.note_failure(why.clone());
         }
         String::from_utf8_lossy(&content.unwrap_or_default()).into_owned()
@@ -346,18 +350,18 @@ impl Process {
     }
 
     /// A file of the container. Symbolic links are resolved inside the container, never to files of the node.
-    pub(crate) fn file(&self, path: &str) -> Result<Option<Vec<u8>>, Why> {
+    pub(crate) fn file(&self, path: &str) -> Result<Option<Vec<u8>>, GapReason> {
         let unreadable = |error: io::Error| self.unreadable(path.as_ref(), &error);
         // The path may be a FIFO: without O_NONBLOCK opening it would block permanently.
         let flags = OFlag::O_RDONLY | OFlag::O_NONBLOCK | OFlag::O_NOCTTY;
         let Some(file) = self.open_inside(path.as_ref(), flags)?.map(File::from) else { return Ok(None) };
         let metadata = file.metadata().map_err(unreadable)?;
         if !metadata.is_file() {
-            return Err(Why::Malformed { line: 0, what: format!("/{path} is not a regular file") });
+            return Err(GapReason::Malformed { line: 0, what: format!("/{path} is not a regular file") });
         }
         if metadata.len() > MAX_BYTES {
             let what = format!("/{path} is larger than the 1 MiB that swarm-doctor reads");
-            return Err(self.note_failure(Why::Undecidable { what }));
+            return Err(self.note_failure(GapReason::Undecidable { what }));
         }
         let mut content = Vec::new();
         file.take(MAX_BYTES).read_to_end(&mut content).map_err(unreadable)?;
@@ -368,13 +372,13 @@ impl Process {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use facts::{Fact, Gap, Need, Source};
+    use facts::{Fact, FactGroup, Gap, Source};
     use std::fs;
     use std::os::unix::fs::symlink;
 
     fn container(id: &str, pid: u32) -> Container {
-        let source = Source { need: Need::TaskNetns, artifact: String::new(), origin: String::new() };
-        let gap = Gap { source, why: Why::NotAsked { reason: String::new() } };
+        let source = Source { need: FactGroup::TaskNetns, artifact: String::new(), origin: String::new() };
+        let gap = Gap { source, why: GapReason::NotAsked { reason: String::new() } };
         Container {
             id: id.into(),
             name: String::new(),
@@ -431,15 +435,15 @@ mod tests {
         fs::create_dir_all(etc.join("hosts")).unwrap();
         nix::unistd::mkfifo(&etc.join("resolv.conf"), Mode::S_IRWXU).unwrap();
         let process = process(proc.path());
-        assert!(matches!(process.file("etc/hosts"), Err(Why::Malformed { .. })));
-        assert!(matches!(process.file("etc/resolv.conf"), Err(Why::Malformed { .. })));
+        assert!(matches!(process.file("etc/hosts"), Err(GapReason::Malformed { .. })));
+        assert!(matches!(process.file("etc/resolv.conf"), Err(GapReason::Malformed { .. })));
     }
 
     #[test]
     fn a_process_of_another_container_is_not_examined() {
         let other =
             examine(&container(&"0".repeat(64), std::process::id()), true, &[], firewall::Reader::default());
-        assert!(matches!(other.netns, Err(Why::Unreachable { .. })), "{:?}", other.netns);
+        assert!(matches!(other.netns, Err(GapReason::Unreachable { .. })), "{:?}", other.netns);
         assert!(other.hosts.is_err());
         let gone = examine(&container(&"0".repeat(64), 4_194_305), true, &[], firewall::Reader::default());
         assert!(gone.netns.is_err());

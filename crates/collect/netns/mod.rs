@@ -6,9 +6,9 @@ mod vip_probe;
 
 pub(super) use vip_probe::connect_all;
 
-use super::{Artifact, Place, Session, apart};
+use super::{Artifact, ArtifactLocation, Session, spawn_detached};
 use facts::container::Container;
-use facts::{Fact, Need, Why, artifact};
+use facts::{Fact, FactGroup, GapReason, artifact};
 use futures_util::future::join;
 use futures_util::stream::{self, StreamExt};
 use inside::Inside;
@@ -31,14 +31,15 @@ const MAX_VIP_PROBES: usize = PARALLEL;
 const ASK_UPSTREAM: usize = 4;
 
 pub(super) async fn task_namespaces(session: &Session) -> Vec<Artifact> {
-    let whole = Place::new(Need::TaskNetns, "tasks", "/proc/PID/ns/net of each task's container");
+    let whole =
+        ArtifactLocation::new(FactGroup::TaskNetns, "tasks", "/proc/PID/ns/net of each task's container");
     if let Some(why) = session.elsewhere() {
-        return vec![whole.missed(why)];
+        return vec![whole.unavailable(why)];
     }
     let until = Instant::now() + session.options.deadline * 3 / 4;
     let containers = match session.fact::<artifact::Containers>().await {
         Fact::Seen(containers) => &containers.value,
-        Fact::Unseen(gap) => return vec![whole.missed(gap.why.clone())],
+        Fact::Unseen(gap) => return vec![whole.unavailable(gap.why.clone())],
     };
     let running: Vec<_> = containers.iter().filter(|container| container.pid != 0).cloned().collect();
     let running = vip_probes_first(running);
@@ -46,16 +47,16 @@ pub(super) async fn task_namespaces(session: &Session) -> Vec<Artifact> {
     let reason = format!("{MAX_CONTAINERS} of {} task containers were examined", running.len());
     let examine = |(at, (container, probe_vips)): (usize, (Container, bool))| {
         let skipped = match () {
-            () if at >= MAX_CONTAINERS => Some(Why::NotAsked { reason: reason.clone() }),
+            () if at >= MAX_CONTAINERS => Some(GapReason::NotAsked { reason: reason.clone() }),
             () if Instant::now() > until => {
-                Some(Why::TimedOut { after_ms: super::millis(session.options.deadline) })
+                Some(GapReason::TimedOut { after_ms: super::millis(session.options.deadline) })
             }
             () => None,
         };
         let upstream = if at < ASK_UPSTREAM { Arc::clone(&upstream) } else { Arc::default() };
         async move {
             match skipped {
-                Some(why) => Places::new(&container).missed(&why),
+                Some(why) => Places::new(&container).unavailable(&why),
                 None => examine_container(session, container, probe_vips, upstream).await,
             }
         }
@@ -97,9 +98,9 @@ fn vip_probes_first(containers: Vec<Container>) -> Vec<(Container, bool)> {
 
 /// The three artifacts of one container.
 struct Places {
-    netns: Place,
-    hosts: Place,
-    resolv_conf: Place,
+    netns: ArtifactLocation,
+    hosts: ArtifactLocation,
+    resolv_conf: ArtifactLocation,
 }
 
 impl Places {
@@ -107,7 +108,7 @@ impl Places {
         let short: String = container.id.as_str().chars().take(12).collect();
         let place = |file: &str, origin: &str| {
             let origin = format!("{origin} in container {short}");
-            Place::new(Need::TaskNetns, artifact::in_task(&container.id, file), origin)
+            ArtifactLocation::new(FactGroup::TaskNetns, artifact::in_task(&container.id, file), origin)
         };
         Self {
             netns: place("netns.json", "the network namespace"),
@@ -116,8 +117,8 @@ impl Places {
         }
     }
 
-    fn missed(self, why: &Why) -> Vec<Artifact> {
-        [self.netns, self.hosts, self.resolv_conf].map(|place| place.missed(why.clone())).into()
+    fn unavailable(self, why: &GapReason) -> Vec<Artifact> {
+        [self.netns, self.hosts, self.resolv_conf].map(|place| place.unavailable(why.clone())).into()
     }
 }
 
@@ -130,14 +131,15 @@ async fn examine_container(
     let places = Places::new(&container);
     let id = container.id.clone();
     let rules = super::firewall::Reader::of(session).await;
-    let inside = match apart(move || Ok(inside::examine(&container, probe_vips, &upstream, rules))).await {
-        Ok(inside) => inside,
-        Err(why) => return places.missed(&why),
-    };
+    let inside =
+        match spawn_detached(move || Ok(inside::examine(&container, probe_vips, &upstream, rules))).await {
+            Ok(inside) => inside,
+            Err(why) => return places.unavailable(&why),
+        };
     let Inside { netns, hosts, resolv_conf } = inside;
     let netns = match netns {
-        Ok(netns) => places.netns.kept_as_json(&netns),
-        Err(why) => places.netns.missed(why),
+        Ok(netns) => places.netns.collected_as_json(&netns),
+        Err(why) => places.netns.unavailable(why),
     };
     let hosts = file(session, places.hosts, id.as_str(), "/etc/hosts", hosts);
     let resolv_conf = file(session, places.resolv_conf, id.as_str(), "/etc/resolv.conf", resolv_conf);
@@ -148,21 +150,21 @@ async fn examine_container(
 /// A file as it was read, else from the archive API of the engine, which needs only access to the socket.
 async fn file(
     session: &Session,
-    place: Place,
+    place: ArtifactLocation,
     id: &str,
     path: &str,
-    read: Result<Option<Vec<u8>>, Why>,
+    read: Result<Option<Vec<u8>>, GapReason>,
 ) -> Artifact {
     let read = match read {
-        Err(Why::Denied { .. }) => match session.engine().await {
+        Err(GapReason::Denied { .. }) => match session.engine().await {
             Ok(engine) => engine.archive(id, path).await.map(Some),
             Err(why) => Err(why),
         },
         read => read,
     };
     match read {
-        Ok(Some(content)) => place.kept(content),
-        Ok(None) | Err(Why::Refused { status: 404, .. }) => place.absent(),
-        Err(why) => place.missed(why),
+        Ok(Some(content)) => place.collected(content),
+        Ok(None) | Err(GapReason::Refused { status: 404, .. }) => place.absent(),
+        Err(why) => place.unavailable(why),
     }
 }

@@ -52,12 +52,12 @@ pub(crate) fn connect_all(targets: Vec<SocketAddr>) -> io::Result<Vec<Connect>> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use facts::container::Answer;
+    use facts::container::DnsAnswer;
     use facts::host::{Listener, Owner};
 
-    fn answer(name: &str, addrs: &[&str]) -> Answer {
+    fn answer(name: &str, addrs: &[&str]) -> DnsAnswer {
         let addrs = addrs.iter().map(|addr| addr.parse().unwrap()).collect();
-        Answer { name: name.into(), result: Ok(addrs), took_us: 0 }
+        DnsAnswer { name: name.into(), result: Ok(addrs), took_us: 0 }
     }
 
     fn listener(addr: &str, port: u16) -> Listener {

@@ -13,12 +13,12 @@ mod settled;
 mod tables;
 mod vxlan;
 
-use super::{Artifact, Place, Session, apart, files, netlink, netns, why};
+use super::{Artifact, ArtifactLocation, Session, files, netlink, netns, spawn_detached, why};
 use crate::join_all;
 use facts::container::Container;
 use facts::network::Network;
 use facts::overlay::{DataPlane, Overlay};
-use facts::{Fact, Why, artifact};
+use facts::{Fact, GapReason, artifact};
 use nix::sched::{CloneFlags, setns};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -35,18 +35,19 @@ const MAX_OVERLAYS: usize = 8;
 const MAX_NODES: [usize; 2] = [256, 32];
 
 pub(super) async fn overlays(session: &Session) -> Vec<Artifact> {
-    let place = Place::of::<artifact::Overlays>("netlink and ICMP echoes in the overlays' namespaces");
+    let place =
+        ArtifactLocation::of::<artifact::Overlays>("netlink and ICMP echoes in the overlays' namespaces");
     if let Some(why) = session.elsewhere() {
-        return vec![place.missed(why)];
+        return vec![place.unavailable(why)];
     }
     let networks = match session.fact::<artifact::Networks>().await {
         Fact::Seen(networks) => here(&networks.value),
-        Fact::Unseen(gap) => return vec![place.missed(gap.why.clone())],
+        Fact::Unseen(gap) => return vec![place.unavailable(gap.why.clone())],
     };
     let names = match namespaces(session).await {
         Ok(names) => names,
         Err(_) if networks.is_empty() => BTreeMap::new(),
-        Err(why) => return vec![place.missed(why)],
+        Err(why) => return vec![place.unavailable(why)],
     };
     let containers = session.fact::<artifact::Containers>().await.items();
     // Only of a large swarm the nodes to probe are chosen, which needs the node list.
@@ -56,17 +57,17 @@ pub(super) async fn overlays(session: &Session) -> Vec<Artifact> {
         _ => session.not_probed().await,
     };
     let probes = networks.into_iter().enumerate().map(|(at, network)| {
-        let paths = Paths::of(&network, &names, containers);
+        let paths = Paths::new(&network, &names, containers);
         let (skipped, left_out) = (&skipped, skipped.clone());
         async move {
             let data_plane = match paths {
                 _ if at >= MAX_OVERLAYS => {
-                    Err(Why::NotAsked { reason: format!("only {MAX_OVERLAYS} overlays are probed") })
+                    Err(GapReason::NotAsked { reason: format!("only {MAX_OVERLAYS} overlays are probed") })
                 }
                 Ok(paths) => {
                     let (most, encrypted) = (MAX_NODES[usize::from(!network.ingress)], network.encrypted);
                     // The first overlay is enough to measure the path.
-                    match apart(move || paths.probe(&left_out, most, encrypted, at == 0)).await {
+                    match spawn_detached(move || paths.probe(&left_out, most, encrypted, at == 0)).await {
                         Ok(plane) => settled::confirm(session, &network, plane, skipped).await,
                         Err(why) => Err(why),
                     }
@@ -80,29 +81,29 @@ pub(super) async fn overlays(session: &Session) -> Vec<Artifact> {
             Overlay { id, name, ingress, encrypted, data_plane }
         }
     });
-    vec![place.kept_as_json(&join_all(probes).await)]
+    vec![place.collected_as_json(&join_all(probes).await)]
 }
 
 /// The VXLAN devices in the network namespaces of the engine.
 pub(super) async fn engine_namespaces(session: &Session) -> Vec<Artifact> {
-    let place = Place::of::<artifact::EngineNamespaces>(
+    let place = ArtifactLocation::of::<artifact::EngineNamespaces>(
         "netlink: RTM_GETLINK in the network namespaces of the engine",
     );
     if let Some(why) = session.elsewhere() {
-        return vec![place.missed(why)];
+        return vec![place.unavailable(why)];
     }
     // While the engine does not list its networks, its namespaces do not show what it has lost.
     if let Fact::Unseen(gap) = session.fact::<artifact::Networks>().await {
-        return vec![place.missed(gap.why.clone())];
+        return vec![place.unavailable(gap.why.clone())];
     }
     let rules = super::firewall::Reader::of(session).await;
     let read = match namespaces(session).await {
-        Ok(names) => apart(move || vxlan::read_all(&names, rules)).await,
+        Ok(names) => spawn_detached(move || vxlan::read_all(&names, rules)).await,
         Err(why) => Err(why),
     };
     vec![match read {
-        Ok(found) => place.kept_as_json(&found),
-        Err(why) => place.missed(why),
+        Ok(found) => place.collected_as_json(&found),
+        Err(why) => place.unavailable(why),
     }]
 }
 
@@ -116,12 +117,12 @@ fn here(networks: &[Network]) -> Vec<Network> {
 }
 
 /// The network namespaces of the engine by name.
-pub(super) async fn namespaces(session: &Session) -> Result<BTreeMap<String, PathBuf>, Why> {
+pub(super) async fn namespaces(session: &Session) -> Result<BTreeMap<String, PathBuf>, GapReason> {
     let directory = files::exec_root(session).await.join("netns");
-    apart(move || names(&directory)).await
+    spawn_detached(move || names(&directory)).await
 }
 
-fn names(directory: &Path) -> Result<BTreeMap<String, PathBuf>, Why> {
+fn names(directory: &Path) -> Result<BTreeMap<String, PathBuf>, GapReason> {
     let doing = format!("read {}", directory.display());
     let entries = match std::fs::read_dir(directory) {
         // The engine creates the folder with its first container.
@@ -155,7 +156,7 @@ struct IngressEndpoints {
 }
 
 impl IngressEndpoints {
-    fn of(network: &Network) -> Self {
+    fn new(network: &Network) -> Self {
         let mut endpoints = Self::default();
         for record in network.records.iter().flatten() {
             if !record.service.is_empty() {
@@ -186,11 +187,11 @@ enum Inside {
 }
 
 impl Paths {
-    fn of(
+    fn new(
         network: &Network,
         names: &BTreeMap<String, PathBuf>,
         containers: &[Container],
-    ) -> Result<Self, Why> {
+    ) -> Result<Self, GapReason> {
         let id = network.id.as_str();
         // `1-` and the first characters of the id; the number grows each time the engine creates the namespace.
         let generation = |name: &str| {
@@ -198,8 +199,9 @@ impl Paths {
             (start.len() >= 8 && id.starts_with(start)).then(|| number.parse::<u64>().ok())?
         };
         let overlay = names.iter().filter_map(|(name, path)| Some((generation(name)?, path))).max();
-        let missing =
-            |what: &str| Why::Unreachable { what: format!("{what} of {} has no namespace", network.name) };
+        let missing = |what: &str| GapReason::Unreachable {
+            what: format!("{what} of {} has no namespace", network.name),
+        };
         let overlay = overlay.ok_or_else(|| missing("the bridge"))?.1.clone();
         let balancer = |name: &str| {
             if network.ingress {
@@ -217,7 +219,7 @@ impl Paths {
                 None => return Err(missing("an endpoint")),
             },
         };
-        let ingress = network.ingress.then(|| IngressEndpoints::of(network));
+        let ingress = network.ingress.then(|| IngressEndpoints::new(network));
         Ok(Self { overlay, inside, ingress })
     }
 
@@ -228,9 +230,9 @@ impl Paths {
         most: usize,
         encrypted: bool,
         burst: bool,
-    ) -> Result<DataPlane, Why> {
+    ) -> Result<DataPlane, GapReason> {
         let overlay = open(&self.overlay)?;
-        let enter_inside: Box<dyn Fn() -> Result<(), Why>> = match &self.inside {
+        let enter_inside: Box<dyn Fn() -> Result<(), GapReason>> = match &self.inside {
             Inside::Sandbox(path) => {
                 let sandbox = open(path)?;
                 Box::new(move || enter(&sandbox))
@@ -293,11 +295,11 @@ impl Paths {
     }
 }
 
-fn open(path: &Path) -> Result<File, Why> {
+fn open(path: &Path) -> Result<File, GapReason> {
     File::open(path).map_err(|error| why(&error, &format!("open {}", path.display())))
 }
 
-fn enter(namespace: &File) -> Result<(), Why> {
+fn enter(namespace: &File) -> Result<(), GapReason> {
     setns(namespace, CloneFlags::CLONE_NEWNET)
         .map_err(|errno| why(&errno.into(), "enter a network namespace of the overlay"))
 }
@@ -317,7 +319,7 @@ mod tests {
     #[test]
     fn finds_the_newest_namespace_of_an_overlay_and_an_endpoint_on_it() {
         let names = named(&["1-n0cy2s4t6b", "10-n0cy2s4t6", "9-n0cy2s4t6b", "2618fe4e0258", "lb_n0cy2s4t6"]);
-        let paths = Paths::of(&network("n0cy2s4t6bzrciq8pjw8jwqh6", false), &names, &[]).unwrap();
+        let paths = Paths::new(&network("n0cy2s4t6bzrciq8pjw8jwqh6", false), &names, &[]).unwrap();
         assert_eq!(paths.overlay, Path::new("10-n0cy2s4t6"));
         assert!(matches!(paths.inside, Inside::Sandbox(path) if path == Path::new("lb_n0cy2s4t6")));
     }
@@ -325,7 +327,7 @@ mod tests {
     #[test]
     fn reports_what_has_no_namespace() {
         let of = |names: &[&str], ingress| {
-            Paths::of(&network("n0cy2s4t6bzrciq8pjw8jwqh6", ingress), &named(names), &[])
+            Paths::new(&network("n0cy2s4t6bzrciq8pjw8jwqh6", ingress), &named(names), &[])
                 .err()
                 .unwrap()
                 .to_string()

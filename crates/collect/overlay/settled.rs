@@ -2,7 +2,7 @@
 //! kernel are read a moment later.
 
 use crate::Session;
-use facts::Why;
+use facts::GapReason;
 use facts::network::{EndpointRecord, Network};
 use facts::overlay::DataPlane;
 use std::collections::BTreeSet;
@@ -18,7 +18,7 @@ pub(super) async fn confirm(
     network: &Network,
     plane: DataPlane,
     skipped: &BTreeSet<IpAddr>,
-) -> Result<DataPlane, Why> {
+) -> Result<DataPlane, GapReason> {
     let lacking = without_entry(network, &plane, skipped);
     // A node stays on the ingress network, whatever its tasks do.
     if network.ingress || plane.not_probed > 0 || lacking.is_empty() {
@@ -27,7 +27,7 @@ pub(super) async fn confirm(
     tokio::time::sleep(CATCH_UP).await;
     match inspect(session, network).await {
         Some(later) if still_lists(&later, &lacking) => Ok(plane),
-        _ => Err(Why::Undecidable {
+        _ => Err(GapReason::Undecidable {
             what: format!("the endpoints of {} may have changed while it was probed", network.name),
         }),
     }

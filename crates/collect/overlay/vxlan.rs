@@ -3,7 +3,7 @@
 
 use super::{enter, open, tables};
 use crate::{firewall, netlink, why};
-use facts::Why;
+use facts::GapReason;
 use facts::host::Interface;
 use facts::overlay::{EngineNamespaces, FilteredOverlay, IdleInterface, NarrowInterface, VxlanDevice};
 use std::collections::BTreeMap;
@@ -20,14 +20,14 @@ const SET_UP: Duration = Duration::from_millis(400);
 pub(super) fn read_all(
     namespaces: &BTreeMap<String, PathBuf>,
     rules: firewall::Reader,
-) -> Result<EngineNamespaces, Why> {
+) -> Result<EngineNamespaces, GapReason> {
     let mut found = EngineNamespaces::default();
     read(None, &mut found.vxlans)?;
     for (name, path) in namespaces.iter().take(MAX_NAMESPACES) {
         // A namespace may be removed meanwhile.
         match open(path).and_then(|namespace| enter(&namespace)) {
             Ok(()) => read(Some(name), &mut found.vxlans)?,
-            Err(why @ Why::Denied { .. }) => return Err(why),
+            Err(why @ GapReason::Denied { .. }) => return Err(why),
             Err(_) => continue,
         }
         if is_overlay(name) {
@@ -46,7 +46,11 @@ pub(super) fn read_all(
 }
 
 /// Adds what keeps packets from the bridge of the overlay with this namespace, now and [`SET_UP`] later.
-fn read_overlay(namespace: &str, rules: firewall::Reader, found: &mut EngineNamespaces) -> Result<(), Why> {
+fn read_overlay(
+    namespace: &str,
+    rules: firewall::Reader,
+    found: &mut EngineNamespaces,
+) -> Result<(), GapReason> {
     let read = || match netlink::links() {
         Ok(links) => Ok((idle(namespace, &links), narrow(namespace, &links))),
         Err(error) => Err(why(&error, "read the interfaces of an overlay over netlink")),
@@ -111,7 +115,7 @@ fn narrow(namespace: &str, links: &[Interface]) -> Vec<NarrowInterface> {
     ports().filter(|it| it.mtu < others).map(narrow).collect()
 }
 
-fn read(namespace: Option<&String>, found: &mut Vec<VxlanDevice>) -> Result<(), Why> {
+fn read(namespace: Option<&String>, found: &mut Vec<VxlanDevice>) -> Result<(), GapReason> {
     let devices = tables::devices().map_err(|error| why(&error, "read VXLAN devices over netlink"))?;
     found.extend(devices.into_iter().map(|(_, device)| VxlanDevice {
         namespace: namespace.cloned(),

@@ -4,12 +4,12 @@ mod icmp;
 pub(super) mod tcp;
 
 use super::join::manager::greet;
-use super::{Artifact, Place, Session};
+use super::{Artifact, ArtifactLocation, Session};
 use facts::host::Protocol;
-use facts::join::Greeting;
+use facts::join::TlsHandshake;
 use facts::link::{Attempt, Outcome, Peer, Probe};
 use facts::swarm::{GOSSIP_PORT, LocalState};
-use facts::{Fact, Need, artifact};
+use facts::{Fact, FactGroup, artifact};
 use futures_util::FutureExt;
 use futures_util::stream::{self, StreamExt};
 use std::collections::BTreeSet;
@@ -32,9 +32,9 @@ pub(super) fn burst_group(nodes: usize) -> u32 {
 }
 
 pub(super) async fn probes(session: &Session) -> Vec<Artifact> {
-    let place = Place::of::<artifact::Probes>("connections and ICMP echoes to the other nodes");
+    let place = ArtifactLocation::of::<artifact::Probes>("connections and ICMP echoes to the other nodes");
     if let Some(why) = session.elsewhere() {
-        return vec![place.missed(why)];
+        return vec![place.unavailable(why)];
     }
     let peers = session.peers().await.to_vec();
     let deadline = session.options.probe_deadline;
@@ -43,7 +43,7 @@ pub(super) async fn probes(session: &Session) -> Vec<Artifact> {
     if !is_working {
         stream::iter(&mut probes).for_each_concurrent(AT_ONCE, |probe| identify(probe, deadline)).await;
     }
-    vec![place.kept_as_json(&probes)]
+    vec![place.collected_as_json(&probes)]
 }
 
 /// Whether the engine says in time that it is an active member, without an error.
@@ -57,7 +57,7 @@ async fn identify(probe: &mut Probe, deadline: Duration) {
     let Some(port) = probe.peer.manager_port else { return };
     if probe.attempt == (Attempt::Connect { protocol: Protocol::Tcp, port })
         && probe.outcome == Outcome::Open
-        && let Greeting::Tls(answer) = greet((probe.peer.addr, port).into(), deadline / 2).await
+        && let TlsHandshake::Tls(answer) = greet((probe.peer.addr, port).into(), deadline / 2).await
     {
         probe.answered_by = answer.certificate.map(|it| it.common_name.as_str().into());
     }
@@ -65,7 +65,7 @@ async fn identify(probe: &mut Probe, deadline: Duration) {
 
 /// The nodes that answered a whole burst over an overlay in time. That burst has tested their underlay, too.
 async fn lossless(session: &Session) -> BTreeSet<IpAddr> {
-    if !session.options.needs.contains(&Need::Overlays) {
+    if !session.options.needs.contains(&FactGroup::Overlays) {
         return BTreeSet::new();
     }
     let overlays = tokio::time::timeout(session.options.deadline / 4, session.fact::<artifact::Overlays>());

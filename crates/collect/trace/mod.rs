@@ -7,14 +7,14 @@ mod tap;
 mod unresolved;
 
 use crate::connections::request;
-use crate::{Artifact, Place, Session, apart, firewall, join_all, overlay};
+use crate::{Artifact, ArtifactLocation, Session, firewall, join_all, overlay, spawn_detached};
 use facts::connection::request::Reply;
 use facts::connection::{Client, sockets};
 use facts::container::Container;
 use facts::link::Outcome;
 use facts::loss::{Loss, Namespace};
 use facts::network::Network;
-use facts::{Host, Need, Snapshot, artifact};
+use facts::{FactGroup, Host, Snapshot, artifact};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -26,7 +26,7 @@ const MAX_TASKS: usize = 16;
 
 /// The losses on this node; no artifact where there is none.
 pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Artifact> {
-    let place = Place::of::<artifact::Losses>("a probe, watched in each network namespace");
+    let place = ArtifactLocation::of::<artifact::Losses>("a probe, watched in each network namespace");
     let mut unanswered = Vec::new();
     for client in clients {
         let connects = client
@@ -42,7 +42,9 @@ pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Arti
         return None;
     }
     unanswered.dedup();
-    let snapshot = Snapshot::of(&session.partial(&[Need::Networks, Need::Containers, Need::TaskNetns]).await);
+    let snapshot = Snapshot::from_bundle(
+        &session.partial(&[FactGroup::Networks, FactGroup::Containers, FactGroup::TaskNetns]).await,
+    );
     let node = Node { host: snapshot.hosts.first()?, files: overlay::namespaces(session).await.ok()? };
     let containers = node.host.containers.items();
     let mut ways = Vec::new();
@@ -72,18 +74,21 @@ pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Arti
         ways.extend(containers.iter().filter_map(|container| node.last_hop(container)).take(MAX_TASKS));
     }
     let rules = firewall::Reader::of(session).await;
-    let followed =
-        join_all(ways.into_iter().map(|way| apart(move || Ok(follow::follow(way, rules).ok().flatten()))))
-            .await;
+    let followed = join_all(
+        ways.into_iter().map(|way| spawn_detached(move || Ok(follow::follow(way, rules).ok().flatten()))),
+    )
+    .await;
     let mut losses: Vec<Loss> = followed.into_iter().flatten().flatten().collect();
     if let Some((proxy, addr)) = proxy
         .filter(|proxy| !proxy.ports.is_empty())
         .and_then(|proxy| Some((task(proxy), outer_address(proxy)?)))
     {
         let peers = session.peer_addresses().await;
-        losses.extend(apart(move || Ok(routing::to_clients(proxy, addr, &peers))).await.ok().flatten());
+        losses.extend(
+            spawn_detached(move || Ok(routing::to_clients(proxy, addr, &peers))).await.ok().flatten(),
+        );
     }
-    (!losses.is_empty()).then(|| place.kept_as_json(&losses))
+    (!losses.is_empty()).then(|| place.collected_as_json(&losses))
 }
 
 fn is_answer(outcome: &Outcome) -> bool {

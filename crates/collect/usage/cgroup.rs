@@ -2,7 +2,7 @@
 
 use crate::netns::Process;
 use facts::usage::{Gauge, Resource};
-use facts::{ContainerId, Why};
+use facts::{ContainerId, GapReason};
 use std::path::{Path, PathBuf};
 
 /// The most processes of a task that are looked at.
@@ -42,7 +42,7 @@ impl Throttling {
 }
 
 impl Cgroup {
-    pub(super) fn of(process: &Process, container: &ContainerId) -> Option<Self> {
+    pub(super) fn find(process: &Process, container: &ContainerId) -> Option<Self> {
         Self::listed(&process.table("cgroup"), container.as_str(), Path::new("/sys/fs/cgroup"))
     }
 
@@ -68,10 +68,10 @@ impl Cgroup {
     }
 
     /// The reason, if this process may not read the control group.
-    pub(super) fn denial(&self) -> Option<Why> {
+    pub(super) fn denial(&self) -> Option<GapReason> {
         let path = self.any_folder()?.join("cgroup.procs");
         let why = crate::why(&std::fs::File::open(&path).err()?, &format!("read {}", path.display()));
-        matches!(why, Why::Denied { .. }).then_some(why)
+        matches!(why, GapReason::Denied { .. }).then_some(why)
     }
 
     pub(super) fn pids(&self) -> Vec<u32> {

@@ -6,11 +6,11 @@ mod processes;
 
 use crate::connections::request;
 use crate::netns::Process;
-use crate::{Artifact, Place, Session, apart};
+use crate::{Artifact, ArtifactLocation, Session, spawn_detached};
 use cgroup::{Cgroup, Throttling};
 use facts::container::Container;
 use facts::usage::Usage;
-use facts::{Why, artifact};
+use facts::{GapReason, artifact};
 use std::time::{Duration, Instant};
 
 /// The most tasks that are read.
@@ -21,10 +21,10 @@ const MAX_LISTED: usize = 32;
 const THROTTLING_WINDOW: Duration = Duration::from_millis(420);
 
 pub(super) async fn usage(session: &Session) -> Vec<Artifact> {
-    let place = Place::of::<artifact::Usage>("the control groups and processes of the tasks");
+    let place = ArtifactLocation::of::<artifact::Usage>("the control groups and processes of the tasks");
     vec![match measure(session).await {
-        Ok(all) => place.kept_as_json(&all),
-        Err(why) => place.missed(why),
+        Ok(all) => place.collected_as_json(&all),
+        Err(why) => place.unavailable(why),
     }]
 }
 
@@ -38,13 +38,13 @@ struct Watched {
 
 impl Watched {
     /// `None` for a task that has ended, or that has no control group.
-    fn start(container: Container) -> Result<Option<Self>, Why> {
+    fn start(container: Container) -> Result<Option<Self>, GapReason> {
         let process = match Process::open(&container) {
             Ok(process) => process,
-            Err(why @ Why::Denied { .. }) => return Err(why),
+            Err(why @ GapReason::Denied { .. }) => return Err(why),
             Err(_) => return Ok(None),
         };
-        let Some(cgroup) = Cgroup::of(&process, &container.id) else { return Ok(None) };
+        let Some(cgroup) = Cgroup::find(&process, &container.id) else { return Ok(None) };
         // On the network of the host, the counter is that of all programs of the node.
         let is_on_host = container.attachments.iter().any(|network| network.name == "host");
         let overflows = if is_on_host { 0 } else { backlog::overflows(&process) };
@@ -69,13 +69,13 @@ impl Watched {
     }
 }
 
-async fn measure(session: &Session) -> Result<Vec<Usage>, Why> {
+async fn measure(session: &Session) -> Result<Vec<Usage>, GapReason> {
     if let Some(why) = session.elsewhere() {
         return Err(why);
     }
     let containers = session.fact::<artifact::Containers>().await.get().map_err(|gap| gap.why)?.value.clone();
     let running = containers.into_iter().filter(|container| container.pid != 0).take(MAX_TASKS);
-    let (watched, early) = apart(move || {
+    let (watched, early) = spawn_detached(move || {
         let watched: Vec<Watched> =
             running.filter_map(|task| Watched::start(task).transpose()).collect::<Result<_, _>>()?;
         // The health check of an overloaded task may end it while the request is still waiting.
@@ -86,7 +86,7 @@ async fn measure(session: &Session) -> Result<Vec<Usage>, Why> {
     .await?;
     let began = Instant::now();
     let (may_fail, focus) = (request::may_have_failed(session).await, session.options.focus.clone());
-    apart(move || {
+    spawn_detached(move || {
         // A throttled thread counts as runnable, so an idle task costs no wait.
         let may_be_throttled = |task: &Watched| {
             task.before.is_some_and(Throttling::is_frequent) && processes::any_runs(&task.cgroup.pids())

@@ -102,7 +102,7 @@ impl Read {
     }
 
     fn take(&mut self, bundle: facts::bundle::Bundle) {
-        let snapshot = facts::Snapshot::of(&bundle);
+        let snapshot = facts::Snapshot::from_bundle(&bundle);
         let portrait = Portrait::of(&bundle, &snapshot);
         self.portraits.insert(portrait.host.clone(), portrait);
         self.members.push(Member::of(bundle));

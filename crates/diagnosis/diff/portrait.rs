@@ -6,7 +6,7 @@ use facts::artifact::{self, Artifact as _};
 use facts::bundle::Bundle;
 use facts::firewall::Chain;
 use facts::host::Interface;
-use facts::{Fact, Need, NodeName, Snapshot, Timestamp};
+use facts::{Fact, FactGroup, NodeName, Snapshot, Timestamp};
 use serde::Serialize;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -292,7 +292,7 @@ impl Portrait {
                 flatten(&service["Spec"], name, &mut |key, value| self.put(Area::Services, key, value));
             }
         }
-        if bundle.entries(Need::Networks).all(|entry| !bundle.artifacts.contains_key(&entry.artifact)) {
+        if bundle.entries(FactGroup::Networks).all(|entry| !bundle.artifacts.contains_key(&entry.artifact)) {
             self.unseen.insert(Area::Networks, "not in the bundle".into());
         }
         let all = snapshot.nodes.get().is_ok();

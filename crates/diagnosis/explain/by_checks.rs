@@ -1,15 +1,15 @@
 //! Asks the checks about a text. It is the only fact that they get, and they are told that it is an excerpt of a log.
 
 use super::paste::{Entry, ORIGIN, Paste, parsed};
-use super::{Advice, Answer};
+use super::{Advice, ExplainedError};
 use catalogue::KnownErrors;
 use checks::built_in;
 use facts::bundle::{self, ArtifactStatus, Bundle, Manifest};
 use facts::log::Extent;
 use facts::log::{Line, Log};
 use facts::parse::log::{Reading, read};
-use facts::{Fact, Need, SignedDuration, Snapshot, Source, Timestamp, Why};
-use model::{BuiltIn, Check as _, Evidence, Finding, Findings, Risk, View};
+use facts::{Fact, FactGroup, GapReason, SignedDuration, Snapshot, Source, Timestamp};
+use model::{BuiltIn, Check as _, CheckContext, Evidence, Finding, Findings, Risk};
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -22,7 +22,7 @@ const HOSTS: usize = 16;
 const UNDATED: Timestamp = Timestamp::constant(1_700_000_000, 0);
 
 /// What the checks find in the lines of each host, read as its log.
-pub(super) fn of_log(paste: &Paste, errors: KnownErrors) -> Vec<Answer> {
+pub(super) fn of_log(paste: &Paste, errors: KnownErrors) -> Vec<ExplainedError> {
     // A stamp of syslog has no year, and gets the last one in which it lies before this time.
     let written =
         paste.end.and_then(|end| end.checked_add(SignedDuration::from_hours(48)).ok()).unwrap_or(UNDATED);
@@ -47,7 +47,7 @@ pub(super) fn of_log(paste: &Paste, errors: KnownErrors) -> Vec<Answer> {
 }
 
 /// What the checks know about one message, however often it came.
-pub(super) fn of_entry(entry: &Entry, errors: KnownErrors) -> Vec<Answer> {
+pub(super) fn of_entry(entry: &Entry, errors: KnownErrors) -> Vec<ExplainedError> {
     let as_line = || Some(Line { message: entry.text.clone(), ..parsed("level=error msg=error")? });
     let Some(line) = entry.logged.clone().or_else(as_line) else { return Vec::new() };
     let mut answers = Vec::new();
@@ -66,23 +66,21 @@ pub(super) fn of_entry(entry: &Entry, errors: KnownErrors) -> Vec<Answer> {
 /// The findings that quote one of the lines, which are all from one host.
 fn judged(lines: Vec<Line>, extent: Extent, errors: KnownErrors) -> Vec<Finding> {
     let Some(taken) = lines.iter().filter_map(|line| line.at).max() else { return Vec::new() };
-    let mut snapshot = Snapshot::of(&blank(lines[0].host.as_deref().unwrap_or(NODE), taken));
+    let mut snapshot = Snapshot::from_bundle(&blank(lines[0].host.as_deref().unwrap_or(NODE), taken));
     let source = |need| Source { need, artifact: String::new(), origin: ORIGIN.into() };
     if let Some(host) = snapshot.hosts.first_mut() {
         let value = Log { lines, lost: Vec::new(), ends: Some(taken), extent };
-        host.log = Fact::Seen(facts::Seen { value, source: source(Need::EngineLog) });
+        host.log = Fact::Seen(facts::Sourced { value, source: source(FactGroup::EngineLog) });
     }
-    let mut view = View::of(&snapshot);
-    view.errors = errors;
+    let mut ctx = CheckContext::new(&snapshot);
+    ctx.errors = errors;
     let found = |check: &'static BuiltIn| {
-        let mut out = Findings::of(&check.meta);
+        let mut out = Findings::new(&check.meta);
         // A check that panics has judged nothing.
-        catch_unwind(AssertUnwindSafe(|| check.judge(&view, &mut out)))
-            .map(|()| out.found)
-            .unwrap_or_default()
+        catch_unwind(AssertUnwindSafe(|| check.judge(&ctx, &mut out))).map(|()| out.found).unwrap_or_default()
     };
     let all = built_in()
-        .filter(|it| !it.meta.remaining && it.meta.needs.contains(&Need::EngineLog))
+        .filter(|it| !it.meta.remaining && it.meta.needs.contains(&FactGroup::EngineLog))
         .flat_map(found);
     all.filter(|finding| quoted_lines(finding).next().is_some()).collect()
 }
@@ -97,7 +95,8 @@ fn blank(host: &str, taken: Timestamp) -> Bundle {
         written: None,
         took_us: 0,
     };
-    let unseen = ArtifactStatus::Failed { why: Why::NotApplicable { reason: "only a text is known".into() } };
+    let unseen =
+        ArtifactStatus::Failed { why: GapReason::NotApplicable { reason: "only a text is known".into() } };
     let manifest = Manifest {
         schema: bundle::SCHEMA.into(),
         tool: String::new(),
@@ -107,22 +106,22 @@ fn blank(host: &str, taken: Timestamp) -> Bundle {
         utc_offset_seconds: 0,
         unprivileged: false,
         root: Some(ORIGIN.into()),
-        entries: Need::ALL.iter().map(|need| entry(*need, need.name(), unseen.clone())).collect(),
+        entries: FactGroup::ALL.iter().map(|need| entry(*need, need.name(), unseen.clone())).collect(),
     };
     Bundle { manifest, artifacts: Default::default() }
 }
 
 fn quoted_lines(finding: &Finding) -> impl Iterator<Item = u32> {
     finding.evidence().iter().filter_map(|evidence| match evidence {
-        Evidence::Line { line, source, .. } if source.need == Need::EngineLog => Some(*line),
+        Evidence::Line { line, source, .. } if source.need == FactGroup::EngineLog => Some(*line),
         _ => None,
     })
 }
 
 /// A finding as an answer, with the harmless part of its remedy.
-fn answer(finding: &Finding, entry: &Entry) -> Answer {
+fn answer(finding: &Finding, entry: &Entry) -> ExplainedError {
     let mut answer =
-        Answer::new(super::meta(&finding.check), finding.severity, finding.summary.clone(), entry);
+        ExplainedError::new(super::meta(&finding.check), finding.severity, finding.summary.clone(), entry);
     let Some(remedy) = &finding.remedy else { return answer };
     for step in &remedy.steps {
         if remedy.risk() == Risk::Destructive || step.effect().needs_two_facts() {

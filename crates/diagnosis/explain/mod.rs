@@ -10,7 +10,7 @@ mod paste;
 mod rows;
 mod similar;
 
-use catalogue::{KnownErrors, Meaning, Place, Row};
+use catalogue::{ErrorSource, KnownErrors, Meaning, Row};
 use checks::built_in;
 use checks::engine::{Known, known_line};
 use facts::log::{Level, Line, Program};
@@ -19,6 +19,10 @@ use model::{Condition, Effect, Meta, Severity};
 use paste::{Entry, Paste};
 use std::cmp::Reverse;
 use terminal::error::ExpectedError;
+
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::ExplainedError as Answer;
 
 /// The most different messages that are looked up.
 const MESSAGES: usize = 400;
@@ -33,7 +37,7 @@ const CRASHING: &str = "service/crashing-container";
 #[derive(Debug, Default)]
 pub struct Explained {
     /// The root cause first.
-    pub answers: Vec<Answer>,
+    pub answers: Vec<ExplainedError>,
     /// How many lines healthy nodes log, too.
     pub routine: usize,
     /// The errors that nothing knows.
@@ -48,7 +52,7 @@ pub struct Explained {
 
 /// One problem.
 #[derive(Debug)]
-pub struct Answer {
+pub struct ExplainedError {
     /// The check that judges it on a node.
     pub check: Option<&'static Meta>,
     /// The row of the catalogue that it is from, if it is not from the check.
@@ -104,7 +108,7 @@ impl Advice {
     }
 }
 
-impl Answer {
+impl ExplainedError {
     fn new(check: Option<&'static Meta>, severity: Severity, summary: String, entry: &Entry) -> Self {
         Self {
             check,
@@ -184,7 +188,7 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
     let asked = Asked { errors, of_engine };
     let mut of_log = asked.possible(by_checks::of_log(&paste, errors));
     for entry in entries {
-        let is_here = |answer: &mut Answer| entry.numbers.first() == Some(&answer.line);
+        let is_here = |answer: &mut ExplainedError| entry.numbers.first() == Some(&answer.line);
         let of_log: Vec<_> = of_log.extract_if(.., is_here).collect();
         explained.add(entry, asked, of_log);
     }
@@ -193,7 +197,7 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
         // Joined lines add nothing to one that has an answer and all the words of the row.
         let is_answered =
             |entry: &&Entry| explained.answers.iter().any(|it| entry.numbers.contains(&it.line));
-        let is_new = |answer: &Answer| {
+        let is_new = |answer: &ExplainedError| {
             !paste.entries.iter().filter(is_answered).any(|entry| rows::selects(entry, answer, errors))
         };
         let mut bytes = 0;
@@ -217,9 +221,10 @@ pub fn explain(text: &[u8], errors: KnownErrors) -> Result<Explained, ExpectedEr
         explained.answers.extend(rows::of_fragment(entry, errors));
         explained.unknown.retain(|_| explained.answers.is_empty());
     }
-    let specific: Vec<_> = explained.answers.iter().filter(|it| !it.is_vague).map(Answer::id).collect();
+    let specific: Vec<_> =
+        explained.answers.iter().filter(|it| !it.is_vague).map(ExplainedError::id).collect();
     // Several services may have failed, each in its own way.
-    let is_of_task = |it: &Answer| it.row.is_some() && it.role().layer() >= Some(Layer::Task);
+    let is_of_task = |it: &ExplainedError| it.row.is_some() && it.role().layer() >= Some(Layer::Task);
     explained.answers.retain(|it| !it.is_vague || is_of_task(it) || !specific.contains(&it.id()));
     explained.mark_over(&paste);
     explained.add_unknown_end(&paste);
@@ -240,23 +245,24 @@ struct Asked {
 
 impl Asked {
     /// Without the answers that take the last words of any program for those of dockerd.
-    fn possible(self, mut answers: Vec<Answer>) -> Vec<Answer> {
+    fn possible(self, mut answers: Vec<ExplainedError>) -> Vec<ExplainedError> {
         answers.retain(|answer| self.of_engine || !answer.role().shows.contains(&Condition::Engine));
         answers
     }
 }
 
 /// The answers of the source that knows most about a message.
-fn best(entry: &Entry, asked: Asked, of_log: Vec<Answer>, is_routine: bool) -> Vec<Answer> {
+fn best(entry: &Entry, asked: Asked, of_log: Vec<ExplainedError>, is_routine: bool) -> Vec<ExplainedError> {
     let errors = asked.errors;
-    let is_exact = |answer: &Answer| !answer.is_vague;
+    let is_exact = |answer: &ExplainedError| !answer.is_vague;
     let is_error = entry.level() >= Level::Warning && !(is_routine && entry.logged.is_some());
     let output = rows::of_output(entry, errors);
     if output.as_ref().is_some_and(is_exact) {
         return Vec::from_iter(output);
     }
     // A routine error of the engine may pass on the answer of a registry, which no later line has.
-    let counts = |it: &Answer| is_error || it.row.is_some_and(|row| row.place() == Some(Place::Pull));
+    let counts =
+        |it: &ExplainedError| is_error || it.row.is_some_and(|row| row.place() == Some(ErrorSource::Pull));
     let named = (entry.level() >= Level::Warning).then(|| rows::of_named_place(entry, errors));
     if let Some(named) = named.flatten().filter(counts) {
         return vec![named];
@@ -274,7 +280,8 @@ fn best(entry: &Entry, asked: Asked, of_log: Vec<Answer>, is_routine: bool) -> V
     let mut of_checks = asked.possible(by_checks::of_entry(entry, errors));
     // The checks take the message for a line of the log, where the same words may be the last ones of dockerd.
     if rows::is_of_running_engine(entry, errors) {
-        let ends_engine = |it: &Answer| it.role().shows.contains(&Condition::Engine) || it.id() == DAMAGED;
+        let ends_engine =
+            |it: &ExplainedError| it.role().shows.contains(&Condition::Engine) || it.id() == DAMAGED;
         of_checks.retain(|answer| !ends_engine(answer));
     }
     if of_checks.iter().any(|answer| is_exact(answer) && !answer.advice.is_empty()) {
@@ -293,7 +300,7 @@ fn best(entry: &Entry, asked: Asked, of_log: Vec<Answer>, is_routine: bool) -> V
 
 impl Explained {
     /// Adds what is known about a message, from the source that knows most.
-    fn add(&mut self, entry: &Entry, asked: Asked, of_log: Vec<Answer>) {
+    fn add(&mut self, entry: &Entry, asked: Asked, of_log: Vec<ExplainedError>) {
         let as_line =
             || Some(Line { message: entry.text.clone(), ..paste::parsed("level=error msg=error")? });
         let known = entry
@@ -312,7 +319,7 @@ impl Explained {
         // Debug lines, and the command line of a unit, have the words of errors without any error.
         let may_be_sign = entry.level() >= Level::Info && !entry.text.contains("ExecStart=");
         if let (true, Some(Known::JudgedBy(check))) = (answers.is_empty() && may_be_sign, known) {
-            answers.extend(meta(check).map(|check| Answer::of_sign(check, entry)));
+            answers.extend(meta(check).map(|check| ExplainedError::of_sign(check, entry)));
         }
         answers.retain(|it| !entry.is_foreign || !it.check.is_some_and(rows::is_of_gossip));
         let level = entry.logged.as_ref().map(|line| line.level).or(entry.own_level);
@@ -332,7 +339,7 @@ impl Explained {
 
     /// Makes a fatal line that nothing knows an answer, where a warning or an exit code would else pass for the cause.
     fn add_unknown_end(&mut self, paste: &Paste) {
-        let is_minor = |it: &Answer| {
+        let is_minor = |it: &ExplainedError| {
             it.is_pointer || it.severity == Severity::Info || it.is_mild() && it.own_level.is_some()
         };
         if self.answers.is_empty() || !self.answers.iter().all(is_minor) {
@@ -344,7 +351,10 @@ impl Explained {
         let summary = format!("a program fails with an error that the doctor does not know: {}", entry.text);
         let text = "Look these words up for that program.".to_owned();
         let advice = vec![Advice { text, commands: Vec::new() }];
-        self.answers.push(Answer { advice, ..Answer::new(meta(CRASHING), Severity::Error, summary, entry) });
+        self.answers.push(ExplainedError {
+            advice,
+            ..ExplainedError::new(meta(CRASHING), Severity::Error, summary, entry)
+        });
     }
 
     /// Marks what kept dockerd from running, where it serves its API further down.

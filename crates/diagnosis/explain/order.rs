@@ -1,8 +1,8 @@
 //! The order of the answers: the root cause of the whole paste first.
 
-use super::Answer;
+use super::ExplainedError;
 use super::paste::Paste;
-use catalogue::{Meaning, Place};
+use catalogue::{ErrorSource, Meaning};
 use facts::log::Level;
 use model::Severity;
 use model::conditions::Layer;
@@ -26,11 +26,11 @@ struct Rank {
 }
 
 /// Sorts the answers, and marks those that may follow from the first.
-pub(super) fn ordered(answers: Vec<Answer>) -> Vec<Answer> {
+pub(super) fn ordered(answers: Vec<ExplainedError>) -> Vec<ExplainedError> {
     let ranks: Vec<Rank> = answers.iter().map(|answer| rank(answer, &answers)).collect();
     let mut ranked: Vec<_> = ranks.into_iter().zip(answers).collect();
     ranked.sort_by_key(|(rank, _)| *rank);
-    let mut answers: Vec<Answer> = ranked.into_iter().map(|(_, answer)| answer).collect();
+    let mut answers: Vec<ExplainedError> = ranked.into_iter().map(|(_, answer)| answer).collect();
     if let Some((first, others)) = answers.split_first_mut() {
         for other in others {
             other.follows = leads_to(first, other);
@@ -39,7 +39,7 @@ pub(super) fn ordered(answers: Vec<Answer>) -> Vec<Answer> {
     answers
 }
 
-fn rank(answer: &Answer, all: &[Answer]) -> Rank {
+fn rank(answer: &ExplainedError, all: &[ExplainedError]) -> Rank {
     let has_fatal_line = all.iter().any(|other| other.level == Some(Level::Fatal) && !is_pointer(other));
     // A program that goes on after a common error, such as a missing file, logs it below the level of errors.
     // Next to a fatal line, that holds for any warning.
@@ -64,7 +64,7 @@ fn rank(answer: &Answer, all: &[Answer]) -> Rank {
 }
 
 /// Puts the meanings first for which another line speaks.
-pub(super) fn sort_meanings(answer: &mut Answer, paste: &Paste) {
+pub(super) fn sort_meanings(answer: &mut ExplainedError, paste: &Paste) {
     let is_shown = |meaning: &Meaning| {
         meaning.shown_by.as_ref().is_some_and(|it| paste.entries.iter().any(|entry| it.matches(&entry.text)))
     };
@@ -75,25 +75,25 @@ pub(super) fn sort_meanings(answer: &mut Answer, paste: &Paste) {
 }
 
 /// Whether it is a warning of a command that went on, such as that about ignored options. A failure comes before it.
-fn is_notice(answer: &Answer) -> bool {
+fn is_notice(answer: &ExplainedError) -> bool {
     let is_of_command =
-        answer.row.is_some_and(|row| row.place() == Some(Place::Output) && row.meanings.is_empty());
+        answer.row.is_some_and(|row| row.place() == Some(ErrorSource::Output) && row.meanings.is_empty());
     is_of_command && answer.severity == Severity::Warning
 }
 
 /// Whether it shows only that something failed, as an exit code does, and sends the reader to another text for the reason.
-fn is_pointer(answer: &Answer) -> bool {
+fn is_pointer(answer: &ExplainedError) -> bool {
     let is_sign = answer.row.is_none() && answer.advice.is_empty();
     answer.is_vague && (is_sign || answer.is_pointer)
 }
 
 /// The position of its row among the symptoms, where specific rows come first: a lookup that failed, then the 502 that follows.
-fn generality(answer: &Answer) -> Option<usize> {
+fn generality(answer: &ExplainedError) -> Option<usize> {
     let row = answer.row?;
-    Place::Symptom.rows().iter().position(|other| other.id == row.id)
+    ErrorSource::Symptom.rows().iter().position(|other| other.id == row.id)
 }
 
-fn leads_to(cause: &Answer, effect: &Answer) -> bool {
+fn leads_to(cause: &ExplainedError, effect: &ExplainedError) -> bool {
     // A symptom with many causes does not explain a message that names its own.
     let is_enough = effect.is_vague || !cause.is_vague && cause.severity >= effect.severity;
     let is_known = !cause.is_assumed || is_pointer(effect);

@@ -1,11 +1,17 @@
 //! The sample of the catalogue that a message resembles, for one that no pattern matches.
 
-use catalogue::{Place, Row};
+use catalogue::{ErrorSource, Row};
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 /// The places whose texts people type again: answers to their commands.
-const PLACES: [Place; 5] = [Place::Output, Place::Request, Place::Deployment, Place::Join, Place::TaskStart];
+const PLACES: [ErrorSource; 5] = [
+    ErrorSource::Output,
+    ErrorSource::Request,
+    ErrorSource::Deployment,
+    ErrorSource::Join,
+    ErrorSource::TaskStart,
+];
 /// The fewest words that a message shares with a sample.
 const SHARED: usize = 7;
 /// The share of the words of the message that the sample has at least, in percent.
@@ -16,7 +22,8 @@ const OF_SAMPLE: usize = 50;
 type Words = BTreeSet<String>;
 
 static SAMPLES: LazyLock<Vec<(&Row, &str, Words)>> = LazyLock::new(|| {
-    let rows = PLACES.into_iter().flat_map(Place::rows).filter(|row| row.when.is_none() && !row.checks_only);
+    let rows =
+        PLACES.into_iter().flat_map(ErrorSource::rows).filter(|row| row.when.is_none() && !row.checks_only);
     let samples = rows.flat_map(|row| row.samples.iter().map(move |sample| (row, sample.as_str())));
     samples.map(|(row, sample)| (row, sample, words(sample))).collect()
 });

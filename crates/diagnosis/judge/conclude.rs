@@ -2,12 +2,12 @@
 
 use super::runner::TimedFindings;
 use super::{Diagnosis, Header, Ignored, Map, MountedSecrets, ServiceMap, Status, Verdict, too_early};
-use crate::policy::{Excuse, Policy};
+use crate::policy::{IgnoreReason, Policy};
 use facts::bundle::{ArtifactStatus, Entry, Manifest};
-use facts::{Need, Why};
+use facts::{FactGroup, GapReason};
 use model::conditions::observe::{self, Observer};
 use model::conditions::{Cause, Model, Observation};
-use model::{Finding, Findings, Severity, View};
+use model::{CheckContext, Finding, Findings, Severity};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -15,15 +15,15 @@ use std::time::Duration;
 pub(super) fn conclude(
     mut results: Vec<TimedFindings<'_>>,
     mut observed: Vec<Observation>,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     header: Header,
     map: Map,
     manifest: &Manifest,
     policy: &Policy,
 ) -> Diagnosis {
-    let snapshot = view.snapshot;
+    let snapshot = ctx.snapshot;
     observed.splice(0..0, observe::node_list(snapshot));
-    too_early::sort_out(results.iter_mut().map(|(out, _)| out).collect(), &observed, view);
+    too_early::sort_out(results.iter_mut().map(|(out, _)| out).collect(), &observed, ctx);
 
     // Move all findings into one list. Each result keeps its gaps.
     let observer = Observer::of_swarm(snapshot);
@@ -62,20 +62,20 @@ pub(super) fn conclude(
     }
 
     let checks: Vec<_> = results.iter().map(|(out, _)| out.meta).collect();
-    let model = Model { view, observed: &observed, found: &found };
+    let model = Model { ctx, observed: &observed, found: &found };
     let mut causes = model.root_causes(&counts, &checks);
     keep_selected(&mut causes, &verdicts);
     model.log_ranking(&causes);
 
     let reported: Vec<&Finding> = causes.iter().flat_map(Cause::findings).collect();
-    let secrets = MountedSecrets::of(view, !manifest.unprivileged);
+    let secrets = MountedSecrets::new(ctx, !manifest.unprivileged);
     let mut notes = Vec::from_iter(policy.selection.note());
     notes.extend(ignore_notes);
     notes.extend(secrets.warning_for(reported.iter().copied()));
     Diagnosis {
         header,
         map,
-        services: ServiceMap::of(view, &reported),
+        services: ServiceMap::find(ctx, &reported),
         change: None,
         findings: causes,
         observed,
@@ -106,7 +106,7 @@ fn is_part_of_run(out: &Findings<'_>, manifest: &Manifest) -> bool {
     for (_, gap) in &out.unknown {
         let was_collected =
             manifest.entries.iter().any(|entry| entry.need == gap.source.need && was_attempted(entry));
-        if was_collected || !matches!(gap.why, Why::NotAsked { .. }) {
+        if was_collected || !matches!(gap.why, GapReason::NotAsked { .. }) {
             return true;
         }
     }
@@ -114,11 +114,11 @@ fn is_part_of_run(out: &Findings<'_>, manifest: &Manifest) -> bool {
 }
 
 fn was_attempted(entry: &Entry) -> bool {
-    !matches!(entry.status, ArtifactStatus::Failed { why: Why::NotAsked { .. } })
+    !matches!(entry.status, ArtifactStatus::Failed { why: GapReason::NotAsked { .. } })
 }
 
 fn is_incomplete(out: &Findings<'_>) -> bool {
-    out.unknown.iter().any(|(_, gap)| gap.why.leaves_open())
+    out.unknown.iter().any(|(_, gap)| gap.why.is_inconclusive())
 }
 
 /// Works out the status of one check. `found` has the findings of all checks, each with whether it counts.
@@ -164,7 +164,7 @@ fn keep_selected(causes: &mut Vec<Cause>, selected: &[Verdict]) {
     causes.retain(|cause| is_selected(&cause.finding) || !cause.consequences.is_empty());
 }
 
-fn ignored_findings(found: Vec<Finding>, reasons: Vec<Option<Excuse>>) -> Vec<Ignored> {
+fn ignored_findings(found: Vec<Finding>, reasons: Vec<Option<IgnoreReason>>) -> Vec<Ignored> {
     let mut ignored = Vec::new();
     for (finding, reason) in found.into_iter().zip(reasons) {
         if let Some(excuse) = reason {
@@ -178,7 +178,7 @@ fn ignored_findings(found: Vec<Finding>, reasons: Vec<Option<Excuse>>) -> Vec<Ig
 }
 
 /// The time of the slowest artifact in each group. They are collected side by side.
-fn collection_times(manifest: &Manifest) -> BTreeMap<Need, Duration> {
+fn collection_times(manifest: &Manifest) -> BTreeMap<FactGroup, Duration> {
     let mut times = BTreeMap::new();
     for entry in manifest.entries.iter().filter(|entry| was_attempted(entry)) {
         let slowest = times.entry(entry.need).or_default();

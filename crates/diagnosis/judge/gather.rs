@@ -5,7 +5,7 @@ use facts::bundle::ArtifactStatus;
 use facts::bundle::{Bundle, Manifest};
 use facts::swarm::Node;
 use facts::swarm::saved_ip;
-use facts::{Need, NodeName, SignedDuration, Snapshot, Timestamp};
+use facts::{FactGroup, NodeName, SignedDuration, Snapshot, Timestamp};
 use model::members::identity::{Identity, Roster, known_to};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -27,13 +27,13 @@ pub struct Member {
 impl Member {
     /// A machine's bundle, read; the bytes are not needed any more.
     pub fn of(bundle: Bundle) -> Self {
-        let snapshot = facts::Snapshot::of(&bundle);
+        let snapshot = facts::Snapshot::from_bundle(&bundle);
         Self { snapshot, manifest: bundle.manifest }
     }
 
     /// The same for a bundle that was just collected. Checks see its values, and reports withhold what a written bundle would.
     pub fn collected(bundle: Bundle) -> Self {
-        let (mut snapshot, manifest) = (facts::Snapshot::of(&bundle), bundle.manifest.clone());
+        let (mut snapshot, manifest) = (facts::Snapshot::from_bundle(&bundle), bundle.manifest.clone());
         snapshot.withhold(bundle::withheld_words(bundle, &snapshot));
         Self { snapshot, manifest }
     }
@@ -80,16 +80,16 @@ pub struct Profile {
 }
 
 /// What a profile is made of.
-const PROFILED: [Need; 9] = [
-    Need::Hosts,
-    Need::Probes,
-    Need::OsRelease,
-    Need::Info,
-    Need::SwarmState,
-    Need::Certificates,
-    Need::Interfaces,
-    Need::Nodes,
-    Need::DaemonJson,
+const PROFILED: [FactGroup; 9] = [
+    FactGroup::Hosts,
+    FactGroup::Probes,
+    FactGroup::OsRelease,
+    FactGroup::Info,
+    FactGroup::SwarmState,
+    FactGroup::Certificates,
+    FactGroup::Interfaces,
+    FactGroup::Nodes,
+    FactGroup::DaemonJson,
 ];
 
 impl Profile {
@@ -145,7 +145,7 @@ impl Profile {
             has_firewall: manifest
                 .entries
                 .iter()
-                .any(|entry| entry.need == Need::Firewall && entry.status == ArtifactStatus::Collected),
+                .any(|entry| entry.need == FactGroup::Firewall && entry.status == ArtifactStatus::Collected),
             host: manifest.host.clone(),
             taken: manifest.taken,
             cluster: cluster.or_else(|| Some(certificate()?.organisation.clone())).and_then(filled),
@@ -183,7 +183,7 @@ pub(super) struct Gathered {
 }
 
 impl Gathered {
-    pub(super) fn of(profiles: Vec<Profile>) -> Self {
+    pub(super) fn new(profiles: Vec<Profile>) -> Self {
         let mut notes = Vec::new();
         let mut places = vec![None; profiles.len()];
         let mut members: Vec<(usize, Profile)> = profiles.into_iter().enumerate().collect();

@@ -3,7 +3,7 @@
 use crate::matrix::{Path, State, rows};
 use facts::bundle::Manifest;
 use facts::link::{Attempt, Outcome, Peer, Probe};
-use facts::{Host, NodeName, Snapshot, TaskState, Timestamp, Why};
+use facts::{GapReason, Host, NodeName, Snapshot, TaskState, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -115,7 +115,7 @@ fn role(snapshot: &Snapshot) -> String {
         Ok(info) => info,
         Err(gap) => {
             // A copied log comes without state files, and may be that of a member.
-            let is_copy = matches!(gap.why, Why::NotApplicable { .. });
+            let is_copy = matches!(gap.why, GapReason::NotApplicable { .. });
             let stateless = !is_copy && host.swarm_state.get().is_ok_and(|state| state.is_none());
             return certified()
                 .unwrap_or_else(|| if stateless { "not in a swarm" } else { "unknown" }.into());

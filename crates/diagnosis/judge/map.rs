@@ -4,7 +4,7 @@ use crate::matrix::{Path, Row, State, rows};
 use facts::link::{Attempt, Outcome, Peer, Probe};
 use facts::swarm::Node;
 use facts::{Host, Snapshot};
-use model::View;
+use model::CheckContext;
 use model::conditions::Observation;
 use model::conditions::observe::{self, Observer};
 use std::collections::BTreeMap;
@@ -13,14 +13,14 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Map {
     /// The nodes: managers first, then by name.
-    pub spots: Vec<Spot>,
+    pub spots: Vec<MapNode>,
     /// The paths that were looked at.
     pub links: Vec<Link>,
 }
 
 /// A node.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Spot {
+pub struct MapNode {
     /// Its name in findings: the hostname, else the address.
     pub label: String,
     /// Its address, where it is known.
@@ -92,16 +92,16 @@ const SAMPLED_PATHS: usize = 3;
 /// Adds what a host shows to `observed`, and returns its paths to each node that it knows. `nodes` are judged together.
 pub(super) fn observe_host(
     host: &Host,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     nodes: usize,
     observed: &mut Vec<Observation>,
 ) -> Vec<PathsTo> {
     observed.extend(observe::host(host));
     let observer = Observer::on(host);
     let mut all = Vec::new();
-    for (probes, Row { mut paths, .. }) in rows(host, view.thresholds) {
+    for (probes, Row { mut paths, .. }) in rows(host, ctx.thresholds) {
         let Some(peer) = probes.first().map(|probe| probe.peer.clone()) else { continue };
-        let name = view.name_of_peer(&peer);
+        let name = ctx.name_of_peer(&peer);
         paths.retain(|path| matches!(path.state, State::Proven | State::Refuted));
         for path in &mut paths {
             let is_routine = nodes > DESCRIBED && path.state == State::Proven;
@@ -120,7 +120,7 @@ pub(super) fn observe_host(
 /// The nodes while they are gathered, and by what they are found again.
 #[derive(Default)]
 struct Gathering {
-    spots: Vec<(Spot, String)>,
+    spots: Vec<(MapNode, String)>,
     by_id: BTreeMap<String, usize>,
     by_addr: BTreeMap<String, usize>,
     by_label: BTreeMap<String, usize>,
@@ -159,7 +159,7 @@ impl Gathering {
             None => Role::Worker,
         };
         self.add(
-            Spot {
+            MapNode {
                 label: node.name.to_string(),
                 addr: addr.map(|addr| addr.to_string()),
                 role,
@@ -185,7 +185,7 @@ impl Gathering {
                 _ => Role::Unknown,
             };
             let label = host.name.to_string();
-            self.add(Spot { label, addr, role, state: None, availability: None, looked_at: false }, &id)
+            self.add(MapNode { label, addr, role, state: None, availability: None, looked_at: false }, &id)
         });
         if let Some((spot, _)) = self.spots.get_mut(at) {
             spot.looked_at = true;
@@ -200,7 +200,7 @@ impl Gathering {
         self.find(id, Some(&addr), &label).unwrap_or_else(|| {
             let role = if peer.manager_port.is_some() { Role::Manager } else { Role::Unknown };
             let spot =
-                Spot { label, addr: Some(addr), role, state: None, availability: None, looked_at: false };
+                MapNode { label, addr: Some(addr), role, state: None, availability: None, looked_at: false };
             self.add(spot, id)
         })
     }
@@ -210,7 +210,7 @@ impl Gathering {
         self.by_id.get(id).or_else(by_addr).or_else(|| self.by_label.get(label)).copied()
     }
 
-    fn add(&mut self, spot: Spot, id: &str) -> usize {
+    fn add(&mut self, spot: MapNode, id: &str) -> usize {
         let at = self.spots.len();
         if !id.is_empty() {
             self.by_id.insert(id.to_owned(), at);
@@ -225,11 +225,11 @@ impl Gathering {
 
     /// The map in an order that does not hang on who was looked at first.
     fn sorted(self, mut links: Vec<Link>) -> Map {
-        let mut spots: Vec<(usize, Spot, String)> =
+        let mut spots: Vec<(usize, MapNode, String)> =
             self.spots.into_iter().enumerate().map(|(at, (spot, id))| (at, spot, id)).collect();
         let group = |role: Role| if role == Role::Leader { Role::Manager } else { role };
         spots.sort_by(|(_, one, one_id), (_, other, other_id)| {
-            let key = |spot: &Spot| (group(spot.role), natural(&spot.label));
+            let key = |spot: &MapNode| (group(spot.role), natural(&spot.label));
             key(one).cmp(&key(other)).then_with(|| one_id.cmp(other_id))
         });
         let mut places = vec![0; spots.len()];

@@ -19,18 +19,22 @@ use crate::policy::Policy;
 use conclude::conclude;
 use facts::Snapshot;
 use facts::bundle::Manifest;
-use model::{Check, View};
+use model::{Check, CheckContext};
 use runner::run_all;
 
 pub use gather::{Member, Profile, names};
 pub use header::{Header, PeerAnswers};
-pub use map::{Link, Map, Role, Spot};
+pub use map::{Link, Map, MapNode, Role};
 pub use model::conditions::Cause;
 pub use mounted_secrets::MountedSecrets;
 pub use result::{Diagnosis, Ignored, NOT_EXAMINED, Status, Verdict};
 pub use service_map::{Branch, Mapped, ServiceMap};
 pub use sighting::{Requested, Sighting};
 pub use swarm::{judge_each, judge_swarm};
+
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::MapNode as Spot;
 
 /// Runs the checks that the policy selects, and those that may find their causes.
 pub fn judge<'a>(
@@ -39,15 +43,19 @@ pub fn judge<'a>(
     manifest: &Manifest,
     policy: &Policy,
 ) -> Diagnosis {
-    let view = View { thresholds: policy.thresholds, errors: policy.catalogue.errors, ..View::of(snapshot) };
+    let ctx = CheckContext {
+        thresholds: policy.thresholds,
+        errors: policy.catalogue.errors,
+        ..CheckContext::new(snapshot)
+    };
     let checks: Vec<&dyn Check> =
         checks.into_iter().filter(|check| policy.selection.judges(check.meta())).collect();
     let (mut paths, mut observed) = (Vec::new(), Vec::new());
     for host in &snapshot.hosts {
-        paths.push(map::observe_host(host, &view, 1, &mut observed));
+        paths.push(map::observe_host(host, &ctx, 1, &mut observed));
     }
     let header =
         Header { peers: header::peers(snapshot, policy.thresholds), ..header::header(snapshot, manifest) };
-    let results = run_all(&checks, &view);
-    conclude(results, observed, &view, header, Map::of(snapshot, paths), manifest, policy)
+    let results = run_all(&checks, &ctx);
+    conclude(results, observed, &ctx, header, Map::of(snapshot, paths), manifest, policy)
 }

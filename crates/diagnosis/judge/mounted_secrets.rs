@@ -4,12 +4,13 @@
 
 use super::sighting::sources;
 use facts::service::{Changed, Service, Task};
-use facts::{Need, TaskState};
-use model::{Finding, Subject, View};
+use facts::{FactGroup, TaskState};
+use model::{CheckContext, Finding, Subject};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The kinds of facts that have the output of programs and of their health checks.
-const WITH_OUTPUT: [Need; 4] = [Need::Apps, Need::Connections, Need::Containers, Need::Programs];
+const WITH_OUTPUT: [FactGroup; 4] =
+    [FactGroup::Apps, FactGroup::Connections, FactGroup::Containers, FactGroup::Programs];
 
 /// What is known about the secrets of each service, by its name.
 #[derive(Clone, Debug, Default)]
@@ -24,8 +25,8 @@ enum Mounted {
 }
 
 impl MountedSecrets {
-    pub(super) fn of(view: &View<'_>, is_root: bool) -> Self {
-        let examined: BTreeSet<_> = view.snapshot.hosts.iter().filter_map(facts::Host::own_id).collect();
+    pub(super) fn new(ctx: &CheckContext<'_>, is_root: bool) -> Self {
+        let examined: BTreeSet<_> = ctx.snapshot.hosts.iter().filter_map(facts::Host::own_id).collect();
         let is_unreadable = |task: &Task| match &task.state {
             TaskState::Running => !is_root || task.node.as_ref().is_none_or(|node| !examined.contains(node)),
             state => matches!(state, TaskState::Failed | TaskState::Complete),
@@ -40,10 +41,10 @@ impl MountedSecrets {
             {
                 return Mounted::Nothing;
             }
-            if view.tasks_of(service).any(is_unreadable) { Mounted::Unreadable } else { Mounted::Readable }
+            if ctx.tasks_of(service).any(is_unreadable) { Mounted::Unreadable } else { Mounted::Readable }
         };
         Self(
-            view.snapshot
+            ctx.snapshot
                 .services
                 .items()
                 .iter()

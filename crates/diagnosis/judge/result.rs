@@ -1,8 +1,8 @@
 //! The result of a run: its root causes, and the verdict of each check.
 
 use super::{Header, Map, MountedSecrets, Requested, ServiceMap};
-use crate::policy::Excuse;
-use facts::{Gap, Need, Why};
+use crate::policy::IgnoreReason;
+use facts::{FactGroup, Gap, GapReason};
 use model::conditions::{Cause, Observation};
 use model::{Finding, Severity, Step, Str, Subject};
 use std::collections::BTreeMap;
@@ -39,7 +39,7 @@ pub struct Diagnosis {
     /// The outcomes of the URLs in the configuration.
     pub requested: Vec<Requested>,
     /// How long each kind of artifact took to collect.
-    pub collected: BTreeMap<Need, Duration>,
+    pub collected: BTreeMap<FactGroup, Duration>,
     /// What to do next, where a preflight found nothing in the way.
     pub next: Vec<Step>,
     /// What a fix has left to a person, although its check may pass already.
@@ -54,7 +54,7 @@ pub struct Ignored {
     /// The finding.
     pub finding: Finding,
     /// Why it does not count.
-    pub excuse: Excuse,
+    pub excuse: IgnoreReason,
 }
 
 /// The result of one check.
@@ -116,7 +116,7 @@ impl Verdict {
 
     /// The subjects that it could not judge, each with the reason.
     pub fn open(&self) -> impl Iterator<Item = &(Subject, Gap)> {
-        self.unknown.iter().filter(|(_, gap)| gap.why.leaves_open())
+        self.unknown.iter().filter(|(_, gap)| gap.why.is_inconclusive())
     }
 }
 
@@ -134,7 +134,10 @@ impl Diagnosis {
 
     /// Whether it is too early for a verdict, because a host, an engine or a task is still starting.
     pub fn is_starting(&self) -> bool {
-        self.verdicts.iter().flat_map(Verdict::open).any(|(_, gap)| matches!(gap.why, Why::Starting { .. }))
+        self.verdicts
+            .iter()
+            .flat_map(Verdict::open)
+            .any(|(_, gap)| matches!(gap.why, GapReason::Starting { .. }))
     }
 
     /// The exit code for this diagnosis.

@@ -1,7 +1,7 @@
 //! Runs checks in parallel, and keeps the panic of one from stopping the others.
 
-use facts::{Gap, Need, Source, Why, parallel};
-use model::{Check, Finding, Findings, Subject, View};
+use facts::{FactGroup, Gap, GapReason, Source, parallel};
+use model::{Check, CheckContext, Finding, Findings, Subject};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
@@ -9,14 +9,14 @@ use std::time::{Duration, Instant};
 pub(super) type TimedFindings<'c> = (Findings<'c>, Duration);
 
 /// Returns the result of each check, in the order of the checks.
-pub(super) fn run_all<'c>(checks: &[&'c dyn Check], view: &View<'_>) -> Vec<TimedFindings<'c>> {
+pub(super) fn run_all<'c>(checks: &[&'c dyn Check], ctx: &CheckContext<'_>) -> Vec<TimedFindings<'c>> {
     let mut results: Vec<TimedFindings<'c>> =
-        checks.iter().map(|check| (Findings::of(check.meta()), Duration::ZERO)).collect();
+        checks.iter().map(|check| (Findings::new(check.meta()), Duration::ZERO)).collect();
 
     let mut jobs: Vec<parallel::Job<'_>> = Vec::new();
     for (check, result) in checks.iter().zip(&mut results) {
         if !check.meta().remaining {
-            jobs.push(Box::new(move || *result = run_timed(*check, view, &[])));
+            jobs.push(Box::new(move || *result = run_timed(*check, ctx, &[])));
         }
     }
     parallel::run(jobs);
@@ -25,30 +25,34 @@ pub(super) fn run_all<'c>(checks: &[&'c dyn Check], view: &View<'_>) -> Vec<Time
     let earlier: Vec<Finding> = results.iter().flat_map(|(out, _)| &out.found).cloned().collect();
     for (check, result) in checks.iter().zip(&mut results) {
         if check.meta().remaining {
-            *result = run_timed(*check, view, &earlier);
+            *result = run_timed(*check, ctx, &earlier);
         }
     }
     results
 }
 
-fn run_timed<'c>(check: &'c dyn Check, view: &View<'_>, earlier: &[Finding]) -> TimedFindings<'c> {
+fn run_timed<'c>(check: &'c dyn Check, ctx: &CheckContext<'_>, earlier: &[Finding]) -> TimedFindings<'c> {
     let began = Instant::now();
-    (run_check(check, view, earlier), began.elapsed())
+    (run_check(check, ctx, earlier), began.elapsed())
 }
 
 /// Runs one check. If it panics, its findings are discarded and its verdict is unknown.
-pub(super) fn run_check<'c>(check: &'c dyn Check, view: &View<'_>, earlier: &[Finding]) -> Findings<'c> {
-    let mut out = Findings::of(check.meta());
-    if catch_unwind(AssertUnwindSafe(|| check.judge_after(view, earlier, &mut out))).is_err() {
-        out = Findings::of(check.meta());
+pub(super) fn run_check<'c>(
+    check: &'c dyn Check,
+    ctx: &CheckContext<'_>,
+    earlier: &[Finding],
+) -> Findings<'c> {
+    let mut out = Findings::new(check.meta());
+    if catch_unwind(AssertUnwindSafe(|| check.judge_after(ctx, earlier, &mut out))).is_err() {
+        out = Findings::new(check.meta());
         out.inconclusive(Subject::Cluster, gap_after_panic(check));
     }
     out
 }
 
 fn gap_after_panic(check: &dyn Check) -> Gap {
-    let need = check.meta().needs.first().copied().unwrap_or(Need::Ping);
+    let need = check.meta().needs.first().copied().unwrap_or(FactGroup::Ping);
     let source = Source { need, artifact: check.meta().id.to_string(), origin: "the check itself".into() };
     let what = "the check panicked; this is a bug in swarm-doctor".into();
-    Gap { source, why: Why::Malformed { line: 0, what } }
+    Gap { source, why: GapReason::Malformed { line: 0, what } }
 }

@@ -2,9 +2,9 @@
 
 use facts::{NodeName, TaskState};
 use model::conditions::State;
-use model::paths::{Caller, Trace};
+use model::paths::{ClientService, Trace};
 use model::tasks::task_slots::is_on_down_node;
-use model::{Finding, Severity, Subject, View};
+use model::{CheckContext, Finding, Severity, Subject};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// With more services than this, connections are not drawn.
@@ -68,27 +68,28 @@ impl Branch<'_> {
 
 impl ServiceMap {
     /// `None` without the lists of a manager.
-    pub(super) fn of(view: &View<'_>, found: &[&Finding]) -> Option<Self> {
+    pub(super) fn find(ctx: &CheckContext<'_>, found: &[&Finding]) -> Option<Self> {
         let (listed, nodes) =
-            (view.snapshot.tasks.peek().and(view.snapshot.services.peek())?, view.snapshot.nodes.peek()?);
+            (ctx.snapshot.tasks.peek().and(ctx.snapshot.services.peek())?, ctx.snapshot.nodes.peek()?);
         let node_names: HashMap<_, _> = nodes.iter().map(|node| (&node.id, &node.name)).collect();
         let errors = found.iter().rev().filter(|finding| finding.severity == Severity::Error);
         let errors: BTreeMap<&Subject, &String> =
             errors.map(|finding| (&finding.subject, &finding.summary)).collect();
         let mut services = Vec::new();
         for service in listed {
-            let current = view
+            let current = ctx
                 .tasks_of(service)
                 .filter(|task| matches!(task.desired, TaskState::Running | TaskState::Ready));
             let running = current
                 .clone()
                 .filter(|task| task.state == TaskState::Running && !is_on_down_node(task, nodes));
             let mut calls = BTreeMap::new();
-            for caller in
-                (listed.len() <= MAX_CONNECTED).then(|| Caller::of_service(service, view)).flatten().iter()
+            for caller in (listed.len() <= MAX_CONNECTED)
+                .then(|| ClientService::of_service(service, ctx))
+                .flatten()
+                .iter()
             {
-                for trace in caller.dependencies.iter().map(|dependency| Trace::of(caller, dependency, view))
-                {
+                for trace in caller.dependencies.iter().map(|dependency| Trace::of(caller, dependency, ctx)) {
                     let server = trace.server.as_ref().filter(|server| server.name != service.name);
                     let Some(at) =
                         server.and_then(|server| listed.iter().position(|other| other.name == server.name))
@@ -130,7 +131,7 @@ impl ServiceMap {
                 calls,
             });
         }
-        let networks = view
+        let networks = ctx
             .snapshot
             .hosts
             .first()?

@@ -2,7 +2,7 @@
 
 use super::swarm::of_cluster;
 use super::{Diagnosis, NOT_EXAMINED};
-use facts::{Gap, Need, NodeName};
+use facts::{FactGroup, Gap, NodeName};
 use model::{Evidence, Finding, Subject};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -82,7 +82,7 @@ impl Sighting {
         let (subject, gap) = unknown;
         // A manager that was demoted skips the checks of the swarm.
         let lacks_manager = self.needs_manager && of_cluster(gap.source.need) && *subject == Subject::Cluster;
-        if !gap.why.leaves_open() && !lacks_manager {
+        if !gap.why.is_inconclusive() && !lacks_manager {
             return false;
         }
         let is_related = match subject {
@@ -95,7 +95,7 @@ impl Sighting {
 }
 
 /// The kinds of facts that its evidence comes from.
-pub(super) fn sources(finding: &Finding) -> impl Iterator<Item = Need> {
+pub(super) fn sources(finding: &Finding) -> impl Iterator<Item = FactGroup> {
     finding.evidence.iter().map(|piece| {
         let (Evidence::Line { source, .. }
         | Evidence::Value { source, .. }

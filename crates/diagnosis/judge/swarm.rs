@@ -14,11 +14,11 @@ use super::{Diagnosis, Header, Map, header};
 use crate::policy::Policy;
 use facts::bundle::Manifest;
 use facts::log::Level;
-use facts::{Fact, Gap, Host, Need, NodeName, Snapshot, Source};
+use facts::{Fact, FactGroup, Gap, Host, NodeName, Snapshot, Source};
 use model::conditions::Observation;
 use model::engine_history::is_history;
 use model::links::gossip::gossip_members;
-use model::{Check, Confidence, Finding, Findings, Severity, Subject, View};
+use model::{Check, CheckContext, Confidence, Finding, Findings, Severity, Subject};
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::num::NonZero;
@@ -27,15 +27,15 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 /// What the head of the report and the remedies read of a host, besides what the checks of the swarm need.
-const ALWAYS_KEPT: [Need; 8] = [
-    Need::Swarm,
-    Need::Nodes,
-    Need::Info,
-    Need::Version,
-    Need::OsRelease,
-    Need::Certificates,
-    Need::DaemonJson,
-    Need::EngineProcess,
+const ALWAYS_KEPT: [FactGroup; 8] = [
+    FactGroup::Swarm,
+    FactGroup::Nodes,
+    FactGroup::Info,
+    FactGroup::Version,
+    FactGroup::OsRelease,
+    FactGroup::Certificates,
+    FactGroup::DaemonJson,
+    FactGroup::EngineProcess,
 ];
 
 /// The place of what the checks of the swarm found: after all hosts.
@@ -68,7 +68,7 @@ pub fn judge_each<'a, M: Into<Member> + Send, E>(
     read: impl FnOnce(&mut dyn FnMut(M)) -> Result<(), E>,
     policy: &Policy,
 ) -> Result<Option<(Snapshot, Diagnosis)>, E> {
-    let judging = Judging::new(checks, Gathered::of(profiles), policy);
+    let judging = Judging::new(checks, Gathered::new(profiles), policy);
     let judged = Mutex::new(judging.begin());
     let workers = thread::available_parallelism().map_or(1, NonZero::get);
     let (sender, receiver) = mpsc::sync_channel::<(usize, M)>(workers);
@@ -105,7 +105,7 @@ struct Judging<'a, 'p> {
     checks: Vec<&'a dyn Check>,
     gathered: Gathered,
     /// The kinds of facts that stay after a host was judged.
-    kept: BTreeSet<Need>,
+    kept: BTreeSet<FactGroup>,
     policy: &'p Policy,
 }
 
@@ -182,7 +182,7 @@ impl<'a, 'p> Judging<'a, 'p> {
             manifest.host.clone_from(name);
             snapshot.hosts.iter_mut().for_each(|host| host.name.clone_from(name));
         }
-        let view = view(&snapshot, &self.gathered, self.policy);
+        let ctx = ctx(&snapshot, &self.gathered, self.policy);
         let mut outs: Vec<Option<(Findings<'_>, Duration)>> = self.checks.iter().map(|_| None).collect();
         let mut found = Vec::new();
         for remaining in [false, true] {
@@ -191,8 +191,8 @@ impl<'a, 'p> Judging<'a, 'p> {
                     continue;
                 }
                 let began = Instant::now();
-                let mut judged = run_check(*check, &view, &found);
-                locate_on(&mut judged, view.snapshot.hosts.first());
+                let mut judged = run_check(*check, &ctx, &found);
+                locate_on(&mut judged, ctx.snapshot.hosts.first());
                 *out = Some((judged, began.elapsed()));
             }
             found = outs.iter().flatten().flat_map(|(out, _)| out.found.iter().cloned()).collect();
@@ -201,7 +201,7 @@ impl<'a, 'p> Judging<'a, 'p> {
             check.meta().remaining && out.as_ref().is_some_and(|(out, _)| !out.found.is_empty())
         });
         let mut observed = Vec::new();
-        let paths = observe_host(snapshot.hosts.first()?, &view, self.gathered.hosts.len(), &mut observed);
+        let paths = observe_host(snapshot.hosts.first()?, &ctx, self.gathered.hosts.len(), &mut observed);
         snapshot.keep(&self.kept);
         let mut host = snapshot.hosts.pop()?;
         if let Fact::Seen(log) = &mut host.log
@@ -233,10 +233,10 @@ impl<'a, 'p> Judging<'a, 'p> {
             places.push((place, unexplained));
         }
         let Gathered { hosts, notes, .. } = &self.gathered;
-        let view = view(&whole, &self.gathered, self.policy);
+        let ctx = ctx(&whole, &self.gathered, self.policy);
         for out in outs.iter_mut().filter(|out| !out.check.each_host()) {
             let began = Instant::now();
-            let mut judged = run_check(out.check, &view, &[]);
+            let mut judged = run_check(out.check, &ctx, &[]);
             locate(&mut judged, |source| {
                 if of_cluster(source.need) {
                     source.origin = format!("{}: {}", manifest.host, source.origin);
@@ -248,8 +248,8 @@ impl<'a, 'p> Judging<'a, 'p> {
         let looked = outs.into_iter().map(|out| out.united(hosts)).collect();
         let header = Header { members: hosts.clone(), ..header::header(&whole, &manifest) };
         let map = Map::of(&whole, paths);
-        let view = self::view(&whole, &self.gathered, self.policy);
-        let mut diagnosis = conclude(looked, observed, &view, header, map, &manifest, self.policy);
+        let ctx = self::ctx(&whole, &self.gathered, self.policy);
+        let mut diagnosis = conclude(looked, observed, &ctx, header, map, &manifest, self.policy);
         diagnosis.notes.splice(0..0, notes.clone());
         diagnosis.notes.extend(scattered(&diagnosis.findings));
         Some((whole, diagnosis))
@@ -291,8 +291,8 @@ fn explain_remaining(
         whole.hosts.push(host);
         for out in outs.iter_mut().filter(|out| *unexplained && out.check.meta().remaining) {
             let began = Instant::now();
-            let view = view(whole, gathered, policy);
-            let mut judged = run_check(out.check, &view, &found);
+            let ctx = ctx(whole, gathered, policy);
+            let mut judged = run_check(out.check, &ctx, &found);
             locate_on(&mut judged, whole.hosts.first());
             out.found.retain(|(of, _)| of != place);
             out.add(*place, judged, began.elapsed());
@@ -307,10 +307,10 @@ impl<'a> Whole<'a> {
         self.took += took;
         if out.found.is_empty() && out.unknown.is_empty() && !self.healthy {
             self.healthy = true;
-            self.unknown.retain(|(_, gap)| gap.why.leaves_open());
+            self.unknown.retain(|(_, gap)| gap.why.is_inconclusive());
         }
         self.found.extend(out.found.into_iter().map(|finding| (place, finding)));
-        let counts = |(_, gap): &(Subject, Gap)| !self.healthy || gap.why.leaves_open();
+        let counts = |(_, gap): &(Subject, Gap)| !self.healthy || gap.why.is_inconclusive();
         self.unknown.extend(out.unknown.into_iter().filter(counts));
     }
 
@@ -332,7 +332,7 @@ impl<'a> Whole<'a> {
         };
         let stays: Vec<bool> = self.found.iter().map(best).collect();
         let found = self.found.into_iter().zip(stays).filter(|(_, stays)| *stays);
-        let mut whole = Findings::of(self.check.meta());
+        let mut whole = Findings::new(self.check.meta());
         whole.found = found.map(|((_, finding), _)| finding).collect();
         whole.unknown = self.unknown;
         (whole, self.took)
@@ -340,8 +340,8 @@ impl<'a> Whole<'a> {
 }
 
 /// Whether an artifact is about the swarm, and not about one host.
-pub(super) fn of_cluster(need: Need) -> bool {
-    matches!(need, Need::Swarm | Need::Nodes | Need::Services | Need::Tasks)
+pub(super) fn of_cluster(need: FactGroup) -> bool {
+    matches!(need, FactGroup::Swarm | FactGroup::Nodes | FactGroup::Services | FactGroup::Tasks)
 }
 
 /// Adds the name of the host that was judged to each source.
@@ -358,14 +358,14 @@ fn locate(out: &mut Findings<'_>, place: impl Fn(&mut Source)) {
 }
 
 /// What checks see of a snapshot, with the names and identities of all nodes.
-fn view<'a>(snapshot: &'a Snapshot, gathered: &'a Gathered, policy: &Policy) -> View<'a> {
-    View {
+fn ctx<'a>(snapshot: &'a Snapshot, gathered: &'a Gathered, policy: &Policy) -> CheckContext<'a> {
+    CheckContext {
         names: Some(&gathered.names),
         roster: Some(&gathered.roster),
         examined: &gathered.hosts,
         with_firewall: &gathered.with_firewall,
         thresholds: policy.thresholds,
         errors: policy.catalogue.errors,
-        ..View::of(snapshot)
+        ..CheckContext::new(snapshot)
     }
 }

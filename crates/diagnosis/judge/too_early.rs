@@ -1,36 +1,40 @@
 //! Keeps "broken" and "still starting" apart.
 
-use facts::Why;
+use facts::GapReason;
 use model::conditions::{Model, Observation};
 use model::settling::Settling;
-use model::{Finding, Findings, Severity, Subject, View};
+use model::{CheckContext, Finding, Findings, Severity, Subject};
 use std::collections::BTreeSet;
 use tracing::debug;
 
 /// Makes unknown what a recent restart explains, and removes "starting" from each service that is seen to be broken.
-pub(super) fn sort_out(mut results: Vec<&mut Findings<'_>>, observed: &[Observation], view: &View<'_>) {
-    postpone_symptoms(&mut results, observed, view);
+pub(super) fn sort_out(
+    mut results: Vec<&mut Findings<'_>>,
+    observed: &[Observation],
+    ctx: &CheckContext<'_>,
+) {
+    postpone_symptoms(&mut results, observed, ctx);
     let errors =
         results.iter().flat_map(|out| &out.found).filter(|finding| finding.severity == Severity::Error);
     let broken: BTreeSet<Subject> = errors.map(|finding| finding.subject.clone()).collect();
     for out in results {
         out.unknown.retain(|(subject, gap)| {
-            !(matches!((subject, &gap.why), (Subject::Service(_), Why::Starting { .. }))
+            !(matches!((subject, &gap.why), (Subject::Service(_), GapReason::Starting { .. }))
                 && broken.contains(subject))
         });
     }
 }
 
 /// A symptom with a cause of its own stays under that cause. One without a cause waits, and so does all that follows from it.
-fn postpone_symptoms(results: &mut [&mut Findings<'_>], observed: &[Observation], view: &View<'_>) {
-    let settling = Settling::new(view);
+fn postpone_symptoms(results: &mut [&mut Findings<'_>], observed: &[Observation], ctx: &CheckContext<'_>) {
+    let settling = Settling::new(ctx);
     if settling.is_over() {
         return;
     }
     let found: Vec<Finding> = results.iter().flat_map(|out| out.found.clone()).collect();
     let checks: Vec<_> = results.iter().map(|out| out.meta).collect();
-    for cause in (Model { view, observed, found: &found }).root_causes(&vec![true; found.len()], &checks) {
-        let Some(gap) = settling.postpones(&cause.finding, view) else { continue };
+    for cause in (Model { ctx, observed, found: &found }).root_causes(&vec![true; found.len()], &checks) {
+        let Some(gap) = settling.postpones(&cause.finding, ctx) else { continue };
         debug!("cause {} on {} is postponed: {}", cause.finding.check, cause.finding.subject, gap.why);
         for postponed in cause.findings() {
             for out in results.iter_mut().filter(|out| out.meta.id == postponed.check) {

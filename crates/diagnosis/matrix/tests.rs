@@ -1,9 +1,9 @@
 use super::*;
 use facts::bundle::{ArtifactStatus, Bundle, Entry};
-use facts::{Need, Snapshot};
+use facts::{FactGroup, Snapshot};
 
 /// The paths of a swarm without a leader, with some artifacts replaced.
-fn paths(put: &[(Need, &str, &str)]) -> Matrix {
+fn paths(put: &[(FactGroup, &str, &str)]) -> Matrix {
     let mut bundle: Bundle = crate::demo::without_leader().unwrap();
     for (need, artifact, content) in put {
         bundle.manifest.entries.retain(|entry| entry.need != *need);
@@ -17,7 +17,7 @@ fn paths(put: &[(Need, &str, &str)]) -> Matrix {
         };
         bundle.put(entry, Some(content.as_bytes().to_vec()));
     }
-    Matrix::of(&Snapshot::of(&bundle), 7)
+    Matrix::of(&Snapshot::from_bundle(&bundle), 7)
 }
 
 fn of(matrix: &Matrix, layer: Layer) -> (State, &str, &str) {
@@ -44,10 +44,10 @@ const CLOCKS: &str = r#"[{"addr": "192.0.2.2", "ahead_ms": -75000}]"#;
 #[test]
 fn each_layer_has_its_state_and_reason() {
     let matrix = paths(&[
-        (Need::Probes, "probes.json", PROBES),
-        (Need::Overlays, "overlays.json", OVERLAYS),
-        (Need::GossipCapture, "gossip-capture.json", GOSSIP_CAPTURE),
-        (Need::Clocks, "clocks.json", CLOCKS),
+        (FactGroup::Probes, "probes.json", PROBES),
+        (FactGroup::Overlays, "overlays.json", OVERLAYS),
+        (FactGroup::GossipCapture, "gossip-capture.json", GOSSIP_CAPTURE),
+        (FactGroup::Clocks, "clocks.json", CLOCKS),
     ]);
     assert_eq!(matrix.peers.len(), 1);
     assert_eq!(of(&matrix, Layer::Icmp), (State::Proven, "0.2 ms", "icmp echo open"));
@@ -74,12 +74,13 @@ fn each_layer_has_its_state_and_reason() {
 
 #[test]
 fn a_layer_that_was_not_observed_is_unknown_with_the_reason() {
-    let matrix = paths(&[(Need::Probes, "probes.json", PROBES), (Need::Overlays, "overlays.json", "[]")]);
+    let matrix =
+        paths(&[(FactGroup::Probes, "probes.json", PROBES), (FactGroup::Overlays, "overlays.json", "[]")]);
     let not_asked = "not collected: not in the bundle";
     assert_eq!(of(&matrix, Layer::GossipUdp), (State::Unknown, "", not_asked));
     assert_eq!(of(&matrix, Layer::Clock), (State::Unknown, "", not_asked));
     assert_eq!(matrix.listened_ms, None);
-    let alone = paths(&[(Need::Probes, "probes.json", "[]")]);
+    let alone = paths(&[(FactGroup::Probes, "probes.json", "[]")]);
     assert_eq!((alone.peers.len(), alone.why.as_deref()), (0, Some("this node knows no other node")));
     assert_eq!(exit_code(std::slice::from_ref(&alone)).number(), 3);
 }

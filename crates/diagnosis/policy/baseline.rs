@@ -1,6 +1,6 @@
 //! The baseline: a saved JSON report. Findings in it are ignored.
 
-use super::Excuse;
+use super::IgnoreReason;
 use facts::Timestamp;
 use model::{Finding, Severity, Subject};
 use os::input;
@@ -99,7 +99,7 @@ impl Baseline {
         &self,
         found: &[Finding],
         complete: impl Fn(&str) -> bool,
-    ) -> (Vec<Option<Excuse>>, Option<String>) {
+    ) -> (Vec<Option<IgnoreReason>>, Option<String>) {
         let mut left: Vec<&Entry> = self.entries.iter().collect();
         let mut known = vec![None; found.len()];
         // Numbers in a summary change. Equal summaries are matched first.
@@ -115,7 +115,7 @@ impl Baseline {
                 }
             }
         }
-        let excuse = Excuse {
+        let excuse = IgnoreReason {
             reason: format!("known since {}", self.taken),
             until: None,
             by: format!("{BY}{}", self.file),

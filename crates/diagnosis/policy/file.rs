@@ -1,6 +1,6 @@
 //! The configuration file, `swarm-doctor.toml`.
 
-use super::{Excuse, Ignore, current, severity_named};
+use super::{Ignore, IgnoreReason, current, severity_named};
 use clap::ValueEnum as _;
 use facts::connection::request::Url;
 use model::{Severity, Thresholds};
@@ -121,7 +121,7 @@ impl File {
                 }
                 None => None,
             };
-            let excuse = Excuse { reason, until, by: at_line(at) };
+            let excuse = IgnoreReason { reason, until, by: at_line(at) };
             file.ignores.push(Ignore::new(check, subject, excuse, catalogue).map_err(|why| (at, why))?);
         }
         file.checks = written

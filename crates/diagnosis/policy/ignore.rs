@@ -1,6 +1,6 @@
 //! Rules that ignore findings, each with the reason.
 
-use super::Excuse;
+use super::IgnoreReason;
 use jiff::civil::Date;
 use model::{Finding, Subject};
 use rules::Catalogue;
@@ -12,7 +12,7 @@ pub struct Ignore {
     check: String,
     /// The subject as reports show it; all of them where none is named.
     subject: Option<String>,
-    excuse: Excuse,
+    excuse: IgnoreReason,
     /// The rule names the check by an old id.
     pub(super) notice: Option<String>,
 }
@@ -22,7 +22,7 @@ impl Ignore {
     pub(super) fn new(
         check: String,
         subject: Option<String>,
-        excuse: Excuse,
+        excuse: IgnoreReason,
         catalogue: &Catalogue,
     ) -> Result<Self, String> {
         let found = check_id::exact(&check, catalogue)?;
@@ -47,7 +47,7 @@ impl Ignore {
             },
             None => (reason, None),
         };
-        let excuse = Excuse { reason: reason.to_owned(), until, by: "--ignore".into() };
+        let excuse = IgnoreReason { reason: reason.to_owned(), until, by: "--ignore".into() };
         Self::new(check.to_owned(), subject, excuse, catalogue)
     }
 
@@ -62,7 +62,7 @@ impl Ignore {
         self.excuse.until.is_none_or(|until| today <= until)
     }
 
-    pub(super) fn excuse(&self) -> Excuse {
+    pub(super) fn excuse(&self) -> IgnoreReason {
         self.excuse.clone()
     }
 
@@ -81,7 +81,7 @@ impl Ignore {
 
     /// The note that it expired.
     pub(super) fn expired(&self, finding: &Finding) -> String {
-        let Excuse { reason, until, by } = &self.excuse;
+        let IgnoreReason { reason, until, by } = &self.excuse;
         let until = until.map(|until| until.to_string()).unwrap_or_default();
         format!(
             "{} on {} is active again: it was ignored until {until} ({by}): {reason}",

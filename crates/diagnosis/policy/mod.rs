@@ -26,6 +26,10 @@ pub use ignore::Ignore;
 pub use init::init;
 pub use selection::Selection;
 
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::IgnoreReason as Excuse;
+
 /// The policy of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Policy {
@@ -53,7 +57,7 @@ pub struct Policy {
 
 /// Why a finding is ignored.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Excuse {
+pub struct IgnoreReason {
     /// The reason, as the user wrote it.
     pub reason: String,
     /// The last day on which the rule applies.
@@ -142,7 +146,7 @@ impl Policy {
         found: &[Finding],
         taken: Timestamp,
         complete: impl Fn(&str) -> bool,
-    ) -> (Vec<Option<Excuse>>, Vec<String>) {
+    ) -> (Vec<Option<IgnoreReason>>, Vec<String>) {
         let today = TimeZone::UTC.to_datetime(taken).date();
         let mut notes: Vec<String> = self.notices.iter().cloned().collect();
         let ignored = |finding: &Finding| {

@@ -1,14 +1,14 @@
 //! Which checks run, and which facts they need.
 
 use super::current;
-use facts::Need;
+use facts::FactGroup;
 use model::Meta;
 use rules::Catalogue;
 use std::collections::BTreeSet;
 use terminal::spelling::hint;
 
 /// The header of a report is made of these.
-const HEAD: [Need; 3] = [Need::Info, Need::Version, Need::OsRelease];
+const HEAD: [FactGroup; 3] = [FactGroup::Info, FactGroup::Version, FactGroup::OsRelease];
 
 /// The category of checks that run only where they are asked for.
 const ON_REQUEST: &str = "posture";
@@ -26,7 +26,7 @@ struct Chosen {
     /// The checks that were excluded with `!`.
     refused: BTreeSet<&'static str>,
     /// The kinds of artifacts that they read.
-    needs: BTreeSet<Need>,
+    needs: BTreeSet<FactGroup>,
     /// How many checks there are.
     all: usize,
     /// Where they were chosen.
@@ -113,7 +113,7 @@ impl Selection {
     }
 
     /// Whether a check that runs needs this kind of artifact.
-    pub fn needs(&self, need: Need) -> bool {
+    pub fn needs(&self, need: FactGroup) -> bool {
         self.0.as_ref().is_none_or(|chosen| HEAD.contains(&need) || chosen.needs.contains(&need))
     }
 

@@ -1,6 +1,6 @@
 use super::init::TEMPLATE;
 use super::*;
-use facts::Need;
+use facts::FactGroup;
 use model::Meta;
 
 fn parsed(text: &str) -> Result<File, String> {
@@ -101,10 +101,17 @@ fn the_causes_of_what_is_asked_are_judged_and_what_is_left_out_is_not() {
 #[test]
 fn only_what_the_chosen_checks_need_is_collected() {
     let disk = chosen(&["host/disk-full"]).unwrap();
-    let needs: Vec<Need> = Need::ALL.into_iter().filter(|need| disk.needs(*need)).collect();
+    let needs: Vec<FactGroup> = FactGroup::ALL.into_iter().filter(|need| disk.needs(*need)).collect();
     assert_eq!(
         needs,
-        [Need::Info, Need::Version, Need::Containers, Need::OsRelease, Need::Disk, Need::EngineLog]
+        [
+            FactGroup::Info,
+            FactGroup::Version,
+            FactGroup::Containers,
+            FactGroup::OsRelease,
+            FactGroup::Disk,
+            FactGroup::EngineLog
+        ]
     );
 }
 

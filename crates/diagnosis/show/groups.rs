@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 impl<'a> Showing<'a> {
     pub(super) fn swarm(&self) -> Vec<Section> {
-        let snapshot = self.view.snapshot;
+        let snapshot = self.ctx.snapshot;
         let nodes = snapshot.nodes.items().iter().map(|node| row(&node.name, node::listed(node)));
         let unlisted = snapshot.services.get().err().map(|_| row("", self.listing()));
         vec![Section::new("Nodes", nodes), self.services(|_| true), Section::new("Known here", unlisted)]
@@ -17,7 +17,7 @@ impl<'a> Showing<'a> {
     pub(super) fn stack(&self, name: &str) -> Vec<Section> {
         let is_member = |service: &Service| service.stack() == Some(name);
         let findings = self.findings(
-            |place| matches!(place, Subject::Service(own) if self.view.services_called(own).any(is_member)),
+            |place| matches!(place, Subject::Service(own) if self.ctx.services_called(own).any(is_member)),
         );
         let members = self.callers.iter().filter(|caller| caller.service.is_some_and(is_member));
         let calls: BTreeSet<_> = members
@@ -39,7 +39,7 @@ impl<'a> Showing<'a> {
     fn services(&self, is_wanted: impl Fn(&Service) -> bool) -> Section {
         const MAX_SERVICES: usize = 50;
         let mut services: Vec<&'a Service> =
-            self.view.snapshot.services.items().iter().filter(|service| is_wanted(service)).collect();
+            self.ctx.snapshot.services.items().iter().filter(|service| is_wanted(service)).collect();
         services.sort_by_key(|service| std::cmp::Reverse(service.updated));
         let rows = services.iter().take(MAX_SERVICES).map(|service| {
             let change = format!(
@@ -91,14 +91,14 @@ impl<'a> Showing<'a> {
             ),
         ];
         let peers = seen().map(|(host, own)| {
-            row(&host.name, join_present(own.peers.iter().flatten().map(|peer| self.view.name_of(peer.addr))))
+            row(&host.name, join_present(own.peers.iter().flatten().map(|peer| self.ctx.name_of(peer.addr))))
         });
         let endpoints = network.records.iter().flatten().map(|record| {
             row(
                 record.addr,
                 join_present([
                     record.name.clone(),
-                    join_present(record.host.map(|addr| self.view.name_of(addr))),
+                    join_present(record.host.map(|addr| self.ctx.name_of(addr))),
                 ]),
             )
         });
@@ -116,10 +116,10 @@ impl<'a> Showing<'a> {
 
     pub(super) fn volume(&self, name: &str) -> Vec<Section> {
         let (mut users, mut nodes) = (Vec::new(), BTreeSet::new());
-        for service in self.view.snapshot.services.items() {
+        for service in self.ctx.snapshot.services.items() {
             for mount in service.mounts.iter().filter(|mount| mount.source == name) {
                 users.push(row(&service.name, format!("at {} ({})", mount.target, settings::mount(mount))));
-                let started = self.view.tasks_of(service).filter(|task| task.container.is_some());
+                let started = self.ctx.tasks_of(service).filter(|task| task.container.is_some());
                 nodes.extend(started.map(|task| {
                     (
                         self.node_of(task),

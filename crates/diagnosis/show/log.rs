@@ -5,7 +5,7 @@ use super::sheet::{Section, row};
 use facts::connection::Line;
 use facts::detail::{Folded, folded};
 use facts::log::Level;
-use model::tasks::last_words::is_error;
+use model::tasks::exit_output::is_error;
 
 /// How many lines stand beside other facts, and alone.
 pub(super) const SHORT: usize = 20;
@@ -36,7 +36,7 @@ impl Showing<'_> {
     fn errors_of(&self, name: &str) -> Vec<Folded> {
         let exited = self.hosts().filter_map(|host| host.apps.peek()).flat_map(|apps| &apps.exited);
         let own = exited
-            .filter(|exited| self.view.service(&exited.service).is_some_and(|service| service.name == name));
+            .filter(|exited| self.ctx.service(&exited.service).is_some_and(|service| service.name == name));
         let mut lines: Vec<&String> = own.take(1).flat_map(|exited| &exited.lines).collect();
         for (client, _) in
             self.callers.iter().filter(|caller| caller.name == name).filter_map(|caller| caller.read).take(1)
@@ -72,7 +72,7 @@ impl Showing<'_> {
     /// The last lines. Where there are too many, older ones stay only if they are errors.
     fn log(&self, title: &str, mut lines: Vec<Folded>, containing: &str, most: usize) -> Section {
         // A search must not find what the answer withholds.
-        let withheld = facts::hidden::withheld_on(&[self.view.snapshot]);
+        let withheld = facts::hidden::withheld_on(&[self.ctx.snapshot]);
         lines
             .retain(|folded| withheld.mask(&folded.line).to_lowercase().contains(&containing.to_lowercase()));
         let (omitted, mut rows) = (lines.len().saturating_sub(most), Vec::new());

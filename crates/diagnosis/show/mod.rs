@@ -11,8 +11,8 @@ pub use sheet::{Row, Section, Sheet};
 
 use crate::Examination;
 use facts::{Host, Timestamp};
-use model::paths::{Caller, callers};
-use model::{Subject, View};
+use model::paths::{ClientService, callers};
+use model::{CheckContext, Subject};
 use sheet::{join_present, row};
 use std::collections::BTreeSet;
 use terminal::error::ExpectedError;
@@ -27,8 +27,8 @@ const LISTED: usize = 40;
 /// What a sheet is made from.
 struct Showing<'a> {
     examination: &'a Examination,
-    view: View<'a>,
-    callers: Vec<Caller<'a>>,
+    ctx: CheckContext<'a>,
+    callers: Vec<ClientService<'a>>,
 }
 
 /// The sheet of the object with this name, or that of the swarm. `volume/data` says which kind is meant.
@@ -92,8 +92,8 @@ impl Kind {
 
 impl<'a> Showing<'a> {
     fn new(examination: &'a Examination) -> Self {
-        let view = View::of(&examination.snapshot);
-        Self { examination, callers: callers(&view, |_, _| ()), view }
+        let ctx = CheckContext::new(&examination.snapshot);
+        Self { examination, callers: callers(&ctx, |_, _| ()), ctx }
     }
 
     /// The examined hosts with all their facts.
@@ -103,7 +103,7 @@ impl<'a> Showing<'a> {
 
     fn names(&self) -> BTreeSet<(Kind, &'a str)> {
         let mut names = BTreeSet::new();
-        for service in self.view.snapshot.services.items() {
+        for service in self.ctx.snapshot.services.items() {
             names.insert((Kind::Service, service.name.as_str()));
             names.extend(service.stack().map(|stack| (Kind::Stack, stack)));
             let volumes =
@@ -111,7 +111,7 @@ impl<'a> Showing<'a> {
             names.extend(volumes.map(|mount| (Kind::Volume, mount.source.as_str())));
         }
         names.extend(self.callers.iter().map(|caller| (Kind::Service, caller.name)));
-        names.extend(self.view.snapshot.nodes.items().iter().map(|node| (Kind::Node, node.name.as_str())));
+        names.extend(self.ctx.snapshot.nodes.items().iter().map(|node| (Kind::Node, node.name.as_str())));
         for host in self.hosts() {
             names.insert((Kind::Node, host.name.as_str()));
             names.extend(host.networks.items().iter().map(|network| (Kind::Network, network.name.as_str())));
@@ -150,19 +150,19 @@ impl<'a> Showing<'a> {
             )
         });
         let unlisted =
-            self.view.snapshot.services.get().err().map(|gap| format!("the list of services: {}", gap.why));
+            self.ctx.snapshot.services.get().err().map(|gap| format!("the list of services: {}", gap.why));
         kinds.chain(unlisted).collect::<Vec<_>>().join("; ")
     }
 
     fn sheet(&self, kind: &'static str, name: String, mut sections: Vec<Section>) -> Sheet {
         sections.retain(|section| !section.rows.is_empty());
-        let withheld = facts::hidden::withheld_on(&[self.view.snapshot]);
+        let withheld = facts::hidden::withheld_on(&[self.ctx.snapshot]);
         for row in sections.iter_mut().flat_map(|section| &mut section.rows) {
             for text in [&mut row.key, &mut row.value] {
                 *text = cut_end(&withheld.mask(text), WIDEST, false).into_owned();
             }
         }
-        Sheet { kind, name, taken: self.view.snapshot.taken, sections }
+        Sheet { kind, name, taken: self.ctx.snapshot.taken, sections }
     }
 
     fn findings(&self, is_about: impl Fn(&Subject) -> bool) -> Section {
@@ -173,8 +173,7 @@ impl<'a> Showing<'a> {
     }
 
     fn ago(&self, at: Option<Timestamp>) -> String {
-        let seconds =
-            at.map(|at| self.view.snapshot.taken.duration_since(at).as_secs().max(1).unsigned_abs());
+        let seconds = at.map(|at| self.ctx.snapshot.taken.duration_since(at).as_secs().max(1).unsigned_abs());
         seconds.map(|seconds| format!("{} ago", duration(seconds.saturating_mul(1000)))).unwrap_or_default()
     }
 }

@@ -15,10 +15,10 @@ impl Showing<'_> {
     pub(super) fn node(&self, name: &str) -> Vec<Section> {
         let host = self.hosts().find(|host| host.name.as_str() == name);
         let mut identity = Vec::new();
-        for node in self.view.snapshot.nodes.items().iter().filter(|node| node.name.as_str() == name) {
-            let mut harmless = bundle::harmless(self.view.snapshot);
+        for node in self.ctx.snapshot.nodes.items().iter().filter(|node| node.name.as_str() == name) {
+            let mut harmless = bundle::harmless(self.ctx.snapshot);
             let tasks = self
-                .view
+                .ctx
                 .snapshot
                 .tasks
                 .items()
@@ -37,9 +37,7 @@ impl Showing<'_> {
                 row(
                     "runs",
                     join_present(
-                        tasks
-                            .filter_map(|task| self.view.service(&task.service))
-                            .map(|service| &service.name),
+                        tasks.filter_map(|task| self.ctx.service(&task.service)).map(|service| &service.name),
                     ),
                 ),
             ]);
@@ -65,7 +63,7 @@ impl Showing<'_> {
     }
 
     fn differences(&self, host: &Host) -> Vec<Row> {
-        let mut harmless = bundle::harmless(self.view.snapshot);
+        let mut harmless = bundle::harmless(self.ctx.snapshot);
         let others: Vec<_> = self
             .hosts()
             .filter(|other| other.name != host.name)

@@ -8,13 +8,13 @@ use facts::detail::Detail;
 use facts::service::{Service, Task};
 use facts::{NodeName, TaskState};
 use model::Subject;
-use model::paths::{Caller, Server, listening};
+use model::paths::{ClientService, Server, listening};
 use std::collections::BTreeSet;
 use terminal::text::count;
 
 impl<'a> Showing<'a> {
     pub(super) fn service(&self, name: &str) -> Vec<Section> {
-        let service = self.view.services_called(name).find(|service| service.name == name);
+        let service = self.ctx.services_called(name).find(|service| service.name == name);
         let caller = self.callers.iter().find(|caller| caller.name == name);
         let mut sections = vec![self.findings(|place| matches!(place, Subject::Service(own) if own == name))];
         sections.extend(service.into_iter().flat_map(|service| self.settings(service)));
@@ -64,19 +64,16 @@ impl<'a> Showing<'a> {
     }
 
     pub(super) fn replicas(&self, service: &Service) -> String {
-        let running = Server::of(service, &[], &self.view).instances.len();
+        let running = Server::of(service, &[], &self.ctx).instances.len();
         service.replicas.map_or_else(|| format!("{running} (global)"), |wanted| format!("{running}/{wanted}"))
     }
 
     pub(super) fn node_of(&self, task: &Task) -> &'a str {
-        task.node
-            .as_ref()
-            .and_then(|id| self.view.node(id).ok()?)
-            .map_or("no node", |node| node.name.as_str())
+        task.node.as_ref().and_then(|id| self.ctx.node(id).ok()?).map_or("no node", |node| node.name.as_str())
     }
 
     fn tasks(&self, service: &Service) -> Section {
-        let mut tasks: Vec<&Task> = self.view.tasks_of(service).collect();
+        let mut tasks: Vec<&Task> = self.ctx.tasks_of(service).collect();
         tasks.sort_by_key(|task| (task.desired != TaskState::Running, std::cmp::Reverse(task.since)));
         let rows = tasks.into_iter().map(|task| {
             let mut parts = vec![format!("{} {}", task.state, self.ago(task.since))];
@@ -91,7 +88,7 @@ impl<'a> Showing<'a> {
         Section::up_to(12, "Tasks", rows).untrusted()
     }
 
-    fn inside(&self, name: &str, caller: Option<&Caller<'a>>) -> Vec<Row> {
+    fn inside(&self, name: &str, caller: Option<&ClientService<'a>>) -> Vec<Row> {
         let mut rows = Vec::new();
         let containers = self
             .hosts()
@@ -125,7 +122,7 @@ impl<'a> Showing<'a> {
                 row("health check", format!("{} in a row", count(health.streak as usize, "failure")))
             }));
             let Some((_, usage)) =
-                usage_of(name, &self.view).find(|(_, usage)| usage.container == container.id)
+                usage_of(name, &self.ctx).find(|(_, usage)| usage.container == container.id)
             else {
                 continue;
             };
@@ -142,7 +139,7 @@ impl<'a> Showing<'a> {
             let connections = usage.connections.iter().map(|open| {
                 let addr = open.peer.to_string();
                 let peer = caller
-                    .and_then(|caller| Server::behind(&addr, caller, &self.view))
+                    .and_then(|caller| Server::behind(&addr, caller, &self.ctx))
                     .map_or("", |server| server.name);
                 format!(
                     "{} {} {} port {}",
@@ -164,7 +161,7 @@ impl<'a> Showing<'a> {
                 service.is_none_or(|service| service.is_called(known.host.trim_start_matches("tasks.")))
             };
             let is_it = |known: &&Dependency| {
-                Server::behind(&known.host, caller, &self.view).is_some_and(|server| server.name == name)
+                Server::behind(&known.host, caller, &self.ctx).is_some_and(|server| server.name == name)
             };
             calls.extend(
                 caller
@@ -221,14 +218,14 @@ impl<'a> Showing<'a> {
     fn not_seen(&self, name: &str, service: Option<&Service>) -> Vec<Row> {
         let running = service
             .into_iter()
-            .flat_map(|service| self.view.tasks_of(service))
+            .flat_map(|service| self.ctx.tasks_of(service))
             .filter(|task| task.state == TaskState::Running);
         let nodes: BTreeSet<&str> = running
             .map(|task| self.node_of(task))
             .filter(|node| self.hosts().all(|host| host.name.as_str() != *node))
             .collect();
         let mut rows =
-            Vec::from_iter(self.view.snapshot.services.get().err().map(|gap| row("settings", gap.why)));
+            Vec::from_iter(self.ctx.snapshot.services.get().err().map(|gap| row("settings", gap.why)));
         rows.extend((!nodes.is_empty()).then(|| {
             row("tasks", format!("those on {} were not examined; add --all-nodes", join_present(nodes)))
         }));

@@ -10,7 +10,7 @@ use redaction::Harmless;
 
 impl Showing<'_> {
     pub(super) fn settings(&self, service: &Service) -> Vec<Section> {
-        let mut harmless = bundle::harmless(self.view.snapshot);
+        let mut harmless = bundle::harmless(self.ctx.snapshot);
         let order = if service.update_config.start_first { "start-first" } else { "stop-first" };
         let attempts =
             (service.restart_attempts > 0).then(|| format!(", at most {} times", service.restart_attempts));
@@ -22,7 +22,7 @@ impl Showing<'_> {
             row("health check", command(&mut harmless, &service.health_test)),
             row("user", &service.user),
             row("hostname", service.hostname.as_deref().unwrap_or_default()),
-            row("networks", join_present(service.networks.iter().map(|id| network_name(id, &self.view)))),
+            row("networks", join_present(service.networks.iter().map(|id| network_name(id, &self.ctx)))),
             row("aliases", join_present(service.aliases())),
             row("endpoint", if service.dnsrr { "dnsrr".to_owned() } else { format!("vip {vips}") }),
             row("ports", join_present(service.ports.iter().map(port))),
@@ -78,9 +78,9 @@ impl Showing<'_> {
         }
         let state = service.update.as_ref().map(|update| update.message.clone());
         let mut rows = vec![row("", join_present([self.ago(service.updated)].into_iter().chain(state)))];
-        rows.extend(edits(&shown, &self.view).into_iter().map(|edit| row("", edit)));
+        rows.extend(edits(&shown, &self.ctx).into_iter().map(|edit| row("", edit)));
         for file in
-            changed_files(service, &self.view).filter(|file| file.added.len().max(file.removed.len()) > 2)
+            changed_files(service, &self.ctx).filter(|file| file.added.len().max(file.removed.len()) > 2)
         {
             rows.extend(file.removed.iter().map(|line| row("", format!("- {line}"))));
             rows.extend(file.added.iter().map(|line| row("", format!("+ {line}"))));

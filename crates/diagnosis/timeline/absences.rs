@@ -2,7 +2,7 @@
 
 use super::Proof;
 use super::period::{Period, after, grouped};
-use super::records::{Records, Witness};
+use super::records::{NodeHistory, Records};
 use super::signs::{Kind, Sign};
 use facts::{SignedDuration, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,7 +65,7 @@ pub(super) fn of(records: &Records<'_>) -> Vec<Absence> {
 }
 
 /// From each end of dockerd to the moment when it serves its API again.
-fn engine(witness: &Witness<'_>) -> Vec<Absence> {
+fn engine(witness: &NodeHistory<'_>) -> Vec<Absence> {
     let mut all = Vec::new();
     let mut open: Option<(&Sign<'_>, Ending)> = None;
     let mut close = |(first, ending): (&Sign<'_>, Ending), end| {
@@ -127,14 +127,14 @@ fn engine(witness: &Witness<'_>) -> Vec<Absence> {
 }
 
 /// Whether dockerd wrote more lines, well after this one and before its next start.
-fn goes_on(witness: &Witness<'_>, sign: &Sign<'_>) -> bool {
+fn goes_on(witness: &NodeHistory<'_>, sign: &Sign<'_>) -> bool {
     let later = witness.within(Period { start: sign.at, end: None });
     let end = later.iter().find(|it| it.kind == Kind::Starting).map(|it| after(it.at, -2));
     witness.wrote(Period { start: after(sign.at, 10), end })
 }
 
 /// The times in which the agent tried in a row to get a session.
-fn sessions(witness: &Witness<'_>) -> Vec<Absence> {
+fn sessions(witness: &NodeHistory<'_>) -> Vec<Absence> {
     let failures = witness.signs.iter().filter(|sign| sign.kind == Kind::SessionFailed).collect();
     let rows = grouped(failures, MAX_RETRY_INTERVAL.as_secs(), |sign| Period::at(sign.at)).into_iter();
     let absence = |(mut period, signs): (Period, Vec<&Sign<'_>>)| {
@@ -202,7 +202,7 @@ fn gossip(records: &Records<'_>) -> Vec<Absence> {
 }
 
 /// The members that one node lost, and the number of its peers.
-fn lost_members(witness: &Witness<'_>, records: &Records<'_>) -> (Vec<Absence>, usize) {
+fn lost_members(witness: &NodeHistory<'_>, records: &Records<'_>) -> (Vec<Absence>, usize) {
     let mut all = Vec::new();
     let mut open: BTreeMap<&str, (&str, Absence)> = BTreeMap::new();
     let mut peers = BTreeSet::new();

@@ -1,7 +1,7 @@
 //! What a timeline cannot show: the times and nodes without a record, and the clocks that are not known.
 
 use super::period::after;
-use super::records::{Records, Witness, corrected};
+use super::records::{NodeHistory, Records, corrected};
 use super::{Hole, Window};
 use facts::{SignedDuration, Timestamp};
 use model::phrase::and_more;
@@ -25,7 +25,7 @@ pub(super) fn of(records: &Records<'_>, window: Window) -> Vec<Hole> {
     holes
 }
 
-fn of_node(witness: &Witness<'_>, window: Window) -> Vec<Hole> {
+fn of_node(witness: &NodeHistory<'_>, window: Window) -> Vec<Hole> {
     let mut holes = Vec::new();
     let mut add =
         |at: Option<Timestamp>, what: String| holes.push(Hole { node: Some(witness.name.clone()), at, what });

@@ -16,7 +16,7 @@ mod tasks;
 
 pub use asked::{DAY, window};
 
-use facts::{Fact, Need, Snapshot, Timestamp};
+use facts::{Fact, FactGroup, Snapshot, Timestamp};
 use model::conditions::Condition;
 use period::Period;
 use records::Records;
@@ -166,7 +166,7 @@ pub fn end_of(snapshots: &[&Snapshot]) -> Option<Timestamp> {
 
 /// What [`Timeline::recent`] needs of a node: little enough to keep it for each node of a large swarm.
 pub fn extract(snapshot: &Snapshot) -> Snapshot {
-    use Need::{Certificates, Clocks, Containers, EngineLog, Info, Nodes, Ping, Services, Tasks};
+    use FactGroup::{Certificates, Clocks, Containers, EngineLog, Info, Nodes, Ping, Services, Tasks};
     let mut extract = snapshot.clone();
     extract.keep(&[Certificates, Clocks, Containers, EngineLog, Info, Nodes, Ping, Services, Tasks].into());
     for host in &mut extract.hosts {
@@ -180,7 +180,7 @@ pub fn extract(snapshot: &Snapshot) -> Snapshot {
 impl Timeline {
     /// The episodes of these nodes that touch the window.
     pub fn of(snapshots: &[&Snapshot], window: Window) -> Self {
-        let records = Records::of(snapshots);
+        let records = Records::new(snapshots);
         let absences = absences::of(&records);
         let mut episodes = outages::of(&absences, &records);
         episodes.extend(elections::of(&records, &episodes));

@@ -2,7 +2,7 @@
 
 use super::absences::{Absence, Ending, How, Seen};
 use super::period::{Period, grouped};
-use super::records::{Records, Witness};
+use super::records::{NodeHistory, Records};
 use super::{Episode, Kind};
 use facts::SignedDuration;
 use model::conditions::Condition;
@@ -134,7 +134,7 @@ fn outage(node: &str, mut period: Period, sources: &[&Absence], records: &Record
 }
 
 /// Whether dockerd logged nothing while the others missed it. One that is cut off logs its failed probes every second.
-fn is_frozen(witness: &Witness<'_>, period: Period) -> bool {
+fn is_frozen(witness: &NodeHistory<'_>, period: Period) -> bool {
     let inner = period.widened(-1, -2);
     let covers = witness.written.first().is_some_and(|first| *first < period.start);
     let lasts = period.end.is_none_or(|end| end.duration_since(period.start) >= MAX_SOURCE_SPREAD);

@@ -14,7 +14,7 @@ use std::net::IpAddr;
 const MIN_SKEW_MS: i64 = 500;
 
 /// An examined node.
-pub(super) struct Witness<'a> {
+pub(super) struct NodeHistory<'a> {
     pub(super) host: &'a Host,
     pub(super) name: String,
     /// By how many milliseconds its clock is ahead; `None` where no other node has measured it.
@@ -26,7 +26,7 @@ pub(super) struct Witness<'a> {
 }
 
 pub(super) struct Records<'a> {
-    pub(super) witnesses: Vec<Witness<'a>>,
+    pub(super) witnesses: Vec<NodeHistory<'a>>,
     pub(super) nodes: &'a [Node],
     pub(super) services: &'a [Service],
     pub(super) tasks: &'a [Task],
@@ -39,7 +39,7 @@ pub(super) struct Records<'a> {
 }
 
 impl<'a> Records<'a> {
-    pub(super) fn of(snapshots: &[&'a Snapshot]) -> Self {
+    pub(super) fn new(snapshots: &[&'a Snapshot]) -> Self {
         let mut newest = snapshots.to_vec();
         newest.sort_by_key(|snapshot| std::cmp::Reverse(snapshot.taken));
         let nodes = listed(&newest, |it| &it.nodes);
@@ -48,8 +48,11 @@ impl<'a> Records<'a> {
         hosts.sort_by_cached_key(|host| (&host.name, host.own_id()));
         hosts.dedup_by_key(|host| (host.name.clone(), host.own_id()));
         let names = names(&hosts, nodes, services);
-        let witnesses: Vec<_> =
-            hosts.iter().zip(clocks(&hosts)).map(|(host, ahead)| Witness::of(host, ahead, &names)).collect();
+        let witnesses: Vec<_> = hosts
+            .iter()
+            .zip(clocks(&hosts))
+            .map(|(host, ahead)| NodeHistory::new(host, ahead, &names))
+            .collect();
         let leader = nodes.iter().find(|node| node.manager.as_ref().is_some_and(|it| it.leader));
         let leader = witnesses.iter().find(|it| leader.is_some_and(|node| node.name.as_str() == it.name));
         let leader_ahead_ms = leader.and_then(|it| it.ahead_ms);
@@ -85,7 +88,7 @@ impl<'a> Records<'a> {
         self.names.get(id).cloned().unwrap_or_else(|| format!("service {id}"))
     }
 
-    pub(super) fn witness(&self, name: &str) -> Option<&Witness<'a>> {
+    pub(super) fn witness(&self, name: &str) -> Option<&NodeHistory<'a>> {
         self.witnesses.iter().find(|witness| witness.name == name)
     }
 
@@ -122,8 +125,8 @@ impl<'a> Records<'a> {
     }
 }
 
-impl<'a> Witness<'a> {
-    fn of(host: &'a Host, ahead_ms: Option<i64>, names: &BTreeMap<String, String>) -> Self {
+impl<'a> NodeHistory<'a> {
+    fn new(host: &'a Host, ahead_ms: Option<i64>, names: &BTreeMap<String, String>) -> Self {
         let log = host.log.get().ok().map(|log| &log.value);
         let mut signs = log.map(|log| signs::of(log, |at| corrected(at, ahead_ms))).unwrap_or_default();
         signs.sort_by_key(|sign| sign.at);

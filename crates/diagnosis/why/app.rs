@@ -1,14 +1,14 @@
 //! The hops of an application that was asked over HTTP: at which names and addresses it answers, and what it says of its cluster.
 
-use super::{Asking, State};
+use super::{AnswerBuilder, State};
 use facts::app::{App, HttpProbe, Program};
 use model::phrase::join_names;
 
-impl Asking<'_, '_> {
+impl AnswerBuilder<'_, '_> {
     /// The hops of the first task of the service that was asked.
     pub(super) fn app(&mut self, service: &str) {
         let all =
-            self.view.snapshot.hosts.iter().filter_map(|host| host.apps.get().ok()).flat_map(|it| &it.apps);
+            self.ctx.snapshot.hosts.iter().filter_map(|host| host.apps.get().ok()).flat_map(|it| &it.apps);
         let Some(app) = all.filter(|it| it.service_name == service).find(|it| !it.http_probes.is_empty())
         else {
             return;

@@ -1,6 +1,6 @@
 //! The hops through the load balancers of the examined nodes.
 
-use super::{Asking, State};
+use super::{AnswerBuilder, State};
 use facts::balancer::Sandbox;
 use facts::link::Outcome;
 use facts::network::Network;
@@ -9,13 +9,13 @@ use model::networks::balancers::{at_rest, is_unused};
 use model::phrase::join_names;
 use model::{Condition, Subject};
 
-impl<'a> Asking<'a, '_> {
+impl<'a> AnswerBuilder<'a, '_> {
     fn balancers(&self) -> Vec<(&'a NodeName, &'a Sandbox, &'a Network)> {
         let of_host = |host: &'a Host| {
             let all = at_rest(host.sandboxes.get().ok()?, host.networks.get().ok()?);
             Some(all.map(|(sandbox, network)| (&host.name, sandbox, network)))
         };
-        self.view.snapshot.hosts.iter().filter_map(of_host).flatten().collect()
+        self.ctx.snapshot.hosts.iter().filter_map(of_host).flatten().collect()
     }
 
     /// Where IPVS sends connections for a service: on one network and node, or else on the ingress network of each node.

@@ -1,31 +1,31 @@
 //! The reason why a request breaks at one service: a finding of the run, a lost packet, or a lead at that service.
 
-use super::request::{Sent, describe};
-use super::{Asking, State, is_about};
+use super::request::{SentRequest, describe};
+use super::{AnswerBuilder, State, is_about};
 use checks::service::lost_packet;
-use checks::service::serving::{self, Lead, Symptom};
+use checks::service::serving::{self, Hypothesis, Symptom};
 use facts::NodeName;
 use facts::connection::request::{Backend, Exchange, Reply};
 use facts::loss::Namespace;
 use model::conditions::Layer;
-use model::paths::listening::{Deaf, deaf};
-use model::paths::{Caller, Fault, Server, Trace};
+use model::paths::listening::{ListenerMismatch, deaf};
+use model::paths::{ClientService, PathFailure, Server, Trace};
 use model::remedies::roll_back::or_roll_back;
 use model::{Condition, Evidence, Finding, Findings, Severity, Subject, Target};
 
-impl<'a> Asking<'a, '_> {
+impl<'a> AnswerBuilder<'a, '_> {
     pub(super) fn blame_backend(
         &mut self,
-        sent: Sent<'a>,
-        proxy: &Caller<'a>,
+        sent: SentRequest<'a>,
+        proxy: &ClientService<'a>,
         backend: &Backend,
         failure: Option<&Exchange>,
     ) {
-        let name = Server::behind(&backend.host, proxy, self.view)
+        let name = Server::behind(&backend.host, proxy, self.ctx)
             .map_or(backend.host.as_str(), |server| server.name);
         // The probes come after the request. By then, a task that was killed has lost its name and its address.
         if let Some(refusal) = failure.filter(|failure| failure.reply == Reply::Refused)
-            && let Some(lead) = self.starved(name, refusal)
+            && let Some(lead) = self.blocking_limit(name, refusal)
         {
             return self.report(sent, name, format!("the request to {name} is refused"), lead);
         }
@@ -35,7 +35,7 @@ impl<'a> Asking<'a, '_> {
         // A backend that does not know the page may be the wrong one, and the proxy chose it.
         if sent.request.front.reply == Reply::Status(404) {
             let is_new =
-                proxy.service.is_some_and(|service| service.was_just_updated(self.view.snapshot.taken));
+                proxy.service.is_some_and(|service| service.was_just_updated(self.ctx.snapshot.taken));
             let place = sent
                 .request
                 .routing
@@ -53,16 +53,16 @@ impl<'a> Asking<'a, '_> {
     }
 
     /// The limit that keeps a service from listening. One that listens somewhere else has another reason to refuse a request.
-    fn starved(&self, name: &str, refusal: &Exchange) -> Option<Lead> {
+    fn blocking_limit(&self, name: &str, refusal: &Exchange) -> Option<Hypothesis> {
         let inside = self.caller(name).and_then(|caller| caller.container);
         match inside.and_then(|(task, _)| deaf(&task.listeners, &[refusal.addr.ip()], refusal.addr.port())) {
-            Some(Deaf::Elsewhere(_) | Deaf::OtherPorts(_)) => None,
-            Some(Deaf::Silent) | None => serving::starved(name, self.view),
+            Some(ListenerMismatch::Elsewhere(_) | ListenerMismatch::OtherPorts(_)) => None,
+            Some(ListenerMismatch::Silent) | None => serving::blocking_limit(name, self.ctx),
         }
     }
 
     /// Blames the last service behind this one that is seen to fail.
-    pub(super) fn blame_last(&mut self, sent: Sent<'a>, name: &str, symptom: String) {
+    pub(super) fn blame_last(&mut self, sent: SentRequest<'a>, name: &str, symptom: String) {
         let has_error = |service: &str| {
             self.model
                 .found
@@ -71,7 +71,7 @@ impl<'a> Asking<'a, '_> {
         };
         let chain = self
             .caller(name)
-            .map(|first| serving::chain(first, sent.symptom(), self.callers, &has_error, self.view));
+            .map(|first| serving::chain(first, sent.symptom(), self.callers, &has_error, self.ctx));
         match chain.unwrap_or_default()[..] {
             [_, .., last] => {
                 self.blame(sent, last.name, format!("{symptom}, and {name} depends on {}", last.name))
@@ -81,11 +81,11 @@ impl<'a> Asking<'a, '_> {
     }
 
     /// Gives the answer a cause at this service. A failure is never left without one.
-    pub(super) fn blame(&mut self, sent: Sent<'a>, name: &str, symptom: String) {
+    pub(super) fn blame(&mut self, sent: SentRequest<'a>, name: &str, symptom: String) {
         let caller = self.caller(name);
-        let mut nodes: Vec<NodeName> = vec![sent.node(self.view)];
-        let mut involved = caller.map(|caller| serving::servers(caller, self.view)).unwrap_or_default();
-        involved.extend(caller.and_then(|caller| Some(Server::of(caller.service?, &[], self.view))));
+        let mut nodes: Vec<NodeName> = vec![sent.node(self.ctx)];
+        let mut involved = caller.map(|caller| serving::servers(caller, self.ctx)).unwrap_or_default();
+        involved.extend(caller.and_then(|caller| Some(Server::of(caller.service?, &[], self.ctx))));
         nodes.extend(
             involved.iter().flat_map(|server| &server.instances).filter_map(|task| task.node.clone()),
         );
@@ -100,7 +100,7 @@ impl<'a> Asking<'a, '_> {
             });
         } else {
             if let Some(trace) = caller.and_then(|caller| self.failed_path(caller)) {
-                may_lose_packets |= matches!(trace.fault, Some(Fault::Unanswered(_)));
+                may_lose_packets |= matches!(trace.fault, Some(PathFailure::Unanswered(_)));
                 let summary = self.explain(&trace);
                 self.hop(State::Broken, format!("{name} reaches {}", trace.dependency), summary);
             }
@@ -119,35 +119,35 @@ impl<'a> Asking<'a, '_> {
             self.report(sent, name, symptom, lead);
         }
         if !is_settled {
-            nodes.retain(|node| !self.view.is_examined(node));
+            nodes.retain(|node| !self.ctx.is_examined(node));
             self.answer.elsewhere.extend(nodes);
         }
     }
 
     fn lead(
         &self,
-        sent: Sent<'a>,
-        caller: Option<&Caller<'a>>,
+        sent: SentRequest<'a>,
+        caller: Option<&ClientService<'a>>,
         involved: &[Server<'a>],
         may_lose_packets: bool,
-    ) -> Lead {
+    ) -> Hypothesis {
         let is_involved = |end: &Namespace| matches!(end, Namespace::Task { service, .. } if involved.iter().any(|server| server.name == service));
         let losses =
-            lost_packet::losses(self.view).filter(|(_, loss)| may_lose_packets && is_involved(&loss.end));
+            lost_packet::losses(self.ctx).filter(|(_, loss)| may_lose_packets && is_involved(&loss.end));
         if let Some(lost) =
-            losses.map(|(host, loss)| lost_packet::lead(host, loss, self.view)).find(|lead| lead.is_reason)
+            losses.map(|(host, loss)| lost_packet::lead(host, loss, self.ctx)).find(|lead| lead.is_reason)
         {
             return lost;
         }
         let Some(caller) = caller else {
             let remedy =
-                remedy!("paths/examine-port", &sent.node(self.view), port = sent.request.front.addr.port());
-            return Lead { clause: String::new(), remedy, is_reason: false };
+                remedy!("paths/examine-port", &sent.node(self.ctx), port = sent.request.front.addr.port());
+            return Hypothesis { clause: String::new(), remedy, is_reason: false };
         };
-        let mut lead = serving::lead(caller, sent.symptom(), self.view);
+        let mut lead = serving::lead(caller, sent.symptom(), self.ctx);
         // The proxy itself goes wrong, and its config is new.
         let new_config = |service: &&facts::service::Service| {
-            service.was_just_updated(self.view.snapshot.taken) && !service.replaced_configs.is_empty()
+            service.was_just_updated(self.ctx.snapshot.taken) && !service.replaced_configs.is_empty()
         };
         if let Some(proxy) = caller
             .service
@@ -169,20 +169,19 @@ impl<'a> Asking<'a, '_> {
     }
 
     /// The first connection of a service that fails both in its log and in our probe.
-    fn failed_path<'c>(&self, caller: &'c Caller<'a>) -> Option<Trace<'a, 'c>> {
-        let mut traces =
-            caller.dependencies.iter().map(|dependency| Trace::of(caller, dependency, self.view));
+    fn failed_path<'c>(&self, caller: &'c ClientService<'a>) -> Option<Trace<'a, 'c>> {
+        let mut traces = caller.dependencies.iter().map(|dependency| Trace::of(caller, dependency, self.ctx));
         traces.find(|trace| trace.fault.is_some() && trace.is_tried())
     }
 
     /// Adds the finding for the request.
-    pub(super) fn report(&mut self, sent: Sent<'a>, name: &str, symptom: String, lead: Lead) {
+    pub(super) fn report(&mut self, sent: SentRequest<'a>, name: &str, symptom: String, lead: Hypothesis) {
         let mut finding = failed(sent, name, symptom);
         if self.caller(name).is_none() {
-            finding.subject = Subject::Node(sent.node(self.view));
+            finding.subject = Subject::Node(sent.node(self.ctx));
         }
         finding.with_all(
-            lost_packet::losses(self.view)
+            lost_packet::losses(self.ctx)
                 .filter_map(|(host, loss)| lost_packet::evidence(host, loss))
                 .take(2),
         );
@@ -199,10 +198,10 @@ impl<'a> Asking<'a, '_> {
         self.answer.found.push(finding);
     }
 
-    pub(super) fn wrong_certificate(&mut self, sent: Sent<'a>, name: &str, summary: String) {
+    pub(super) fn wrong_certificate(&mut self, sent: SentRequest<'a>, name: &str, summary: String) {
         let mut remedy = remedy!("paths/replace-certificate", Target::AnyManager, name);
         if let Some(service) = self.caller(name).and_then(|caller| caller.service) {
-            remedy = or_roll_back(remedy, service, self.view);
+            remedy = or_roll_back(remedy, service, self.ctx);
         }
         self.answer.found.push(failed(sent, name, summary).remedy(remedy).clone());
     }
@@ -219,11 +218,11 @@ fn breaks_overlay(finding: &Finding, nodes: &[NodeName]) -> bool {
         && nodes.iter().any(|node| finding.affected_by(&Subject::Node(node.clone())))
 }
 
-fn failed(sent: Sent<'_>, service: &str, summary: String) -> Finding {
+fn failed(sent: SentRequest<'_>, service: &str, summary: String) -> Finding {
     let shown = |exchange: &Exchange| {
         Evidence::value(sent.request, format!("GET at {} {}", exchange.addr, describe(exchange)))
     };
-    let mut out = Findings::of(&checks::request_failed::META);
+    let mut out = Findings::new(&checks::request_failed::META);
     let finding = out.report(Subject::Service(service.to_owned()), summary, shown(&sent.request.front));
     for task in sent.request.backends.iter().flat_map(|backend| &backend.tasks) {
         finding.with(shown(task));

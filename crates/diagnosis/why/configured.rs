@@ -4,7 +4,7 @@ use super::{Explanation, State};
 use crate::judge::{Cause, Diagnosis, Requested, Status, Verdict};
 use checks::request_failed::META;
 use facts::connection::request::{Reply, Url};
-use facts::{Gap, Need, Source, Why};
+use facts::{FactGroup, Gap, GapReason, Source};
 use model::{Evidence, Findings, Subject};
 
 impl Diagnosis {
@@ -14,12 +14,12 @@ impl Diagnosis {
             return;
         }
         let source = Source {
-            need: Need::Connections,
+            need: FactGroup::Connections,
             artifact: "request.json".into(),
             origin: "the request that was sent".into(),
         };
         let of_checks = Vec::from_iter(self.all_findings().cloned());
-        let mut out = Findings::of(&META);
+        let mut out = Findings::new(&META);
         for (url, answer) in answers.into_iter().rev() {
             let worst = answer.hops.iter().find(|hop| hop.state == answer.state());
             let shown = answer
@@ -34,7 +34,7 @@ impl Diagnosis {
                 let is_answered = matches!(answer.reply, Some(Reply::Status(..429) | Reply::Unfinished(_)));
                 self.requested.push(Requested { digest, is_answered, findings: Vec::new() });
                 if answer.state() == State::Unknown || answer.reply.is_none() {
-                    let why = Why::Undecidable { what: format!("{}: {shown}", url.authority()) };
+                    let why = GapReason::Undecidable { what: format!("{}: {shown}", url.authority()) };
                     out.inconclusive(Subject::Cluster, Gap { source: source.clone(), why });
                 }
                 continue;

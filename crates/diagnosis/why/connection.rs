@@ -1,29 +1,29 @@
 //! The hops of a connection from a container.
 
-use super::{Asking, State, Unknown};
+use super::{AnswerBuilder, State, Unknown};
 use facts::connection::{Dependency, Origin};
 use model::networks::network_names::network_name;
 use model::paths::listening::deaf;
-use model::paths::{Caller, Fault, Server, Trace, report};
+use model::paths::{ClientService, PathFailure, Server, Trace, report};
 use model::phrase::join_names;
 use model::{Condition, Findings};
 use std::collections::BTreeSet;
 
-impl<'a, 'v> Asking<'a, 'v> {
+impl<'a, 'v> AnswerBuilder<'a, 'v> {
     /// The service or container with this name.
-    pub(super) fn caller(&self, name: &str) -> Option<&'v Caller<'a>> {
+    pub(super) fn caller(&self, name: &str) -> Option<&'v ClientService<'a>> {
         self.callers
             .iter()
             .find(|it| it.name == name || it.container.is_some_and(|(client, _)| client.name == name))
     }
 
     /// The same for a name that the user typed, possibly without its stack.
-    fn caller_meant(&self, typed: &str) -> Option<&'v Caller<'a>> {
+    fn caller_meant(&self, typed: &str) -> Option<&'v ClientService<'a>> {
         if let Some(caller) = self.caller(typed) {
             return Some(caller);
         }
-        if self.view.snapshot.services.peek().is_some() {
-            return self.caller(&self.view.service_meant(typed)?.name);
+        if self.ctx.snapshot.services.peek().is_some() {
+            return self.caller(&self.ctx.service_meant(typed)?.name);
         }
         // A worker has no list of services.
         let suffix = format!("_{typed}");
@@ -32,9 +32,9 @@ impl<'a, 'v> Asking<'a, 'v> {
         possible.next().filter(|first| possible.all(|other| other.name == first.name))
     }
 
-    pub(super) fn runs_here(&mut self, caller: &Caller<'a>) -> bool {
+    pub(super) fn runs_here(&mut self, caller: &ClientService<'a>) -> bool {
         match (caller.service, caller.container) {
-            (Some(service), _) => self.runs(&Server::of(service, &[], self.view)),
+            (Some(service), _) => self.runs(&Server::of(service, &[], self.ctx)),
             (None, container) => {
                 let (state, detail) = match container {
                     Some((_, node)) => (State::Holds, format!("on {node}")),
@@ -66,7 +66,7 @@ impl<'a, 'v> Asking<'a, 'v> {
     }
 
     /// The hops from a client to a host, up to the first that is broken.
-    pub(super) fn follow(&mut self, caller: &Caller<'a>, host: &str, port: Option<u16>) {
+    pub(super) fn follow(&mut self, caller: &ClientService<'a>, host: &str, port: Option<u16>) {
         let same = caller
             .dependencies
             .iter()
@@ -74,9 +74,9 @@ impl<'a, 'v> Asking<'a, 'v> {
         // Where a setting has the address, the remedy can change it.
         let best = same.max_by_key(|it| (it.probe.is_some(), it.port.is_some(), it.origin != Origin::Asked));
         let dependency = best.cloned().unwrap_or_else(|| Dependency::new(host, port, Origin::Asked));
-        let trace = Trace::of(caller, &dependency, self.view);
+        let trace = Trace::of(caller, &dependency, self.ctx);
         self.hops_of(&trace);
-        if !(dependency.origin == Origin::Label && matches!(trace.fault, Some(Fault::Vip))) {
+        if !(dependency.origin == Origin::Label && matches!(trace.fault, Some(PathFailure::Vip))) {
             self.explain(&trace);
         }
         if let Some((_, node)) = caller.container.filter(|_| trace.server.is_none() && trace.has_connected())
@@ -104,28 +104,28 @@ impl<'a, 'v> Asking<'a, 'v> {
         let resolves = format!("{} resolves", dependency.host);
         let network = server
             .as_ref()
-            .and_then(|it| Some(format!("to {} on {}", it.name, network_name(it.network?, self.view))));
+            .and_then(|it| Some(format!("to {} on {}", it.name, network_name(it.network?, self.ctx))));
         let addrs = trace.resolved().map(|addrs| format!("to {}", join_names(addrs)));
         match (fault, network.or(addrs)) {
-            (Some(Fault::NoSharedNetwork), _) => {
+            (Some(PathFailure::NoSharedNetwork), _) => {
                 return self.hop(State::Broken, resolves, "no shared network");
             }
             (
                 Some(
-                    Fault::NoSuchName(_)
-                    | Fault::DesktopName
-                    | Fault::OnlyInHosts(_)
-                    | Fault::NoRecord
-                    | Fault::Outside(None),
+                    PathFailure::NoSuchName(_)
+                    | PathFailure::DesktopName
+                    | PathFailure::OnlyInHosts(_)
+                    | PathFailure::NoRecord
+                    | PathFailure::Outside(None),
                 ),
                 _,
             ) => {
                 return self.hop(State::Broken, resolves, format!("not in {}", caller.name));
             }
-            (Some(Fault::GaveUp(_)), _) => {
+            (Some(PathFailure::GaveUp(_)), _) => {
                 return self.hop(State::Broken, format!("{} connects", caller.name), "it has given up");
             }
-            (Some(Fault::Itself(_)), _) => {
+            (Some(PathFailure::Itself(_)), _) => {
                 return self.hop(
                     State::Broken,
                     format!("{dependency} answers"),
@@ -155,7 +155,7 @@ impl<'a, 'v> Asking<'a, 'v> {
         let (passes, listens) =
             (format!("packets reach {}", server.name), format!("{} listens on {port}", server.name));
         match (fault, took) {
-            (Some(Fault::Unanswered(_)), _) => return self.hop(State::Broken, passes, "no answer"),
+            (Some(PathFailure::Unanswered(_)), _) => return self.hop(State::Broken, passes, "no answer"),
             (_, Some(took)) => self.hop(State::Holds, passes, took),
             (_, None) => self.unprobed(passes, caller),
         }
@@ -164,10 +164,10 @@ impl<'a, 'v> Asking<'a, 'v> {
             .iter()
             .any(|it| it.netns.is_some_and(|ns| deaf(&ns.listeners, &it.addrs, port).is_none()));
         match fault {
-            Some(Fault::Refused(_, Some(why))) => {
+            Some(PathFailure::Refused(_, Some(why))) => {
                 self.hop(State::Broken, listens, format!("it listens {why}"))
             }
-            Some(Fault::Refused(task, None)) => {
+            Some(PathFailure::Refused(task, None)) => {
                 self.hop(State::Broken, listens, "connection refused");
                 self.answer.elsewhere.extend(task.node.clone());
             }
@@ -182,16 +182,16 @@ impl<'a, 'v> Asking<'a, 'v> {
         if let Some((network, (_, node))) = server.network.zip(caller.container) {
             self.balanced(server.name, Some((network, node)));
         }
-        if let Some(Fault::Vip) = fault {
+        if let Some(PathFailure::Vip) = fault {
             self.hop(State::Broken, format!("the VIP of {} answers", server.name), "only its tasks do");
         }
     }
 
     /// One hop for each host that the client is known to need.
-    pub(super) fn dependencies(&mut self, caller: &Caller<'a>) {
+    pub(super) fn dependencies(&mut self, caller: &ClientService<'a>) {
         let mut shown = BTreeSet::new();
         let mut traces: Vec<_> =
-            caller.dependencies.iter().map(|it| Trace::of(caller, it, self.view)).collect();
+            caller.dependencies.iter().map(|it| Trace::of(caller, it, self.ctx)).collect();
         // Several settings and the output may name one host; a failure that was seen says most.
         traces.sort_by_cached_key(|trace| !trace.is_tried());
         for trace in traces.into_iter().filter(|trace| shown.insert(trace.dependency.to_string())) {
@@ -222,17 +222,17 @@ impl<'a, 'v> Asking<'a, 'v> {
     pub(super) fn explain(&mut self, trace: &Trace<'a, '_>) -> String {
         let check = checks::built_in().find(|check| check.meta.role.shows.contains(&Condition::Reach));
         let Some((fault, check)) = trace.fault.as_ref().zip(check) else { return String::new() };
-        let mut finding = report(trace, fault, self.view, &mut Findings::of(&check.meta)).clone();
-        checks::service::lost_packet::locate(&mut finding, trace, self.view);
+        let mut finding = report(trace, fault, self.ctx, &mut Findings::new(&check.meta)).clone();
+        checks::service::lost_packet::locate(&mut finding, trace, self.ctx);
         let summary = finding.summary.clone();
         self.answer.found.push(finding);
         summary
     }
 
     /// A hop that needs a probe from a container of the client.
-    fn unprobed(&mut self, what: String, caller: &Caller<'a>) {
+    fn unprobed(&mut self, what: String, caller: &ClientService<'a>) {
         match caller.service.filter(|_| caller.container.is_none()) {
-            Some(service) => self.not_examined(what, &Server::of(service, &[], self.view).instances),
+            Some(service) => self.not_examined(what, &Server::of(service, &[], self.ctx).instances),
             None => self.hop(State::Unknown, what, "it was not probed"),
         }
     }

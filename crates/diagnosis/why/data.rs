@@ -1,12 +1,12 @@
 //! The hops of a service's data. Only its owner knows whether files matter, so a doubt is unknown and never broken.
 
-use super::{Asking, State};
+use super::{AnswerBuilder, State};
 use facts::detail::Unmounted;
 use model::{Confidence, Evidence, Findings, Subject};
 
-impl Asking<'_, '_> {
+impl AnswerBuilder<'_, '_> {
     pub(super) fn data(&mut self, service: &str) {
-        for host in &self.view.snapshot.hosts {
+        for host in &self.ctx.snapshot.hosts {
             let Ok(details) = host.details.get() else { continue };
             let Some(detail) = details.iter().find(|detail| detail.service == service) else { continue };
             if let Some(path) = detail.covered.first() {
@@ -32,7 +32,7 @@ impl Asking<'_, '_> {
                 mount,
                 from = format!("{container}:{folder}/.")
             );
-            let mut out = Findings::of(checks::service::DATA_NOT_KEPT);
+            let mut out = Findings::new(checks::service::DATA_NOT_KEPT);
             let summary =
                 format!("{service} loses {folder} with each new task because that folder is in no volume");
             out.report(Subject::Service(service.to_owned()), summary, Evidence::value(details, shown))

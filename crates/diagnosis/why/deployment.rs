@@ -9,7 +9,7 @@ use facts::service::{RestartCondition, Service, Task};
 use facts::{ServiceId, SignedDuration, TaskState, Timestamp};
 use model::paths::Server;
 use model::tasks::task_slots::seconds_since;
-use model::{Condition, Finding, Severity, Subject, View};
+use model::{CheckContext, Condition, Finding, Severity, Subject};
 use std::collections::BTreeMap;
 use terminal::error::ExpectedError;
 use terminal::spelling::hint;
@@ -48,7 +48,7 @@ impl Deployment {
             ExpectedError::usage(format!("--wait needs a manager's list of services: {}", gap.why))
         })?;
         let mut own: Vec<&Service> = all.iter().filter(|service| service.stack() == Some(name)).collect();
-        own.extend(View::of(&seen.snapshot).service_meant(name).filter(|_| own.is_empty()));
+        own.extend(CheckContext::new(&seen.snapshot).service_meant(name).filter(|_| own.is_empty()));
         let began =
             |service: &Service| service.update.as_ref().and_then(|update| update.started).or(service.updated);
         let Some(newest) = own.iter().map(|service| began(service)).max() else {
@@ -71,10 +71,10 @@ impl Deployment {
 
     /// Where it stands now.
     pub fn verdict(&self, seen: &Examination) -> Explanation {
-        let view = View::of(&seen.snapshot);
+        let ctx = CheckContext::new(&seen.snapshot);
         let listed = seen.snapshot.services.items().iter().filter(|_| seen.snapshot.tasks.peek().is_some());
         let stages: Vec<(&Service, Stage)> = listed
-            .filter_map(|service| Some((service, stage(service, *self.began.get(&service.id)?, &view))))
+            .filter_map(|service| Some((service, stage(service, *self.began.get(&service.id)?, &ctx))))
             .collect();
         let is_any_starting = stages.iter().any(|(_, stage)| matches!(stage, Stage::Starting(_)));
         let are_all_running = stages.iter().all(|(_, stage)| matches!(stage, Stage::Running(_)));
@@ -166,10 +166,10 @@ fn keeps_from_answering(finding: &Finding, service: &Service) -> bool {
         })
 }
 
-fn stage<'a>(service: &'a Service, began: Option<Timestamp>, view: &View<'a>) -> Stage {
+fn stage<'a>(service: &'a Service, began: Option<Timestamp>, ctx: &CheckContext<'a>) -> Stage {
     use TaskState::{Complete, Failed, Pending, Ready, Rejected, Running};
-    let has_lasted = |since| view.age_of(since) >= MIN_STABLE_TIME;
-    let failed = view.tasks_of(service).filter(|task| matches!(task.state, Failed | Rejected));
+    let has_lasted = |since| ctx.age_of(since) >= MIN_STABLE_TIME;
+    let failed = ctx.tasks_of(service).filter(|task| matches!(task.state, Failed | Rejected));
     let error =
         failed.max_by_key(|task| task.since).map(|task| format!(": {}", task.error)).unwrap_or_default();
     // Each deployment clears this status, so it is never that of an earlier one.
@@ -181,7 +181,7 @@ fn stage<'a>(service: &'a Service, began: Option<Timestamp>, view: &View<'a>) ->
         ));
     }
     let (new, old): (Vec<&Task>, Vec<&Task>) =
-        view.tasks_of(service).partition(|task| task.template == service.template);
+        ctx.tasks_of(service).partition(|task| task.template == service.template);
     let current: Vec<&Task> = new
         .iter()
         .copied()
@@ -191,7 +191,7 @@ fn stage<'a>(service: &'a Service, began: Option<Timestamp>, view: &View<'a>) ->
         })
         .collect();
     let is_stopping =
-        view.tasks_of(service).any(|task| task.state == Running && task.desired != Running && !service.job);
+        ctx.tasks_of(service).any(|task| task.state == Running && task.desired != Running && !service.job);
     // A new task also waits while the old one still has its port or its place.
     if let Some(stuck) = current.iter().find(|task| {
         task.state == Pending && !task.error.is_empty() && has_lasted(task.since.max(began)) && !is_stopping
@@ -213,12 +213,12 @@ fn stage<'a>(service: &'a Service, began: Option<Timestamp>, view: &View<'a>) ->
     // A task has to outlive those that exited before it.
     let longest_life = exits
         .iter()
-        .map(|task| seconds_since(task.created, view) - seconds_since(task.since, view))
+        .map(|task| seconds_since(task.created, ctx) - seconds_since(task.since, ctx))
         .max()
         .unwrap_or(0);
     let steady = running
         .iter()
-        .filter(|task| seconds_since(task.since, view) >= MIN_STABLE_TIME.as_secs().max(longest_life))
+        .filter(|task| seconds_since(task.since, ctx) >= MIN_STABLE_TIME.as_secs().max(longest_life))
         .count();
     let progress = format!(
         "{} of {wanted} tasks {} the new version",
@@ -253,7 +253,7 @@ fn stage<'a>(service: &'a Service, began: Option<Timestamp>, view: &View<'a>) ->
     }
     let is_server = service.traefik_port().is_some()
         || service.ports.iter().any(|port| port.protocol == Some(Protocol::Tcp));
-    let mut examined = Server::of(service, &[], view).instances.into_iter().filter_map(|task| task.netns);
+    let mut examined = Server::of(service, &[], ctx).instances.into_iter().filter_map(|task| task.netns);
     if is_server && examined.any(|netns| sockets(&netns.listeners).next().is_none()) {
         return Stage::Starting("it runs, and does not listen yet".to_owned());
     }

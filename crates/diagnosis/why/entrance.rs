@@ -1,19 +1,19 @@
 //! The way between clients and the task behind a published port: firewall, address translation and the route of the reply.
 
-use super::request::Sent;
-use super::{Asking, State};
+use super::request::SentRequest;
+use super::{AnswerBuilder, State};
 use checks::service::lost_packet::{self, diverted};
-use checks::service::serving::Lead;
+use checks::service::serving::Hypothesis;
 use facts::connection::request::Reply;
 use facts::host::Interface;
 use facts::loss::{Loss, Namespace, Obstacle};
 use model::{Condition, Severity, Subject};
 
-impl<'a> Asking<'a, '_> {
+impl<'a> AnswerBuilder<'a, '_> {
     /// Adds a hop where the node stops clients, or may do so. Returns whether that accounts for a failure.
-    pub(super) fn way_from_outside(&mut self, sent: Sent<'a>, server: &str) -> bool {
+    pub(super) fn way_from_outside(&mut self, sent: SentRequest<'a>, server: &str) -> bool {
         use Condition::{Bridge, Chains, Egress, ForwardRules, Forwarding};
-        let node = sent.node(self.view);
+        let node = sent.node(self.ctx);
         let what = format!("clients get through {node}");
         let found = self.relate(|finding| {
             let is_about_server = super::is_about(finding, server);
@@ -54,9 +54,9 @@ impl<'a> Asking<'a, '_> {
 
     /// Whether the TLS handshake hangs at an interface of the task that is too small. That depends on the client: one whose
     /// first message is large learns the MTU from an ICMP error, and gets through.
-    pub(super) fn hangs_at_small_mtu(&self, sent: Sent<'a>, server: &str) -> bool {
-        let node = sent.node(self.view);
-        let Some(host) = self.view.snapshot.hosts.iter().find(|host| host.name == node) else { return false };
+    pub(super) fn hangs_at_small_mtu(&self, sent: SentRequest<'a>, server: &str) -> bool {
+        let node = sent.node(self.ctx);
+        let Some(host) = self.ctx.snapshot.hosts.iter().find(|host| host.name == node) else { return false };
         let tasks = host.containers.items().iter().filter(|task| task.service_name == server);
         let mut inside = tasks.filter_map(|task| task.netns.peek()).flat_map(|netns| &netns.interfaces);
         let has_smaller_end = |inner: &Interface| {
@@ -69,10 +69,10 @@ impl<'a> Asking<'a, '_> {
     }
 
     /// Each node of the routing mesh is an entrance, and a request to one says nothing about the rules of another.
-    pub(super) fn untried_entrances(&mut self, all: &[Sent<'a>]) {
+    pub(super) fn untried_entrances(&mut self, all: &[SentRequest<'a>]) {
         for sent in all.iter().filter(|sent| sent.request.other_node.is_some()) {
             let host = sent.from;
-            let is_tried = all.iter().any(|other| other.node(self.view) == host.name);
+            let is_tried = all.iter().any(|other| other.node(self.ctx) == host.name);
             let own = host.info.peek().and_then(|info| info.swarm.node_addr).filter(|_| !is_tried);
             if let Some(lead) =
                 own.and_then(|addr| diverted(host, (addr, sent.request.front.addr.port()).into()))
@@ -88,22 +88,22 @@ impl<'a> Asking<'a, '_> {
     }
 
     fn ask_from_elsewhere(&mut self) {
-        let mut others = self.view.snapshot.nodes.items().iter().map(|other| &other.name);
-        self.answer.elsewhere.extend(others.find(|other| !self.view.is_examined(other)).cloned());
+        let mut others = self.ctx.snapshot.nodes.items().iter().map(|other| &other.name);
+        self.answer.elsewhere.extend(others.find(|other| !self.ctx.is_examined(other)).cloned());
     }
 
     /// What is in the way, and whether it is certain to stop clients.
-    fn obstacle(&self, sent: Sent<'a>) -> Option<(Lead, bool)> {
-        let (node, addr, has_failed) = (sent.node(self.view), sent.request.front.addr, !sent.has_arrived());
-        let host = self.view.snapshot.hosts.iter().find(|host| host.name == node)?;
+    fn obstacle(&self, sent: SentRequest<'a>) -> Option<(Hypothesis, bool)> {
+        let (node, addr, has_failed) = (sent.node(self.ctx), sent.request.front.addr, !sent.has_arrived());
+        let host = self.ctx.snapshot.hosts.iter().find(|host| host.name == node)?;
         if let Some(loss) = host.losses.items().iter().find(|loss| loss.is_route_to_clients()) {
             return Some((
-                lost_packet::lead(host, loss, self.view),
+                lost_packet::lead(host, loss, self.ctx),
                 has_failed || !matches!(loss.obstacle, Some(Obstacle::Detour(_))),
             ));
         }
         let is_ours = |loss: &&Loss| has_failed && loss.origin == Namespace::Node && loss.target == addr;
-        let followed = || Some(lost_packet::lead(host, host.losses.items().iter().find(is_ours)?, self.view));
+        let followed = || Some(lost_packet::lead(host, host.losses.items().iter().find(is_ours)?, self.ctx));
         Some((diverted(host, addr).or_else(followed)?, has_failed))
     }
 }

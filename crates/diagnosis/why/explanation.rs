@@ -1,13 +1,13 @@
 //! `why`: one question, answered from a run.
 
 use crate::judge::{Cause, Diagnosis};
-use crate::why::{Answer, Hop, Question, Sent, State};
+use crate::why::{Hop, Question, SentRequest, State, WhyAnswer};
 use facts::connection::request::{Reply, Url};
 use facts::connection::{Dependency, Origin};
 use facts::{NodeName, Snapshot};
 use model::conditions::Model;
 use model::paths::callers;
-use model::{Finding, View};
+use model::{CheckContext, Finding};
 use terminal::error::ExpectedError;
 use terminal::exit::ExitCode;
 use terminal::spelling::hint;
@@ -73,11 +73,11 @@ pub fn explain(
 ) -> Result<Explanation, ExpectedError> {
     let question = Question::of(subject, target).map_err(ExpectedError::usage)?;
     let found: Vec<Finding> = diagnosis.all_findings().cloned().collect();
-    let view = View::of(snapshot);
-    let model = Model { view: &view, observed: &diagnosis.observed, found: &found };
-    let (sent, note) = requests(&question, subject, &view);
-    let Answer { mut hops, found: mut own, related, blamed, elsewhere, suspect, mut leads, reply } =
-        crate::why::answer(&question, &view, model, &sent).map_err(|unknown| {
+    let ctx = CheckContext::new(snapshot);
+    let model = Model { ctx: &ctx, observed: &diagnosis.observed, found: &found };
+    let (sent, note) = requests(&question, subject, &ctx);
+    let WhyAnswer { mut hops, found: mut own, related, blamed, elsewhere, suspect, mut leads, reply } =
+        crate::why::answer(&question, &ctx, model, &sent).map_err(|unknown| {
             let hint = match unknown.name.parse::<u16>() {
                 Ok(port) => format!("; for a port, write :{port}"),
                 Err(_) => hint(&unknown.name, unknown.known.iter().map(String::as_str)),
@@ -98,7 +98,7 @@ pub fn explain(
     }
     let mut causes = model.causes_behind(&diagnosis.findings, related, own);
     if let Some((first, service)) = causes.first_mut().zip(blamed) {
-        name_setting(&mut first.finding, &service, &sent, &view);
+        name_setting(&mut first.finding, &service, &sent, &ctx);
         first.finding.withhold(&withheld, snapshot);
     }
     let (words, is_masked) = match question {
@@ -128,7 +128,11 @@ fn digest_as_typed(url: &Url, typed: &str) -> Option<String> {
 }
 
 /// The requests that were sent for the question, and a note that says how many.
-fn requests<'a>(question: &Question, typed: &str, view: &View<'a>) -> (Vec<Sent<'a>>, Option<String>) {
+fn requests<'a>(
+    question: &Question,
+    typed: &str,
+    ctx: &CheckContext<'a>,
+) -> (Vec<SentRequest<'a>>, Option<String>) {
     let url = match question {
         Question::Url(url) => url,
         Question::Port(_) => {
@@ -139,30 +143,32 @@ fn requests<'a>(question: &Question, typed: &str, view: &View<'a>) -> (Vec<Sent<
     let digests =
         Vec::from_iter(digest_as_typed(url, typed).into_iter().chain([os::sha256::of(url.to_string())]));
     let (mut sent, mut reason) = (Vec::new(), String::new());
-    for from in &view.snapshot.hosts {
+    for from in &ctx.snapshot.hosts {
         match from.request.get() {
-            Ok(request) if digests.contains(&request.digest) => sent.push(Sent { from, request }),
-            Err(facts::Gap { why: facts::Why::NotApplicable { reason: why }, .. }) => {
+            Ok(request) if digests.contains(&request.digest) => sent.push(SentRequest { from, request }),
+            Err(facts::Gap { why: facts::GapReason::NotApplicable { reason: why }, .. }) => {
                 reason = format!(" because {why}")
             }
-            Err(gap) if !matches!(gap.why, facts::Why::NotAsked { .. }) => reason = format!(" ({})", gap.why),
+            Err(gap) if !matches!(gap.why, facts::GapReason::NotAsked { .. }) => {
+                reason = format!(" ({})", gap.why)
+            }
             _ => {}
         }
     }
     let note = sent
         .is_empty()
         .then(|| format!("No request was sent{reason}, so an HTTP or TLS error would not show."))
-        .or_else(|| super::request::account(&sent, view));
+        .or_else(|| super::request::account(&sent, ctx));
     (sent, note)
 }
 
 /// Adds the setting of the service at which the request fails, if the cause is about that service.
-fn name_setting(cause: &mut Finding, service: &str, sent: &[Sent<'_>], view: &View<'_>) {
+fn name_setting(cause: &mut Finding, service: &str, sent: &[SentRequest<'_>], ctx: &CheckContext<'_>) {
     let mut asked_tasks =
         sent.iter().flat_map(|sent| &sent.request.backends).flat_map(|backend| &backend.tasks);
     let is_refused = asked_tasks.any(|task| task.reply == Reply::Refused);
-    let caller = callers(view, |_, _| ()).into_iter().find(|caller| caller.name == service);
+    let caller = callers(ctx, |_, _| ()).into_iter().find(|caller| caller.name == service);
     if let Some(caller) = caller.filter(|_| is_refused || super::is_about(cause, service)) {
-        checks::service::serving::point(cause, &caller, is_refused, view);
+        checks::service::serving::point(cause, &caller, is_refused, ctx);
     }
 }

@@ -9,7 +9,7 @@ mod data;
 mod deployment;
 mod entrance;
 mod explanation;
-mod lapses;
+mod intermittent_failures;
 mod leads;
 mod node;
 mod question;
@@ -21,13 +21,17 @@ pub use deployment::Deployment;
 pub use explanation::{Explanation, explain};
 pub use model::conditions::State;
 pub use question::Question;
-pub use request::Sent;
+pub use request::SentRequest;
 
 use facts::NodeName;
 use model::conditions::{Basis, Evaluation, Model, Observation};
-use model::paths::{Caller, callers};
-use model::{Condition, Finding, Severity, Subject, View};
+use model::paths::{ClientService, callers};
+use model::{CheckContext, Condition, Finding, Severity, Subject};
 use std::collections::BTreeSet;
+
+// For programs that were written against earlier releases.
+#[doc(hidden)]
+pub use self::{SentRequest as Sent, WhyAnswer as Answer};
 
 /// One thing that has to hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,7 +48,7 @@ pub struct Hop {
 
 /// The answer to a question.
 #[derive(Debug, Default)]
-pub struct Answer {
+pub struct WhyAnswer {
     /// The hops, in the order in which a request passes them.
     pub hops: Vec<Hop>,
     /// The broken paths that only the question brought up.
@@ -72,12 +76,12 @@ pub struct Unknown {
     pub known: Vec<String>,
 }
 
-/// What an answer is made of.
-struct Asking<'a, 'v> {
-    view: &'v View<'a>,
-    callers: &'v [Caller<'a>],
+/// Builds the answer to one question.
+struct AnswerBuilder<'a, 'v> {
+    ctx: &'v CheckContext<'a>,
+    callers: &'v [ClientService<'a>],
     model: Model<'v>,
-    answer: Answer,
+    answer: WhyAnswer,
 }
 
 /// Answers a question from a run: its facts, its model, and the requests that it sent.
@@ -86,12 +90,12 @@ struct Asking<'a, 'v> {
 /// If the question names no service, stack, container or node.
 pub fn answer<'a>(
     question: &Question,
-    view: &View<'a>,
+    ctx: &CheckContext<'a>,
     model: Model<'_>,
-    sent: &[Sent<'a>],
-) -> Result<Answer, Unknown> {
-    let callers = callers(view, |_, _| ());
-    let mut asking = Asking { view, callers: &callers, model, answer: Answer::default() };
+    sent: &[SentRequest<'a>],
+) -> Result<WhyAnswer, Unknown> {
+    let callers = callers(ctx, |_, _| ());
+    let mut asking = AnswerBuilder { ctx, callers: &callers, model, answer: WhyAnswer::default() };
     match question {
         Question::Name(name) => asking.name(name)?,
         Question::Connection { client, host, port } => asking.connection(client, host, *port)?,
@@ -103,12 +107,12 @@ pub fn answer<'a>(
         && asking.answer.found.is_empty()
         && asking.answer.related.is_empty()
     {
-        asking.suspect(view.service_meant(name).map_or(name, |service| &service.name));
+        asking.suspect(ctx.service_meant(name).map_or(name, |service| &service.name));
     }
     Ok(asking.answer)
 }
 
-impl Asking<'_, '_> {
+impl AnswerBuilder<'_, '_> {
     fn hop(&mut self, state: State, what: impl Into<String>, detail: impl Into<String>) {
         self.answer.hops.push(Hop {
             state,
@@ -143,11 +147,11 @@ impl Asking<'_, '_> {
 
     /// A service, a container, a stack or a node.
     fn name(&mut self, name: &str) -> Result<(), Unknown> {
-        let (view, snapshot) = (self.view, self.view.snapshot);
+        let (ctx, snapshot) = (self.ctx, self.ctx.snapshot);
         let services = snapshot.services.get().map(|all| all.as_slice()).unwrap_or_default();
         let nodes = snapshot.nodes.get().into_iter().flat_map(|all| &all.value).map(|node| &node.name);
         let mut nodes = nodes.chain(snapshot.hosts.iter().map(|host| &host.name));
-        if let Some(service) = view.services_called(name).find(|it| it.name == name) {
+        if let Some(service) = ctx.services_called(name).find(|it| it.name == name) {
             self.service(service);
         } else if let Some(caller) = self.caller(name) {
             self.runs_here(caller);
@@ -162,7 +166,7 @@ impl Asking<'_, '_> {
             services.iter().filter(|it| it.stack() == Some(name)).for_each(|service| self.service(service));
         } else if let Some(node) = nodes.find(|node| node.as_str() == name) {
             self.node(node);
-        } else if let Some(service) = view.service_meant(name) {
+        } else if let Some(service) = ctx.service_meant(name) {
             self.service(service);
         } else {
             return self.unknown(name);
@@ -172,7 +176,7 @@ impl Asking<'_, '_> {
 
     /// Without the list of services a name may still be one; with it, the name is wrong.
     fn unknown(&mut self, name: &str) -> Result<(), Unknown> {
-        let snapshot = self.view.snapshot;
+        let snapshot = self.ctx.snapshot;
         let services = match snapshot.services.get() {
             Ok(services) => services,
             Err(gap) => {

@@ -1,6 +1,6 @@
 //! The hops of a node: the conditions of each layer, from the host to the overlays.
 
-use super::{Asking, State};
+use super::{AnswerBuilder, State};
 use facts::NodeName;
 use model::conditions::Layer;
 use model::{Condition, Severity, Subject};
@@ -13,9 +13,9 @@ const LAYERS: [(Layer, &str); 5] = [
     (Layer::Data, "its overlay networks work"),
 ];
 
-impl Asking<'_, '_> {
+impl AnswerBuilder<'_, '_> {
     pub(super) fn node(&mut self, node: &NodeName) {
-        let is_examined = self.view.snapshot.hosts.iter().any(|host| host.name == *node);
+        let is_examined = self.ctx.snapshot.hosts.iter().any(|host| host.name == *node);
         let errors = self.model.found.iter().filter(|finding| finding.severity == Severity::Error);
         let failing: Vec<&Subject> = errors.map(|finding| &finding.subject).collect();
         let subject = Subject::Node(node.clone());

@@ -1,28 +1,28 @@
 //! The hops of a request that was sent. Its answer decides whether the site works; the first place where the answers of the proxy
 //! and of its backends differ is where it breaks.
 
-use super::{Asking, State};
+use super::{AnswerBuilder, State};
 use checks::service::serving::{self, Symptom, unrouted};
 use facts::connection::request::{Backend, Exchange, Reply, Request, Served, Url};
 use facts::connection::router::Router;
-use facts::{Host, NodeName, Seen, Timestamp};
-use model::paths::Caller;
-use model::{Condition, Subject, View};
+use facts::{Host, NodeName, Sourced, Timestamp};
+use model::paths::ClientService;
+use model::{CheckContext, Condition, Subject};
 
 /// A request, with the node that sent it.
 #[derive(Clone, Copy)]
-pub struct Sent<'a> {
+pub struct SentRequest<'a> {
     /// That node.
     pub from: &'a Host,
     /// What came back.
-    pub request: &'a Seen<Request>,
+    pub request: &'a Sourced<Request>,
 }
 
-impl Sent<'_> {
+impl SentRequest<'_> {
     /// The node that it went to. A worker knows only the addresses of the others.
-    pub(super) fn node(&self, view: &View<'_>) -> NodeName {
+    pub(super) fn node(&self, ctx: &CheckContext<'_>) -> NodeName {
         match self.request.other_node {
-            Some(_) => view.name_of(self.request.front.addr.ip()),
+            Some(_) => ctx.name_of(self.request.front.addr.ip()),
             None => self.from.name.clone(),
         }
     }
@@ -49,11 +49,11 @@ impl Sent<'_> {
     }
 }
 
-impl<'a> Asking<'a, '_> {
+impl<'a> AnswerBuilder<'a, '_> {
     /// Answers from the requests that the examined nodes sent, of which there is at least one.
-    pub(super) fn requested(&mut self, url: &Url, all: &[Sent<'a>]) {
+    pub(super) fn requested(&mut self, url: &Url, all: &[SentRequest<'a>]) {
         // A failure says more than a success, the view from inside the proxy more than none, and another node more than the own.
-        let rank = |sent: &&Sent<'_>| {
+        let rank = |sent: &&SentRequest<'_>| {
             let request = &sent.request.value;
             (
                 request.service.is_some() || request.other_node.is_some(),
@@ -65,7 +65,7 @@ impl<'a> Asking<'a, '_> {
         let Some(&sent) = all.iter().max_by_key(rank) else { return };
         let (request, front) = (&sent.request.value, &sent.request.front);
         let known_service = all.iter().find_map(|other| other.request.service.as_deref());
-        let node = &sent.node(self.view);
+        let node = &sent.node(self.ctx);
         let server = known_service.map_or_else(|| format!("port {} of {node}", url.port), str::to_owned);
 
         self.port(url.port);
@@ -119,12 +119,12 @@ impl<'a> Asking<'a, '_> {
         }
         if front.succeeded() {
             self.untried_entrances(all);
-            self.lapses(url, &server);
+            self.intermittent_failures(url, &server);
         }
     }
 
     /// Finds the service that makes a request slow.
-    fn locate_delay(&mut self, sent: Sent<'a>, server: &str) {
+    fn locate_delay(&mut self, sent: SentRequest<'a>, server: &str) {
         let slow = sent
             .request
             .backends
@@ -134,25 +134,26 @@ impl<'a> Asking<'a, '_> {
         let mut name = self.likely_slow(sent, server).unwrap_or(server);
         if let Some(((backend, _), proxy)) = slow.zip(self.caller(server)) {
             self.backend_hop(backend, State::Unknown);
-            name = model::paths::Server::behind(&backend.host, proxy, self.view)
+            name = model::paths::Server::behind(&backend.host, proxy, self.ctx)
                 .map_or(server, |behind| behind.name);
         }
         let Some(first) = self.caller(name) else { return };
         let last =
-            serving::chain(first, Symptom::Delay, self.callers, &|_| false, self.view).pop().unwrap_or(first);
+            serving::chain(first, Symptom::Delay, self.callers, &|_| false, self.ctx).pop().unwrap_or(first);
         let symptom = format!("the request to {name} is slow: it {}", describe(&sent.request.front));
-        self.report(sent, last.name, symptom, serving::lead(last, Symptom::Delay, self.view));
+        self.report(sent, last.name, symptom, serving::lead(last, Symptom::Delay, self.ctx));
     }
 
     /// The service on the route with a reason to be slow, or else its only backend.
-    fn likely_slow(&self, sent: Sent<'a>, server: &str) -> Option<&'a str> {
+    fn likely_slow(&self, sent: SentRequest<'a>, server: &str) -> Option<&'a str> {
         let proxy = self.caller(server)?;
         let service = |backend: &Backend| {
-            self.caller(model::paths::Server::behind(&backend.host, proxy, self.view)?.name)
+            self.caller(model::paths::Server::behind(&backend.host, proxy, self.ctx)?.name)
         };
         let unasked = sent.request.backends.iter().filter(|backend| backend.tasks.is_empty());
         let backends: Vec<_> = unasked.filter_map(service).collect();
-        let has_reason = |caller: &&Caller<'a>| serving::lead(caller, Symptom::Delay, self.view).is_reason;
+        let has_reason =
+            |caller: &&ClientService<'a>| serving::lead(caller, Symptom::Delay, self.ctx).is_reason;
         let only = backends.first().copied().filter(|_| backends.len() == 1);
         backends.iter().copied().chain([proxy]).find(has_reason).or(only).map(|caller| caller.name)
     }
@@ -167,7 +168,7 @@ impl<'a> Asking<'a, '_> {
     }
 
     /// Finds the service at which a failed request breaks.
-    fn locate(&mut self, url: &Url, sent: Sent<'a>, server: &str) {
+    fn locate(&mut self, url: &Url, sent: SentRequest<'a>, server: &str) {
         let Request { front, backends, .. } = &sent.request.value;
         let symptom = format!("the request to {server} {}", describe(front));
         if !sent.has_arrived() {
@@ -177,7 +178,7 @@ impl<'a> Asking<'a, '_> {
         // A router that Traefik has dropped leaves a 404, and a server without the host in nginx any answer.
         if let Some(proxy) =
             proxy.filter(|_| front.reply == Reply::Status(404) || sent.request.routing.is_some())
-            && let Some((name, lead)) = unrouted(proxy, url, sent.request.routing.as_ref(), self.view)
+            && let Some((name, lead)) = unrouted(proxy, url, sent.request.routing.as_ref(), self.ctx)
         {
             let known = self.relate(|finding| {
                 super::is_about(finding, name)
@@ -204,12 +205,12 @@ impl<'a> Asking<'a, '_> {
             if let Some(service) =
                 proxy.filter(|proxy| proxy.container.is_none()).and_then(|proxy| proxy.service)
             {
-                let tasks = model::paths::Server::of(service, &[], self.view).instances;
+                let tasks = model::paths::Server::of(service, &[], self.ctx).instances;
                 self.not_examined(format!("{server} works inside"), &tasks);
             }
             // Without a backend to ask, the labels of those with this host may say why there is none.
             let routed =
-                Router::taking(url, self.view.snapshot.services.items()).map(|router| &router.service.name);
+                Router::taking(url, self.ctx.snapshot.services.items()).map(|router| &router.service.name);
             self.relate(|finding| {
                 routed.is_some_and(|name| super::is_about(finding, name))
                     && !finding.role.shows.contains(&Condition::Serving)
@@ -219,14 +220,14 @@ impl<'a> Asking<'a, '_> {
                 && sent.request.other_node.is_some()
                 && proxy.is_some_and(|proxy| proxy.container.is_some());
             let may_be_passed_on = sent.request.is_held_back && !matches!(front.reply, Reply::Status(..500));
-            return if proxy.is_some_and(Caller::is_proxy) && !is_passed_on && !may_be_passed_on {
+            return if proxy.is_some_and(ClientService::is_proxy) && !is_passed_on && !may_be_passed_on {
                 self.blame(sent, server, symptom)
             } else {
                 self.blame_last(sent, server, symptom)
             };
         };
         let behind = proxy.and_then(|proxy| {
-            self.caller(model::paths::Server::behind(&working.host, proxy, self.view)?.name)
+            self.caller(model::paths::Server::behind(&working.host, proxy, self.ctx)?.name)
         });
         // A proxy only passes a 500 on, so a backend that logs errors fails some of its requests.
         if let Some(backend) = behind.filter(|backend| {
@@ -266,10 +267,10 @@ impl<'a> Asking<'a, '_> {
 }
 
 /// Says how many requests went where, unless the hops show the only one.
-pub(super) fn account(all: &[Sent<'_>], view: &View<'_>) -> Option<String> {
+pub(super) fn account(all: &[SentRequest<'_>], ctx: &CheckContext<'_>) -> Option<String> {
     let mut counts = std::collections::BTreeMap::<String, usize>::new();
     for sent in all {
-        *counts.entry(sent.node(view).to_string()).or_default() += 1;
+        *counts.entry(sent.node(ctx).to_string()).or_default() += 1;
         for Backend { host, port, tasks } in
             sent.request.backends.iter().filter(|backend| !backend.tasks.is_empty())
         {
@@ -294,7 +295,7 @@ pub(super) fn account(all: &[Sent<'_>], view: &View<'_>) -> Option<String> {
 fn suspect<'r>(
     front: &Exchange,
     backends: &'r [Backend],
-    proxy: &Caller<'_>,
+    proxy: &ClientService<'_>,
 ) -> Option<(&'r Backend, Option<&'r Exchange>)> {
     let is_served = |backend: &Backend| backend.tasks.iter().any(Exchange::succeeded);
     // Each backend answers 404 for the pages of the others, so that alone singles none out.

@@ -1,6 +1,6 @@
 //! The hops of a request from outside: the published port, and the route of the proxy behind it.
 
-use super::{Asking, State};
+use super::{AnswerBuilder, State};
 use facts::NodeName;
 use facts::connection::Origin;
 use facts::connection::request::Url;
@@ -12,11 +12,11 @@ use model::Subject;
 use model::conditions::observe::Observer;
 use model::paths::{Server, listening};
 
-impl<'a> Asking<'a, '_> {
+impl<'a> AnswerBuilder<'a, '_> {
     /// Returns the service behind the port.
     pub(super) fn port(&mut self, number: u16) -> Option<&'a Service> {
         let what = format!("port {number} is published");
-        let services = match self.view.snapshot.services.get() {
+        let services = match self.ctx.snapshot.services.get() {
             Ok(services) => services,
             Err(gap) => {
                 self.hop(State::Unknown, what, format!("the list of services: {}", gap.why));
@@ -48,7 +48,7 @@ impl<'a> Asking<'a, '_> {
         if port.ingress {
             self.mesh();
         }
-        let server = Server::of(service, &[], self.view);
+        let server = Server::of(service, &[], self.ctx);
         if self.runs(&server) && port.protocol == Some(Protocol::Tcp) {
             self.published(&server, port);
         }
@@ -57,7 +57,7 @@ impl<'a> Asking<'a, '_> {
 
     /// The program on an examined host that has the port.
     fn program_with_port(&self, port: u16) -> Option<(&'a NodeName, &'a str)> {
-        self.view.snapshot.hosts.iter().find_map(|host| {
+        self.ctx.snapshot.hosts.iter().find_map(|host| {
             let listeners = host.listeners.items();
             listening::sockets(listeners).find(|socket| socket.port == port && !socket.addr.is_loopback())?;
             let program = listening::owner(listeners, port);
@@ -79,8 +79,7 @@ impl<'a> Asking<'a, '_> {
         let Some(caller) = self.caller(&proxy.name) else { return };
         let what = format!("{} has a route for {host}", proxy.name);
         if base_name(&proxy.image) == "traefik" {
-            let Some(Router { service, .. }) = Router::taking(url, self.view.snapshot.services.items())
-            else {
+            let Some(Router { service, .. }) = Router::taking(url, self.ctx.snapshot.services.items()) else {
                 return self.hop(
                     State::Unknown,
                     what,
@@ -89,11 +88,11 @@ impl<'a> Asking<'a, '_> {
             };
             let ends = [Subject::from(service), Subject::from(proxy)];
             let mut route = self.model.evaluate(&[Condition::Proxy], &|place| ends.contains(place));
-            let label = Ok(match checks::service::serving::unrouted(caller, url, None, self.view) {
+            let label = Ok(match checks::service::serving::unrouted(caller, url, None, self.ctx) {
                 Some((_, lead)) => (State::Unknown, format!("probably not{}", lead.clause)),
                 None => (State::Holds, format!("a label of {} has a rule for it", service.name)),
             });
-            route.add(Observer::of_swarm(self.view.snapshot).reads(Condition::Proxy, service.into(), label));
+            route.add(Observer::of_swarm(self.ctx.snapshot).reads(Condition::Proxy, service.into(), label));
             self.present(&what, route);
             return self.follow(caller, &service.name, service.traefik_port().map(|(_, port)| port));
         }
@@ -106,7 +105,7 @@ impl<'a> Asking<'a, '_> {
         let chosen =
             if named.is_empty() { upstreams.filter(|(_, sites)| sites.is_empty()).collect() } else { named };
         if chosen.is_empty() && caller.container.is_none() {
-            return self.not_examined(what, &Server::of(proxy, &[], self.view).instances);
+            return self.not_examined(what, &Server::of(proxy, &[], self.ctx).instances);
         }
         if chosen.is_empty()
             && caller

@@ -1,6 +1,6 @@
 //! The hops of a service: its tasks, its published ports, and what it connects to.
 
-use super::{Asking, State, is_about};
+use super::{AnswerBuilder, State, is_about};
 use facts::NodeName;
 use facts::host::{Listener, Protocol};
 use facts::service::{PublishedPort, Service};
@@ -10,9 +10,9 @@ use model::paths::listening::{self, deaf};
 use model::paths::{Instance, Server};
 use model::{Condition, Severity};
 
-impl<'a> Asking<'a, '_> {
+impl<'a> AnswerBuilder<'a, '_> {
     pub(super) fn service(&mut self, service: &'a Service) {
-        let server = Server::of(service, &[], self.view);
+        let server = Server::of(service, &[], self.ctx);
         self.runs(&server);
         if service.ports.iter().any(|port| port.ingress) {
             self.mesh();
@@ -52,7 +52,7 @@ impl<'a> Asking<'a, '_> {
 
     /// Whether it runs all its tasks; returns whether any runs.
     pub(super) fn runs(&mut self, server: &Server<'a>) -> bool {
-        let counted = observe::replicas(server, self.view);
+        let counted = observe::replicas(server, self.ctx);
         // Between two exits, a task that keeps crashing is listed as running.
         let mut evaluation = self
             .model
@@ -111,7 +111,7 @@ impl<'a> Asking<'a, '_> {
 
     /// A hop that only the nodes of these tasks show.
     pub(super) fn not_examined(&mut self, what: String, instances: &[Instance<'_>]) {
-        let is_other = |node: &&NodeName| !self.view.is_examined(node);
+        let is_other = |node: &&NodeName| !self.ctx.is_examined(node);
         let node = instances.iter().filter_map(|it| it.node.as_ref()).find(is_other).cloned();
         let detail = node.as_ref().map_or_else(
             || "it was not probed".to_owned(),

@@ -1,6 +1,6 @@
 //! The options of `collect` on another node.
 
-use crate::request::Asked;
+use crate::request::ExtraFacts;
 use options::Source;
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use std::time::Duration;
 pub(super) const OWN_ENGINE: [&str; 2] = ["--context", "default"];
 
 /// The arguments of collecting on the other nodes.
-pub(super) fn arguments(source: &Source, asked: &Asked, log_lines: Option<usize>) -> Vec<String> {
+pub(super) fn arguments(source: &Source, asked: &ExtraFacts, log_lines: Option<usize>) -> Vec<String> {
     let millis = |time: Duration| format!("{}ms", time.as_millis());
     let mut words: Vec<String> = ["--file", "-"].into_iter().chain(OWN_ENGINE).map(str::to_owned).collect();
     let mut option = |name: &str, value: String| words.extend([name.to_owned(), value]);

@@ -2,7 +2,7 @@
 
 use super::account::Account;
 use super::progress::Stage;
-use facts::Why;
+use facts::GapReason;
 use os::process_group::ProcessGroup;
 use std::hash::{BuildHasher as _, RandomState};
 use std::io::{self, Read as _};
@@ -64,7 +64,7 @@ pub(super) struct Ended {
 
 impl Connection {
     /// Starts ssh with these arguments, of which the last is the destination.
-    pub(super) fn open(arguments: &[String], account: Account) -> Result<Self, Why> {
+    pub(super) fn open(arguments: &[String], account: Account) -> Result<Self, GapReason> {
         let span = debug_span!("ssh", to = arguments.last());
         debug!(parent: &span, "start ssh {}", arguments.join(" "));
         let mark = format!("end-{:016x}", RandomState::new().hash_one(arguments));
@@ -73,9 +73,9 @@ impl Connection {
         command.args(arguments).arg(quoted(["exec", "sh", "-c", SESSION, "swarm-doctor", SCRIPT, &mark])?);
         account.apply(&mut command);
         let mut ssh = ProcessGroup::start(command)
-            .map_err(|error| Why::Unreachable { what: format!("cannot start ssh: {error}") })?;
+            .map_err(|error| GapReason::Unreachable { what: format!("cannot start ssh: {error}") })?;
         let Some((stdin, stdout, stderr)) = ssh.pipes() else {
-            return Err(Why::Undecidable { what: "ssh was started without pipes".into() });
+            return Err(GapReason::Undecidable { what: "ssh was started without pipes".into() });
         };
         Ok(Self {
             account,
@@ -86,10 +86,10 @@ impl Connection {
     }
 
     /// Runs the script with these arguments.
-    pub(super) async fn run(&mut self, arguments: &[String], stage: &Stage) -> Result<Ended, Why> {
+    pub(super) async fn run(&mut self, arguments: &[String], stage: &Stage) -> Result<Ended, GapReason> {
         let line = quoted(arguments.iter().map(String::as_str))?;
         if line.contains('\n') {
-            return Err(Why::Undecidable { what: "an argument has a line break".into() });
+            return Err(GapReason::Undecidable { what: "an argument has a line break".into() });
         }
         let span = &self.span;
         debug!(parent: span, "run {}", without_urls(arguments));
@@ -100,8 +100,9 @@ impl Connection {
             ended = &mut exchange => ended,
             () = read_errors(&mut self.stderr, &mut errors) => exchange.await,
         };
-        let ended = ended
-            .map_err(|error| Why::Undecidable { what: format!("the exchange with ssh failed: {error}") })?;
+        let ended = ended.map_err(|error| GapReason::Undecidable {
+            what: format!("the exchange with ssh failed: {error}"),
+        })?;
         debug!(parent: span, took = ?began.elapsed(), code = ended.code, "received {} bytes", ended.bytes.len());
         if ended.code != Some(0) {
             let _ = tokio::time::timeout(DRAIN_TIMEOUT, read_errors(&mut self.stderr, &mut errors)).await;
@@ -165,8 +166,8 @@ fn without_urls(arguments: &[String]) -> String {
     words.collect::<Vec<_>>().join(" ")
 }
 
-fn quoted<'a>(words: impl IntoIterator<Item = &'a str>) -> Result<String, Why> {
-    shlex::try_join(words).map_err(|error| Why::Undecidable { what: error.to_string() })
+fn quoted<'a>(words: impl IntoIterator<Item = &'a str>) -> Result<String, GapReason> {
+    shlex::try_join(words).map_err(|error| GapReason::Undecidable { what: error.to_string() })
 }
 
 /// What the other side asks for.

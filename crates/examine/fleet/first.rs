@@ -1,17 +1,23 @@
 //! The host that is asked first, and from which the other nodes are known.
 
 use super::login::Login;
-use crate::request::{Asked, options};
+use crate::request::{ExtraFacts, options};
 use bundle::{fit, shorten_logs};
 use collect::Session;
 use facts::bundle::Bundle;
-use facts::{Need, Snapshot};
+use facts::{FactGroup, Snapshot};
 use options::Source;
 use terminal::error::ExpectedError;
 
 /// What the other nodes are known from.
-const KNOWN_FROM: [Need; 6] =
-    [Need::Info, Need::Nodes, Need::Networks, Need::SwarmState, Need::Certificates, Need::Interfaces];
+const KNOWN_FROM: [FactGroup; 6] = [
+    FactGroup::Info,
+    FactGroup::Nodes,
+    FactGroup::Networks,
+    FactGroup::SwarmState,
+    FactGroup::Certificates,
+    FactGroup::Interfaces,
+];
 
 /// The host of the engine that the options name.
 pub(super) enum First {
@@ -22,9 +28,9 @@ pub(super) enum First {
 }
 
 impl First {
-    pub(super) async fn of(
+    pub(super) async fn new(
         source: &Source,
-        asked: Asked,
+        asked: ExtraFacts,
         arguments: &[String],
         keep: bool,
     ) -> Result<Self, ExpectedError> {
@@ -38,8 +44,8 @@ impl First {
     /// What it knows of the nodes.
     pub(super) async fn known(&self) -> Snapshot {
         match self {
-            Self::Direct(session) => Snapshot::of(&session.partial(&KNOWN_FROM).await),
-            Self::Ssh(_, bundle) => Snapshot::of(bundle),
+            Self::Direct(session) => Snapshot::from_bundle(&session.partial(&KNOWN_FROM).await),
+            Self::Ssh(_, bundle) => Snapshot::from_bundle(bundle),
         }
     }
 

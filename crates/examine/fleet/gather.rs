@@ -8,11 +8,11 @@ use super::plan::{Plan, Target};
 use super::progress::Progress;
 use super::ssh::Ssh;
 use super::swarm::{Job, Service};
-use crate::request::Asked;
+use crate::request::ExtraFacts;
 use bundle::Writer;
 use diagnosis::judge::Member;
 use facts::bundle::Bundle;
-use facts::{NodeName, Snapshot, Why};
+use facts::{GapReason, NodeName, Snapshot};
 use futures_util::future::{FutureExt as _, LocalBoxFuture};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use options::{Fleet, Source, SshArguments, Via};
@@ -53,19 +53,19 @@ pub struct Wanted<'a> {
 }
 
 /// One node that ended, with its bundle or the reason.
-type Ended = (Target, String, Result<Bundle, Why>);
+type Ended = (Target, String, Result<Bundle, GapReason>);
 
 /// Examines all nodes.
 pub async fn gather(
     source: &Source,
     fleet: &Fleet,
-    asked: Asked,
+    asked: ExtraFacts,
     wanted: Wanted<'_>,
 ) -> Result<Gathered, ExpectedError> {
     let _guard = os::watchdog::Guard::remote();
     let arguments = arguments(source, &asked, wanted.log_lines);
     let timeout = fleet.node_timeout.saturating_add(source.listen.unwrap_or_default());
-    let first = First::of(source, asked, &arguments, fleet.keep).await?;
+    let first = First::new(source, asked, &arguments, fleet.keep).await?;
     let template =
         fleet.ssh.as_ref().or(first.login().map(|login| &login.template)).cloned().unwrap_or_default();
     let progress = Progress::start(wanted.progress && !tracing::enabled!(tracing::Level::DEBUG));
@@ -89,7 +89,7 @@ pub async fn gather(
         plan.targets().iter().filter(|target| Some(*target) != local.as_ref()).cloned().collect();
     progress.expect(plan.targets().len());
     let way =
-        Way::of(fleet, &template, &first, &known, waiting.make_contiguous(), timeout, arguments).await?;
+        Way::new(fleet, &template, &first, &known, waiting.make_contiguous(), timeout, arguments).await?;
     let mut running: FuturesUnordered<LocalBoxFuture<'_, Ended>> = FuturesUnordered::new();
     if let Some(target) = local.clone() {
         let stage = progress.node(&target.name, 0);
@@ -158,7 +158,11 @@ pub async fn gather(
     if !listed {
         let what = "no manager sent a node list, so there may be more nodes than those that others remember";
         let origin = "GET /nodes".to_owned();
-        gathered.missing.push(Missing { node: None, origin, why: Why::Undecidable { what: what.into() } });
+        gathered.missing.push(Missing {
+            node: None,
+            origin,
+            why: GapReason::Undecidable { what: what.into() },
+        });
     }
     Ok(gathered)
 }
@@ -171,7 +175,7 @@ enum Way {
 
 impl Way {
     /// The way that the options name, or the one that is possible.
-    async fn of(
+    async fn new(
         fleet: &Fleet,
         template: &SshArguments,
         first: &First,
@@ -209,7 +213,7 @@ impl Way {
 }
 
 fn none_known(fleet: &Fleet, known: &Snapshot) -> ExpectedError {
-    let is_denied = known.nodes.get().is_err_and(|gap| matches!(gap.why, Why::Denied { .. }));
+    let is_denied = known.nodes.get().is_err_and(|gap| matches!(gap.why, GapReason::Denied { .. }));
     ExpectedError::usage(match (&fleet.hosts, fleet.nodes.is_empty()) {
         (None, _) if is_denied => {
             "cannot list the nodes: permission denied; run this command with sudo".to_owned()
@@ -225,10 +229,10 @@ fn none_known(fleet: &Fleet, known: &Snapshot) -> ExpectedError {
 }
 
 /// Why the host that answered is not the node that was asked for, if it is not.
-fn another_node(target: &Target, member: &Member) -> Option<Why> {
+fn another_node(target: &Target, member: &Member) -> Option<GapReason> {
     let host = member.snapshot.hosts.first()?;
     let id = &host.info.get().ok()?.swarm.node_id;
     let wanted = target.id.as_ref()?;
     let what = || format!("{} is now {}, which is not node {}", target.addr, host.name, wanted.as_str());
-    (!id.as_str().is_empty() && id != wanted).then(|| Why::Undecidable { what: what() })
+    (!id.as_str().is_empty() && id != wanted).then(|| GapReason::Undecidable { what: what() })
 }

@@ -5,7 +5,7 @@ use super::arguments::{OWN_ENGINE, arguments, collecting};
 use super::plan::{Target, is_host};
 use super::progress::Stage;
 use super::ssh::{Output, Ssh};
-use crate::request::{self, Asked};
+use crate::request::{self, ExtraFacts};
 use collect::EndpointError;
 use diagnosis::policy::Policy;
 use facts::bundle::Bundle;
@@ -28,7 +28,7 @@ pub struct Login {
 ///
 /// # Errors
 /// Where the options cannot be used, or ssh brings no bundle.
-pub async fn collect(source: &Source, policy: &Policy, asked: Asked) -> Result<Bundle, ExpectedError> {
+pub async fn collect(source: &Source, policy: &Policy, asked: ExtraFacts) -> Result<Bundle, ExpectedError> {
     let source = &crate::masking_listed(source, policy);
     // A preflight has a token or files of this host.
     let is_preflight = asked.join.is_some() || asked.stack.is_some();

@@ -2,7 +2,7 @@
 
 use diagnosis::judge::{Diagnosis, NOT_EXAMINED, Status, Verdict};
 use diagnosis::matrix::Matrix;
-use facts::{Gap, Need, NodeName, Source, Timestamp, Why};
+use facts::{FactGroup, Gap, GapReason, NodeName, Source, Timestamp};
 use model::Subject;
 use std::fmt;
 use std::time::Duration;
@@ -15,7 +15,7 @@ pub struct Missing {
     /// How it was to be reached, such as `ssh admin@192.0.2.2`.
     pub origin: String,
     /// Why it was not examined.
-    pub why: Why,
+    pub why: GapReason,
 }
 
 impl Missing {
@@ -47,7 +47,8 @@ impl fmt::Display for Missing {
 /// allows it.
 pub fn report(diagnosis: &mut Diagnosis, missing: &[Missing]) {
     let gap = |missing: &Missing| {
-        let source = Source { need: Need::Info, artifact: String::new(), origin: missing.origin.clone() };
+        let source =
+            Source { need: FactGroup::Info, artifact: String::new(), origin: missing.origin.clone() };
         (missing.subject(), Gap { source, why: missing.why.clone() })
     };
     let verdict = Verdict {

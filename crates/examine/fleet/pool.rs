@@ -2,7 +2,7 @@
 
 use super::account::Account;
 use super::connection::Connection;
-use facts::Why;
+use facts::GapReason;
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -31,7 +31,7 @@ struct Host {
 }
 
 struct Failure {
-    why: Why,
+    why: GapReason,
     at: Instant,
     pause: Duration,
 }
@@ -52,7 +52,7 @@ pub async fn sharing_connections<T>(work: impl Future<Output = T>) -> T {
 }
 
 /// The open connection to a host, if there is one. During the pause after a failure, that failure is returned.
-pub(super) fn take(destination: &[String]) -> Result<Option<Connection>, Why> {
+pub(super) fn take(destination: &[String]) -> Result<Option<Connection>, GapReason> {
     let mut pool = pool();
     let Some(host) = pool.as_mut().and_then(|hosts| hosts.get_mut(destination)) else { return Ok(None) };
     let Some(Failure { why, pause, .. }) =
@@ -60,15 +60,17 @@ pub(super) fn take(destination: &[String]) -> Result<Option<Connection>, Why> {
     else {
         return Ok(host.idle.take());
     };
-    Err(Why::Unreachable {
+    Err(GapReason::Unreachable {
         what: format!("{}; waiting {} s before connecting again", reason(why), pause.as_secs()),
     })
 }
 
 /// A failure in words, to stand inside another one.
-pub(super) fn reason(why: &Why) -> String {
+pub(super) fn reason(why: &GapReason) -> String {
     match why {
-        Why::Unreachable { what } | Why::Undecidable { what } => what.trim_end_matches('.').to_owned(),
+        GapReason::Unreachable { what } | GapReason::Undecidable { what } => {
+            what.trim_end_matches('.').to_owned()
+        }
         other => other.to_string(),
     }
 }
@@ -91,7 +93,7 @@ pub(super) fn keep(destination: Vec<String>, connection: Connection) {
 }
 
 /// Begins a pause, twice as long as the last one.
-pub(super) fn back_off(destination: Vec<String>, why: Why) {
+pub(super) fn back_off(destination: Vec<String>, why: GapReason) {
     let mut pool = pool();
     let Some(hosts) = pool.as_mut() else { return };
     let host = hosts.entry(destination).or_default();

@@ -5,7 +5,7 @@
 use super::free_cpu::wait_for_free_cpu;
 use super::label::{Labels, PARENT, RUN, UNTIL, is_stale};
 use super::lines;
-use crate::request::{Asked, collect, options};
+use crate::request::{ExtraFacts, collect, options};
 use bollard::errors::Error;
 use bollard::models::{ContainerCreateBody, HostConfig, HostConfigLogConfig};
 use bollard::query_parameters::{
@@ -13,7 +13,7 @@ use bollard::query_parameters::{
 };
 use collect::{Engine, filters};
 use diagnosis::policy::Policy;
-use facts::Why;
+use facts::GapReason;
 use futures_util::TryStreamExt;
 use options::{Collect, Relay};
 use serde::Deserialize;
@@ -44,10 +44,10 @@ struct Listed {
 
 /// Runs the second container and passes its lines on; the exit code is its own.
 pub async fn relay(relay: &Relay) -> Result<ExitCode, ExpectedError> {
-    let failed = |why: Why| ExpectedError::usage(format!("the engine of this node: {why}"));
+    let failed = |why: GapReason| ExpectedError::usage(format!("the engine of this node: {why}"));
     let mut ended = signal(SignalKind::terminate())
         .map_err(|error| ExpectedError::usage(format!("cannot handle SIGTERM: {error}")))?;
-    let mut options = options(&relay.collect()?.source, Asked::default())?;
+    let mut options = options(&relay.collect()?.source, ExtraFacts::default())?;
     options.request_deadline = REQUEST_TIMEOUT;
     tokio::select! {
         () = wait_for_free_cpu(relay.node_timeout / 2) => {}
@@ -83,7 +83,7 @@ async fn is_orphan(engine: &Engine, container: &Listed) -> bool {
 }
 
 /// The containers with a label.
-async fn listed(engine: &Engine, label: &str) -> Result<Vec<Listed>, Why> {
+async fn listed(engine: &Engine, label: &str) -> Result<Vec<Listed>, GapReason> {
     engine.read(&format!("/containers/json?all=true&{}", filters(&[("label", &[label])]))).await
 }
 
@@ -94,11 +94,11 @@ struct Container<'a> {
 }
 
 impl<'a> Container<'a> {
-    async fn create(engine: &'a Engine, relay: &Relay) -> Result<Self, Why> {
+    async fn create(engine: &'a Engine, relay: &Relay) -> Result<Self, GapReason> {
         let task = std::env::var(TASK).unwrap_or_default();
         let own = listed(engine, &format!("com.docker.swarm.task.id={task}")).await?;
         let [own] = own.as_slice() else {
-            return Err(Why::Undecidable { what: format!("it lists no container of task {task:?}") });
+            return Err(GapReason::Undecidable { what: format!("it lists no container of task {task:?}") });
         };
         let name = CreateContainerOptionsBuilder::new().name(&format!("swarm-doctor-{}", relay.run)).build();
         let body = body(relay, own);
@@ -115,7 +115,7 @@ impl<'a> Container<'a> {
         Ok(container)
     }
 
-    async fn pass_on(&self, limit: Duration) -> Result<ExitCode, Why> {
+    async fn pass_on(&self, limit: Duration) -> Result<ExitCode, GapReason> {
         let ended = self.engine.call(limit, |client| async {
             let mut ended = client.wait_container(&self.id, None::<WaitContainerOptions>);
             match ended.try_next().await {
@@ -131,7 +131,7 @@ impl<'a> Container<'a> {
         Ok(code)
     }
 
-    async fn remove(&self) -> Result<(), Why> {
+    async fn remove(&self) -> Result<(), GapReason> {
         let all = RemoveContainerOptionsBuilder::new().force(true).v(true).build();
         self.engine.call(REQUEST_TIMEOUT, |client| client.remove_container(&self.id, Some(all))).await
     }
@@ -167,7 +167,7 @@ fn body(relay: &Relay, parent: &Listed) -> ContainerCreateBody {
 
 /// Collects and writes the bundle as lines.
 pub async fn collect_as_lines(request: &Collect) -> Result<ExitCode, ExpectedError> {
-    let asked = Asked { clocks: request.clocks, ..Asked::default() };
+    let asked = ExtraFacts { clocks: request.clocks, ..ExtraFacts::default() };
     let mut bundle = collect(&request.source, &Policy::default(), asked).await?;
     if let Some(lines) = request.log_lines {
         bundle::shorten_logs(&mut bundle, lines);

@@ -5,7 +5,7 @@ use super::connection::{Connection, Ended, PROGRAM};
 use super::plan::{Target, is_host};
 use super::pool;
 use super::progress::Stage;
-use facts::Why;
+use facts::GapReason;
 use facts::bundle::Bundle;
 use options::SshArguments;
 use std::time::Duration;
@@ -55,23 +55,23 @@ impl Ssh {
     }
 
     /// The bundle that a node collects.
-    pub(super) async fn bundle(&self, target: &Target, stage: &Stage) -> Result<Bundle, Why> {
+    pub(super) async fn bundle(&self, target: &Target, stage: &Stage) -> Result<Bundle, GapReason> {
         let packed = self.output(target, stage).await?.of_success()?;
         let read = bundle::read_from(packed.as_slice());
-        read.map_err(|what| Why::Malformed { line: 0, what: format!("the bundle is damaged: {what}") })
+        read.map_err(|what| GapReason::Malformed { line: 0, what: format!("the bundle is damaged: {what}") })
     }
 
     /// What the command writes on a node.
-    pub(super) async fn output(&self, target: &Target, stage: &Stage) -> Result<Output, Why> {
+    pub(super) async fn output(&self, target: &Target, stage: &Stage) -> Result<Output, GapReason> {
         let destination = self
             .words(target)
-            .ok_or_else(|| Why::Undecidable { what: format!("{:?} is not a host", target.addr) })?;
+            .ok_or_else(|| GapReason::Undecidable { what: format!("{:?} is not a host", target.addr) })?;
         let idle = pool::take(&destination)?;
         let after_ms = u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX);
         // Dropping the exchange kills ssh.
         let exchanged = tokio::time::timeout(self.timeout, self.exchange(&destination, idle, stage)).await;
         let (connection, ended) = exchanged
-            .unwrap_or(Err(Why::TimedOut { after_ms }))
+            .unwrap_or(Err(GapReason::TimedOut { after_ms }))
             .inspect_err(|why| pool::back_off(destination.clone(), why.clone()))?;
         if !ended.is_open {
             let why = self.failed(&ended);
@@ -91,7 +91,7 @@ impl Ssh {
         destination: &[String],
         idle: Option<Connection>,
         stage: &Stage,
-    ) -> Result<(Connection, Ended), Why> {
+    ) -> Result<(Connection, Ended), GapReason> {
         stage.set("connecting");
         let command = self.script_arguments();
         if let Some(mut connection) = idle {
@@ -116,19 +116,19 @@ impl Ssh {
         }
         let each =
             refusals.iter().map(|(account, why)| format!("as {}: {}", account.name(), pool::reason(why)));
-        Err(Why::Unreachable { what: each.collect::<Vec<_>>().join("; ") })
+        Err(GapReason::Unreachable { what: each.collect::<Vec<_>>().join("; ") })
     }
 
     /// Why the command failed, by the exit code.
-    fn failed(&self, ended: &Ended) -> Why {
+    fn failed(&self, ended: &Ended) -> GapReason {
         let answered = ended.answered;
         let last =
             ended.errors.lines().rev().map(str::trim).find(|line| !line.is_empty()).unwrap_or_default();
         let last = Printable::line(last).to_string();
-        let undecided = |what: String| Why::Undecidable { what };
+        let undecided = |what: String| GapReason::Undecidable { what };
         match ended.code {
             None => undecided("ssh was ended by a signal".into()),
-            Some(NOT_CONNECTED) => Why::Unreachable { what: last },
+            Some(NOT_CONNECTED) => GapReason::Unreachable { what: last },
             Some(OTHER_PROCESSOR) if !answered => undecided(format!(
                 "its processor is {last}, and this program is for {}; install swarm-doctor {} there",
                 std::env::consts::ARCH,
@@ -188,11 +188,11 @@ pub struct Output {
     /// Its standard output.
     pub bytes: Vec<u8>,
     /// Why it failed; `None` where it did its work, whatever it found.
-    pub failure: Option<Why>,
+    pub failure: Option<GapReason>,
 }
 
 impl Output {
-    fn of_success(self) -> Result<Vec<u8>, Why> {
+    fn of_success(self) -> Result<Vec<u8>, GapReason> {
         self.failure.map_or(Ok(self.bytes), Err)
     }
 }

@@ -14,7 +14,7 @@ use bollard::models::{
 use collect::{Engine, Options, filters};
 use facts::bundle::Bundle;
 use facts::swarm::{Node, NodeState};
-use facts::{Availability, NodeId, Why};
+use facts::{Availability, GapReason, NodeId};
 use serde::Deserialize;
 use std::collections::{BTreeMap, HashMap};
 use std::thread;
@@ -41,7 +41,7 @@ pub(super) struct Service {
     id: String,
     timeout: Duration,
     /// Why no task starts on some nodes.
-    refused: BTreeMap<NodeId, Why>,
+    refused: BTreeMap<NodeId, GapReason>,
     tasks: Mutex<Option<(Instant, Vec<Task>)>>,
 }
 
@@ -94,8 +94,9 @@ struct Spec {
 impl Service {
     /// Creates the service, after it removed those that killed runs left.
     pub(super) async fn create(options: &Options, job: &Job<'_>) -> Result<Self, ExpectedError> {
-        let failed =
-            |why: Why| ExpectedError::usage(format!("cannot create the service for --via swarm: {why}"));
+        let failed = |why: GapReason| {
+            ExpectedError::usage(format!("cannot create the service for --via swarm: {why}"))
+        };
         let options = Options { request_deadline: REQUEST_TIMEOUT, ..options.clone() };
         let engine = Engine::connect(&options).await.map_err(failed)?;
         let login = if job.registry_auth { Some(credentials(job.image).await?) } else { None };
@@ -122,20 +123,20 @@ impl Service {
     }
 
     /// The bundle that the task on a node sends.
-    pub(super) async fn bundle(&self, target: &Target, stage: &Stage) -> Result<Bundle, Why> {
+    pub(super) async fn bundle(&self, target: &Target, stage: &Stage) -> Result<Bundle, GapReason> {
         let Some(node) = &target.id else {
-            return Err(Why::Undecidable { what: "its node id is not known".into() });
+            return Err(GapReason::Undecidable { what: "its node id is not known".into() });
         };
         if let Some(why) = self.refused.get(node) {
             return Err(why.clone());
         }
         stage.set("waiting for its task");
         let after_ms = u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX);
-        let late = |_| Err(Why::TimedOut { after_ms });
+        let late = |_| Err(GapReason::TimedOut { after_ms });
         tokio::time::timeout(self.timeout, self.wait(node, stage)).await.unwrap_or_else(late)
     }
 
-    async fn wait(&self, node: &NodeId, stage: &Stage) -> Result<Bundle, Why> {
+    async fn wait(&self, node: &NodeId, stage: &Stage) -> Result<Bundle, GapReason> {
         let task = loop {
             match self.task(node).await {
                 Some(task) if has_ended(&task.status.state) => break task,
@@ -151,8 +152,10 @@ impl Service {
             match log.as_deref().map(lines::read) {
                 Ok(Ok(packed)) => {
                     let read = bundle::read_from(packed.as_slice());
-                    let damaged =
-                        |what| Why::Malformed { line: 0, what: format!("the bundle is damaged: {what}") };
+                    let damaged = |what| GapReason::Malformed {
+                        line: 0,
+                        what: format!("the bundle is damaged: {what}"),
+                    };
                     return read.map_err(damaged);
                 }
                 Ok(Err(what)) => {
@@ -167,7 +170,7 @@ impl Service {
             }
             sleep(MAX_TASK_LIST_AGE * (attempt + 1)).await;
         }
-        Err(last.unwrap_or(Why::Undecidable { what: "its log was not read".into() }))
+        Err(last.unwrap_or(GapReason::Undecidable { what: "its log was not read".into() }))
     }
 
     /// The task on a node, by a list that is not older than a moment.
@@ -195,11 +198,11 @@ impl Drop for Service {
                 let engine = Engine::connect(&options).await?;
                 engine.call(REQUEST_TIMEOUT, |client| client.delete_service(&id)).await
             };
-            runtime.map_err(|error| Why::Undecidable { what: error.to_string() })?.block_on(remove)
+            runtime.map_err(|error| GapReason::Undecidable { what: error.to_string() })?.block_on(remove)
         };
-        let removed: Result<(), Why> = match thread::spawn(remove).join() {
+        let removed: Result<(), GapReason> = match thread::spawn(remove).join() {
             Ok(removed) => removed,
-            Err(_) => Err(Why::Undecidable { what: "the thread panicked".into() }),
+            Err(_) => Err(GapReason::Undecidable { what: "the thread panicked".into() }),
         };
         if let Err(why) = removed {
             notice(&format!("the service {} could not be removed: {why}; the next run removes it", self.id));
@@ -208,7 +211,7 @@ impl Drop for Service {
 }
 
 /// Removes the services of runs that are over.
-async fn sweep(engine: &Engine) -> Result<(), Why> {
+async fn sweep(engine: &Engine) -> Result<(), GapReason> {
     let listed: Vec<Listed> = engine.read(&format!("/services?{}", filters(&[("label", &[RUN])]))).await?;
     for service in listed.iter().filter(|service| service.spec.labels.as_ref().is_some_and(is_stale)) {
         notice(&format!("removing the service {} that a killed run left", service.id));
@@ -264,12 +267,12 @@ fn spec(run: &str, job: &Job<'_>) -> ServiceSpec {
 }
 
 /// Why Swarm starts no task on a node.
-fn refusal(node: &Node) -> Option<Why> {
+fn refusal(node: &Node) -> Option<GapReason> {
     if node.state != NodeState::Ready {
         let what = format!("the managers list the node as {}", node.state.as_str());
-        return Some(Why::Unreachable { what });
+        return Some(GapReason::Unreachable { what });
     }
-    (node.availability != Availability::Active).then(|| Why::Undecidable {
+    (node.availability != Availability::Active).then(|| GapReason::Undecidable {
         what: format!(
             "availability {}: Swarm starts no task there; --via ssh examines it",
             node.availability
@@ -278,16 +281,16 @@ fn refusal(node: &Node) -> Option<Why> {
 }
 
 /// Why a task that has ended sent no bundle.
-fn ended(status: &Status, message: Option<&str>, lines: &str) -> Why {
+fn ended(status: &Status, message: Option<&str>, lines: &str) -> GapReason {
     let Status { state, err } = status;
     let what = match (state.as_str(), err.as_str(), message) {
         ("complete", _, _) => {
-            return Why::Malformed { line: 0, what: format!("the bundle is damaged: {lines}") };
+            return GapReason::Malformed { line: 0, what: format!("the bundle is damaged: {lines}") };
         }
         (_, err, Some(message)) => format!("its task is {state}: {err}: {message}"),
         (_, err, None) => format!("its task is {state}: {err}"),
     };
-    Why::Undecidable { what }
+    GapReason::Undecidable { what }
 }
 
 fn has_ended(state: &str) -> bool {

@@ -103,7 +103,7 @@ pub struct App {
     pub unread: Vec<String>,
     /// Why its log, its files or its network namespace could not be read while it ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub unseen: Option<crate::Why>,
+    pub unseen: Option<crate::GapReason>,
     /// The names in those settings, as the container resolves them.
     pub names: Vec<Resolved>,
     /// The HTTP requests to it, and their results.

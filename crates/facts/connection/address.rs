@@ -34,7 +34,7 @@ pub(super) struct Address<'a> {
 
 impl<'a> Address<'a> {
     /// Reads `[scheme://][user@]host[:port][/path]`.
-    pub(super) fn of(text: &'a str) -> Option<Self> {
+    pub(super) fn parse(text: &'a str) -> Option<Self> {
         let (scheme, rest) =
             text.split_once("://").map_or((None, text), |(scheme, rest)| (Some(scheme), rest));
         // `jdbc:postgresql`, `--url=http`.
@@ -76,7 +76,7 @@ pub fn typed_address(text: &str) -> Option<(String, Option<u16>)> {
         url::Url::parse(&with_scheme).ok().filter(|url| url.has_host() && !url.authority().contains('='))
     else {
         // What is copied from a setting need not be a URL: `jdbc:postgresql://db`, `server.1=zk1:2888:3888`.
-        return Address::of(text).map(|address| (address.host.to_owned(), address.port));
+        return Address::parse(text).map(|address| (address.host.to_owned(), address.port));
     };
     let host = url.host_str()?.trim_matches(['[', ']']);
     let is_name = host.parse::<IpAddr>().is_err()

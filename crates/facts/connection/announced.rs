@@ -34,7 +34,7 @@ fn socket(text: &str) -> Option<(IpAddr, u16)> {
             _ => None,
         }
     })?;
-    let local = |word: &&str| match Address::of(word)?.host {
+    let local = |word: &&str| match Address::parse(word)?.host {
         "localhost" => Some(Ipv4Addr::LOCALHOST.into()),
         host => host.parse::<IpAddr>().ok().filter(IpAddr::is_loopback),
     };

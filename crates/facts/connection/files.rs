@@ -86,7 +86,7 @@ pub fn of_files(files: &[(String, String)]) -> Vec<Dependency> {
                 let key = at.checked_sub(1).map(|before| words[before]).filter(|key| names_host(key));
                 // A capital begins a word of a message, as in "Server Error".
                 let is_value = key.is_some() && !word.starts_with(char::is_uppercase) && is_literal(word);
-                let Some(address) = Address::of(word).filter(|it| it.is_evident || is_value) else {
+                let Some(address) = Address::parse(word).filter(|it| it.is_evident || is_value) else {
                     continue;
                 };
                 let apart =
@@ -127,7 +127,7 @@ pub fn loopback_line(files: &[(String, String)], ports: &[u16]) -> Option<FileLi
     let mut found = Vec::new();
     for (path, text) in files {
         for (number, words) in code(text) {
-            let addresses = words.iter().filter_map(|word| Address::of(word));
+            let addresses = words.iter().filter_map(|word| Address::parse(word));
             let mut local = addresses.filter(|it| ["127.0.0.1", "localhost"].contains(&it.host));
             let Some(address) = local.find(|it| it.port.is_none_or(|port| ports.contains(&port))) else {
                 continue;

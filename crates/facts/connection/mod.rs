@@ -29,7 +29,7 @@ pub use traefik::{traefik_files, traefik_options, traefik_routes};
 
 use crate::container::{Attachment, Connect};
 use crate::host::{Listener, Protocol};
-use crate::{ContainerId, TaskId, Timestamp, Why};
+use crate::{ContainerId, GapReason, TaskId, Timestamp};
 use jiff::SignedDuration;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -113,13 +113,13 @@ pub struct Client {
     pub anonymous_volume: Option<AnonymousVolume>,
     /// Why it could not be examined from inside.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub unseen: Option<Why>,
+    pub unseen: Option<GapReason>,
     /// Why its output could not be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub unread_output: Option<Why>,
+    pub unread_output: Option<GapReason>,
     /// Why some of its files or its sockets could not be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub unread_inside: Option<Why>,
+    pub unread_inside: Option<GapReason>,
 }
 
 /// A volume without a name, which swarm removes with its task.
@@ -308,5 +308,5 @@ impl std::str::FromStr for Connection {
 
 /// The host and the port in an address or URL such as `db:5432`, as settings and logs write it.
 pub fn host_and_port(text: &str) -> Option<(&str, Option<u16>)> {
-    address::Address::of(text).map(|address| (address.host, address.port))
+    address::Address::parse(text).map(|address| (address.host, address.port))
 }

@@ -185,7 +185,7 @@ fn named_in(line: &str, error: Error) -> Vec<(&str, Option<u16>)> {
     let after =
         |words_before: &str| Some(words(line.split_once(words_before)?.1).next()?.trim_end_matches(']'));
     let unresolved = WORDS.before_name.words().filter(|_| error == Error::Unresolved).filter_map(after);
-    let mut named: Vec<_> = unresolved.filter_map(Address::of).map(|it| (it.host, it.port)).collect();
+    let mut named: Vec<_> = unresolved.filter_map(Address::parse).map(|it| (it.host, it.port)).collect();
     // What follows these in a line of nginx is about its own client.
     let of_nginx = line.contains(", request: ");
     let end = [", host: ", ", referrer: "].iter().filter_map(|it| line.find(it)).min().filter(|_| of_nginx);
@@ -196,7 +196,7 @@ fn named_in(line: &str, error: Error) -> Vec<(&str, Option<u16>)> {
     for (at, word) in all.iter().enumerate() {
         // Java writes `db/10.0.1.2:5432`.
         let word = if word.contains("://") { word } else { word.rsplit('/').next().unwrap_or(word) };
-        let Some(address) = Address::of(word) else { continue };
+        let Some(address) = Address::parse(word) else { continue };
         let is_addr = address.host.parse::<IpAddr>().is_ok();
         let leads_port = port.is_some()
             && port_at > Some(at)

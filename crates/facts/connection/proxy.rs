@@ -112,7 +112,7 @@ pub fn upstreams(proxy: Proxy, files: &[(String, String)]) -> Vec<Dependency> {
                 (Proxy::Caddy, [names @ .., "{"])
                     if names.first().is_some_and(|name| name.contains(['.', ':'])) =>
                 {
-                    let hosts = names.iter().filter_map(|name| Address::of(name.trim_end_matches(',')));
+                    let hosts = names.iter().filter_map(|name| Address::parse(name.trim_end_matches(',')));
                     sites = hosts.map(|address| address.host.to_owned()).collect();
                     &[]
                 }
@@ -141,7 +141,7 @@ pub fn upstreams(proxy: Proxy, files: &[(String, String)]) -> Vec<Dependency> {
             // `http://api:80$request_uri`.
             let fixed =
                 servers.iter().filter(|it| !it.starts_with('@')).filter_map(|it| it.split('$').next());
-            for address in fixed.filter_map(Address::of).filter(|it| !groups.contains(&it.host)) {
+            for address in fixed.filter_map(Address::parse).filter(|it| !groups.contains(&it.host)) {
                 let at = FileLine::new(path, line, address.written);
                 let origin = Origin::File { proxy: Some(proxy), at, port_line: None, sites: sites.clone() };
                 let usual = (proxy != Proxy::Haproxy).then_some(80);

@@ -115,7 +115,7 @@ fn addresses(value: &str, expects_host: bool) -> Vec<(&str, Option<u16>)> {
     {
         return vec![(host, parameter(value, &["port"]).and_then(|port| port.parse().ok()))];
     }
-    let mut candidates: Vec<Address<'_>> = words(value).filter_map(Address::of).collect();
+    let mut candidates: Vec<Address<'_>> = words(value).filter_map(Address::parse).collect();
     if !expects_host || candidates.iter().any(|address| address.is_evident) {
         candidates.retain(|address| address.is_evident);
     }

@@ -1,8 +1,8 @@
 //! PEM files of the swarm's certificates.
 
-use super::Stored;
+use super::RawArtifact;
 use crate::swarm::Certificate;
-use crate::{Fact, Gap, Seen, Why};
+use crate::{Fact, Gap, GapReason, Sourced};
 use jiff::Timestamp;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::pem::Pem;
@@ -10,16 +10,16 @@ use x509_parser::prelude::FromDer;
 use x509_parser::x509::X509Name;
 
 /// The first certificate of the file: a node's own comes before those that issued it.
-pub(crate) fn certificate(file: Stored<'_>) -> Fact<Option<Certificate>> {
+pub(crate) fn certificate(file: RawArtifact<'_>) -> Fact<Option<Certificate>> {
     match file.content() {
-        Fact::Seen(Seen { value: Some(pem), source }) => match of_pem(pem) {
+        Fact::Seen(Sourced { value: Some(pem), source }) => match of_pem(pem) {
             Ok(certificate) => {
                 let written = file.entry().and_then(|entry| entry.written);
-                Fact::Seen(Seen { value: Some(Certificate { written, ..certificate }), source })
+                Fact::Seen(Sourced { value: Some(Certificate { written, ..certificate }), source })
             }
-            Err(what) => Fact::Unseen(Gap { source, why: Why::Malformed { line: 0, what } }),
+            Err(what) => Fact::Unseen(Gap { source, why: GapReason::Malformed { line: 0, what } }),
         },
-        Fact::Seen(Seen { value: None, source }) => Fact::Seen(Seen { value: None, source }),
+        Fact::Seen(Sourced { value: None, source }) => Fact::Seen(Sourced { value: None, source }),
         Fact::Unseen(gap) => Fact::Unseen(gap),
     }
 }

@@ -1,11 +1,11 @@
 //! The containers that run tasks here, and what was seen inside them.
 
-use super::{Stored, or_default};
+use super::{RawArtifact, or_default};
 use crate::bundle::{in_task, member};
 use crate::container::{Attachment, Container, Health};
 use crate::host::Protocol;
 use crate::service::PublishedPort;
-use crate::{ContainerId, Fact, Need, NetworkId};
+use crate::{ContainerId, Fact, FactGroup, NetworkId};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -108,7 +108,7 @@ struct EndpointSettings {
 }
 
 /// The containers of the list that could be inspected. One that could not be has ended since it was listed.
-pub(crate) fn containers(list: Stored<'_>) -> Fact<Vec<Container>> {
+pub(crate) fn containers(list: RawArtifact<'_>) -> Fact<Vec<Container>> {
     list.json().map(|listed: Vec<Listed>| {
         let mut containers: Vec<_> = listed.into_iter().filter_map(|it| container(list, it.id)).collect();
         containers.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
@@ -116,12 +116,12 @@ pub(crate) fn containers(list: Stored<'_>) -> Fact<Vec<Container>> {
     })
 }
 
-fn container(list: Stored<'_>, id: ContainerId) -> Option<Container> {
+fn container(list: RawArtifact<'_>, id: ContainerId) -> Option<Container> {
     let inspected = list.bundle.artifacts.get(&member(list.path, id.as_str()))?;
     let seen: Inspected = serde_json::from_str(&super::lossy(inspected)).ok()?;
     let label = |name: &str| seen.config.labels.get(name).cloned().unwrap_or_default();
     let [netns, hosts, resolv_conf] = ["netns.json", "hosts", "resolv.conf"].map(|file| in_task(&id, file));
-    let inside = |path| Stored { need: Need::TaskNetns, path, ..list };
+    let inside = |path| RawArtifact { need: FactGroup::TaskNetns, path, ..list };
     let attachment = |(name, settings): (&String, &EndpointSettings)| Attachment {
         network: settings.network.clone(),
         name: name.clone(),

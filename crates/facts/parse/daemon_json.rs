@@ -1,15 +1,15 @@
 //! `daemon.json`.
 
-use super::Stored;
+use super::RawArtifact;
 use crate::encoding::{Encoding, decode, undecoded_line};
-use crate::engine::{DaemonJson, Fault};
-use crate::{Fact, Gap, Seen, Text, Why};
+use crate::engine::{DaemonJson, ParseError};
+use crate::{Fact, Gap, GapReason, Sourced, Text};
 use serde_json::Value;
 
 /// The most keys of a file and of its groups. dockerd has about a hundred options.
 const MAX_KEYS: usize = 500;
 
-pub(crate) fn daemon_json(file: Stored<'_>) -> Fact<Option<DaemonJson>> {
+pub(crate) fn daemon_json(file: RawArtifact<'_>) -> Fact<Option<DaemonJson>> {
     let entry = file.bundle.entries(file.need).next();
     let path = entry.map(|entry| entry.origin.clone()).unwrap_or_default();
     let written = entry.and_then(|entry| entry.written);
@@ -19,7 +19,7 @@ pub(crate) fn daemon_json(file: Stored<'_>) -> Fact<Option<DaemonJson>> {
             let (text, encoding) = decode(bytes);
             let parsed = match encoding {
                 Encoding::Unicode => read(&text),
-                _ => Err(Fault {
+                _ => Err(ParseError {
                     line: undecoded_line(&text),
                     column: 1,
                     what: "the text is not UTF-8".to_owned(),
@@ -29,12 +29,12 @@ pub(crate) fn daemon_json(file: Stored<'_>) -> Fact<Option<DaemonJson>> {
         })
     });
     match fact {
-        Fact::Seen(Seen { value: Some(DaemonJson { parsed: Ok(options), .. }), source })
+        Fact::Seen(Sourced { value: Some(DaemonJson { parsed: Ok(options), .. }), source })
             if keys(&options) > MAX_KEYS =>
         {
             Fact::Unseen(Gap {
                 source,
-                why: Why::Undecidable { what: format!("it has more than {MAX_KEYS} keys") },
+                why: GapReason::Undecidable { what: format!("it has more than {MAX_KEYS} keys") },
             })
         }
         fact => fact,
@@ -47,7 +47,7 @@ fn keys(options: &serde_json::Map<String, Value>) -> usize {
 
 /// Parses as dockerd does: one JSON object and nothing after it. An empty file and `null` set no option; engines before
 /// 23.0 exit on an empty file and log "EOF".
-fn read(text: &str) -> Result<serde_json::Map<String, Value>, Fault> {
+fn read(text: &str) -> Result<serde_json::Map<String, Value>, ParseError> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     if text.trim().is_empty() {
         return Ok(serde_json::Map::new());
@@ -55,15 +55,17 @@ fn read(text: &str) -> Result<serde_json::Map<String, Value>, Fault> {
     match serde_json::from_str(text) {
         Ok(Value::Object(map)) => Ok(map),
         Ok(Value::Null) => Ok(serde_json::Map::new()),
-        Ok(other) => {
-            Err(Fault { line: 1, column: 0, what: format!("expected a JSON object, found {}", kind(&other)) })
-        }
+        Ok(other) => Err(ParseError {
+            line: 1,
+            column: 0,
+            what: format!("expected a JSON object, found {}", kind(&other)),
+        }),
         Err(error) => {
             let number = |n: usize| u32::try_from(n).unwrap_or(0);
             let message = error.to_string();
             // serde_json appends the position to its message; it is shown separately.
             let what = message.rsplit_once(" at line ").map_or(message.as_str(), |(what, _)| what).to_owned();
-            Err(Fault { line: number(error.line()), column: number(error.column()), what })
+            Err(ParseError { line: number(error.line()), column: number(error.column()), what })
         }
     }
 }

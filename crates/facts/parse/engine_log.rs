@@ -1,17 +1,17 @@
 //! The engine's log, from every file it was written to.
 
-use super::Stored;
+use super::RawArtifact;
 use super::log::{Reading, merge, read};
 use crate::bundle::{ArtifactStatus, Entry};
 use crate::log::{Log, LostLines};
-use crate::{Fact, Gap, Seen, Source, Timestamp, Why};
+use crate::{Fact, Gap, GapReason, Source, Sourced, Timestamp};
 
 /// The collector's entry for "no line of the engine in any file".
 const WITHOUT_ENGINE: &str = "unseen/log";
 
 /// All log files merged in chronological order.
-pub(crate) fn engine_log(log: Stored<'_>) -> Fact<Log> {
-    let Stored { bundle, need, path } = log;
+pub(crate) fn engine_log(log: RawArtifact<'_>) -> Fact<Log> {
+    let RawArtifact { bundle, need, path } = log;
     let mut logs = Vec::new();
     let mut origins = Vec::new();
     for entry in bundle.entries(need).filter(|entry| entry.status == ArtifactStatus::Collected) {
@@ -30,9 +30,10 @@ pub(crate) fn engine_log(log: Stored<'_>) -> Fact<Log> {
         // `content` returns the gap with the reason.
         return match log.content() {
             Fact::Unseen(gap) => Fact::Unseen(gap),
-            Fact::Seen(Seen { source, .. }) => {
-                Fact::Unseen(Gap { source, why: Why::Unreachable { what: "no log file is there".into() } })
-            }
+            Fact::Seen(Sourced { source, .. }) => Fact::Unseen(Gap {
+                source,
+                why: GapReason::Unreachable { what: "no log file is there".into() },
+            }),
         };
     }
     let source = Source { need, artifact: path.into(), origin: origins.join(", ") };
@@ -46,7 +47,7 @@ pub(crate) fn engine_log(log: Stored<'_>) -> Fact<Log> {
     if bundle.manifest.root.is_some() {
         log.ends = log.lines.iter().filter_map(|line| line.at).max();
     }
-    Fact::Seen(Seen { value: log, source })
+    Fact::Seen(Sourced { value: log, source })
 }
 
 /// A file of the log that could not be read, or not to its beginning, beside files that were read. Of a file that was cut
@@ -54,7 +55,7 @@ pub(crate) fn engine_log(log: Stored<'_>) -> Fact<Log> {
 fn unread(entry: &Entry, first_of: &dyn Fn(&str) -> Option<Timestamp>) -> Option<LostLines> {
     let ArtifactStatus::Failed { why } = &entry.status else { return None };
     // Damage may be anywhere in a file.
-    let at = first_of(&entry.origin).filter(|_| !matches!(why, Why::Malformed { .. }));
+    let at = first_of(&entry.origin).filter(|_| !matches!(why, GapReason::Malformed { .. }));
     let text = why.to_string();
     Some(LostLines { file: entry.origin.clone(), number: 0, at, program: None, count: None, text })
 }

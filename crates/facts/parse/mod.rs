@@ -21,7 +21,7 @@ mod values;
 pub mod log;
 
 use crate::bundle::{Artifact, ArtifactStatus, Bundle, Entry};
-use crate::{Fact, Gap, Need, Seen, Source, Why};
+use crate::{Fact, FactGroup, Gap, GapReason, Source, Sourced};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::borrow::Cow;
@@ -40,15 +40,15 @@ pub use token::token;
 
 /// An artifact as it stands in a bundle, or the reason why it does not.
 #[derive(Clone, Copy)]
-pub(crate) struct Stored<'a> {
+pub(crate) struct RawArtifact<'a> {
     bundle: &'a Bundle,
-    need: Need,
+    need: FactGroup,
     path: &'a str,
 }
 
-impl<'a> Stored<'a> {
+impl<'a> RawArtifact<'a> {
     /// The artifact of a fact.
-    pub(crate) fn of<A: Artifact>(bundle: &'a Bundle) -> Self {
+    pub(crate) fn new<A: Artifact>(bundle: &'a Bundle) -> Self {
         Self { bundle, need: A::NEED, path: A::PATH }
     }
 
@@ -62,7 +62,7 @@ impl<'a> Stored<'a> {
             Some(entry) => look(bundle, entry),
             None => {
                 let source = Source { need, artifact: path.into(), origin: need.name().into() };
-                Fact::Unseen(Gap { source, why: Why::NotAsked { reason: "not in the bundle".into() } })
+                Fact::Unseen(Gap { source, why: GapReason::NotAsked { reason: "not in the bundle".into() } })
             }
         }
     }
@@ -81,8 +81,8 @@ impl<'a> Stored<'a> {
     /// The value of JSON that has to be there.
     pub(crate) fn json<T: DeserializeOwned>(self) -> Fact<T> {
         match self.required() {
-            Fact::Seen(Seen { value: text, source }) => match serde_json::from_str(&text) {
-                Ok(value) => Fact::Seen(Seen { value, source }),
+            Fact::Seen(Sourced { value: text, source }) => match serde_json::from_str(&text) {
+                Ok(value) => Fact::Seen(Sourced { value, source }),
                 Err(error) => Fact::Unseen(malformed(source, &error)),
             },
             Fact::Unseen(gap) => Fact::Unseen(gap),
@@ -91,12 +91,12 @@ impl<'a> Stored<'a> {
 
     fn required(self) -> Fact<Cow<'a, str>> {
         match self.content() {
-            Fact::Seen(Seen { value: Some(bytes), source }) => {
-                Fact::Seen(Seen { value: lossy(bytes), source })
+            Fact::Seen(Sourced { value: Some(bytes), source }) => {
+                Fact::Seen(Sourced { value: lossy(bytes), source })
             }
-            Fact::Seen(Seen { value: None, source }) => {
+            Fact::Seen(Sourced { value: None, source }) => {
                 let what = format!("{} is not there", source.origin);
-                Fact::Unseen(Gap { source, why: Why::Unreachable { what } })
+                Fact::Unseen(Gap { source, why: GapReason::Unreachable { what } })
             }
             Fact::Unseen(gap) => Fact::Unseen(gap),
         }
@@ -105,7 +105,7 @@ impl<'a> Stored<'a> {
     /// The value of JSON that may be known not to exist.
     pub(crate) fn optional_json<T: DeserializeOwned>(self) -> Fact<Option<T>> {
         match self.content() {
-            Fact::Seen(Seen { value: None, source }) => Fact::Seen(Seen { value: None, source }),
+            Fact::Seen(Sourced { value: None, source }) => Fact::Seen(Sourced { value: None, source }),
             _ => self.json().map(Some),
         }
     }
@@ -120,20 +120,20 @@ fn look<'a>(bundle: &'a Bundle, entry: &Entry) -> Fact<Option<&'a [u8]>> {
     let source = source(entry);
     match &entry.status {
         ArtifactStatus::Collected => match bundle.artifacts.get(&entry.artifact) {
-            Some(content) => Fact::Seen(Seen { value: Some(content.as_slice()), source }),
+            Some(content) => Fact::Seen(Sourced { value: Some(content.as_slice()), source }),
             None => {
                 let what = "the manifest lists it and the bundle lacks it".into();
-                Fact::Unseen(Gap { source, why: Why::Malformed { line: 0, what } })
+                Fact::Unseen(Gap { source, why: GapReason::Malformed { line: 0, what } })
             }
         },
-        ArtifactStatus::Absent => Fact::Seen(Seen { value: None, source }),
+        ArtifactStatus::Absent => Fact::Seen(Sourced { value: None, source }),
         ArtifactStatus::Failed { why } => Fact::Unseen(Gap { source, why: why.clone() }),
     }
 }
 
 fn malformed(source: Source, error: &serde_json::Error) -> Gap {
     let line = u32::try_from(error.line()).unwrap_or(0);
-    Gap { source, why: Why::Malformed { line, what: error.to_string() } }
+    Gap { source, why: GapReason::Malformed { line, what: error.to_string() } }
 }
 
 fn source(entry: &Entry) -> Source {

@@ -1,6 +1,6 @@
 //! `GET /networks`, and the verbose inspection of some of them.
 
-use super::{Stored, or_default};
+use super::{RawArtifact, or_default};
 use crate::bundle::member;
 use crate::network::{EndpointRecord, MeshPort, Network, Peer, VirtualServer};
 use crate::{Fact, NetworkId};
@@ -99,7 +99,7 @@ struct EndpointAnswer {
     name: String,
 }
 
-pub(crate) fn networks(list: Stored<'_>) -> Fact<Vec<Network>> {
+pub(crate) fn networks(list: RawArtifact<'_>) -> Fact<Vec<Network>> {
     list.json().map(|answers: Vec<Answer>| {
         let mut networks: Vec<_> =
             answers.into_iter().map(|answer| network(inspected(list, answer))).collect();
@@ -114,7 +114,7 @@ pub fn inspected_network(answer: &[u8]) -> Option<Network> {
 }
 
 /// The inspection of a network in place of its list entry, which lacks peers and services.
-fn inspected(list: Stored<'_>, listed: Answer) -> Answer {
+fn inspected(list: RawArtifact<'_>, listed: Answer) -> Answer {
     let path = member(list.path, listed.id.as_str());
     match list.bundle.artifacts.get(&path).and_then(|bytes| serde_json::from_str(&super::lossy(bytes)).ok()) {
         // Only an inspection has peers, and null there means that there are none.

@@ -12,14 +12,14 @@ pub use save::save;
 
 use super::consent::Consent;
 use super::error::Result;
-use super::journal::{self, Begun, Outcome, Receipt};
+use super::journal::{self, Outcome, Receipt, ReceiptHeader};
 use super::lock::State;
 use super::ops::{Operation, Planned, show_aftermath};
 use super::session::confirmed;
 use super::system::real::RealSystem;
 use super::{FixContext, Interrupts, ensure_answerable, run};
 use collect::{self, Session};
-use examine::request::{Asked, options};
+use examine::request::{ExtraFacts, options};
 use options::Source;
 use serde_json::{Value, json};
 use std::io::{self, ErrorKind};
@@ -36,7 +36,7 @@ async fn on_this_host(
     work: impl AsyncFnOnce(FixContext<'_>) -> Expected<ExitCode>,
 ) -> Expected<ExitCode> {
     let interrupts = Interrupts::default();
-    let system = RealSystem::new(options(source, Asked::default())?);
+    let system = RealSystem::new(options(source, ExtraFacts::default())?);
     if let Some(why) = super::System::foreign(&system) {
         return Err(ExpectedError::usage(format!("it works only on the host of the engine, and {why}")));
     }
@@ -51,7 +51,7 @@ async fn info(source: &Source, data_root: Option<&Path>, context: &FixContext<'_
     }
     let root = match data_root {
         Some(named) => named.canonicalize().map_err(|error| ExpectedError::file("open", named, &error))?,
-        None => collect::data_root(&Session::new(options(source, Asked::default())?)).await,
+        None => collect::data_root(&Session::new(options(source, ExtraFacts::default())?)).await,
     };
     // The engine reports its data root with links resolved.
     Ok(json!({"DockerRootDir": root.canonicalize().unwrap_or(root).to_string_lossy()}))
@@ -107,7 +107,7 @@ async fn apply<'a>(
     console: &Console,
 ) -> Expected<Receipt<'a>> {
     let (count, identity) = (planned.operations.len(), context.system.identity().await);
-    let begun = Begun::new(command, context.here.as_str(), title, count, false, identity, context);
+    let begun = ReceiptHeader::new(command, context.here.as_str(), title, count, false, identity, context);
     let mut receipt = Receipt::begin(&state.receipts, begun, context.system)?;
     let applied = run::apply_all(&mut planned.operations, &mut receipt, context, console).await;
     if let Err(error) = applied.and(context.ensure_not_interrupted().await) {

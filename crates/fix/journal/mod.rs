@@ -22,7 +22,7 @@ const JOURNAL: &str = "journal";
 #[serde(tag = "event", rename_all = "kebab-case")]
 pub(super) enum Event {
     /// A fix begins.
-    Begun(Begun),
+    Begun(ReceiptHeader),
     /// An operation is about to be applied.
     Applying {
         /// The operation, with the state that it replaces.
@@ -53,7 +53,7 @@ pub(super) enum Event {
 
 /// What a receipt is for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct Begun {
+pub(super) struct ReceiptHeader {
     /// The version of the journal's format.
     pub(super) format: u32,
     /// When.
@@ -110,7 +110,7 @@ impl Outcome {
 #[derive(Clone, Debug)]
 pub struct Record {
     pub(super) id: String,
-    pub(super) begun: Begun,
+    pub(super) begun: ReceiptHeader,
     /// What was applied or was about to be, in order.
     pub(super) steps: Vec<RecordedStep>,
     /// How it ended; none where it was interrupted.
@@ -148,7 +148,7 @@ pub(super) struct Receipt<'a> {
 }
 
 impl<'a> Receipt<'a> {
-    pub(super) fn begin(receipts: &Path, begun: Begun, system: &'a dyn System) -> Result<Self> {
+    pub(super) fn begin(receipts: &Path, begun: ReceiptHeader, system: &'a dyn System) -> Result<Self> {
         let check = begun.check.rsplit('/').next().unwrap_or_default();
         let stem = format!("{}-{check}", begun.at.strftime("%Y%m%dT%H%M%SZ"));
         let ids = std::iter::once(stem.clone()).chain((2..100).map(|number| format!("{stem}-{number}")));
@@ -316,7 +316,7 @@ fn apply(event: Event, id: &str, record: &mut Option<Record>) -> std::result::Re
     Ok(())
 }
 
-impl Begun {
+impl ReceiptHeader {
     pub(super) fn new(
         check: &str,
         subject: &str,

@@ -1,7 +1,7 @@
 //! Journals from before format 1: lines of JSON without a version and without checksums. Such a journal is continued in
 //! its own format, so that the program that wrote it still reads it.
 
-use super::{Begun, Event, Outcome, Record};
+use super::{Event, Outcome, ReceiptHeader, Record};
 use crate::error::{FixError, Result};
 use crate::ops::{Operation, Unversioned};
 use facts::Timestamp;
@@ -64,7 +64,7 @@ pub(super) fn line(event: &Event) -> Result<Vec<u8>> {
 impl From<Line> for Event {
     fn from(line: Line) -> Self {
         match line {
-            Line::Begun { at, check, subject, title, tool } => Self::Begun(Begun {
+            Line::Begun { at, check, subject, title, tool } => Self::Begun(ReceiptHeader {
                 format: super::FORMAT,
                 at,
                 check: checks::renamed(&check).map_or(check, str::to_owned),

@@ -81,13 +81,13 @@ pub(super) fn edit(
         })
     };
     if let Some(begun) = begun(planned, path) {
-        begun.after = Saved::of(Some(change(&text(begun.after.planned())?)?.into_bytes()));
+        begun.after = Saved::new(Some(change(&text(begun.after.planned())?)?.into_bytes()));
         return Ok(());
     }
     let before = context.system.config(path)?;
     let after = change(&text(before.as_deref())?)?.into_bytes();
     if before.as_ref() != Some(&after) {
-        let (before, after) = (Saved::of(before), Saved::of(Some(after)));
+        let (before, after) = (Saved::new(before), Saved::new(Some(after)));
         let edit = FileEdit { path: path.to_owned(), before, after, validation: None };
         planned.push(Operation::File(edit));
     }

@@ -79,7 +79,7 @@ pub(super) fn plan(
 ) -> Result<()> {
     for change in changes {
         let change = verbatim(change, context);
-        let edit = FirewallEdit::of(&change, context)?;
+        let edit = FirewallEdit::new(&change, context)?;
         let in_effect = match &edit.applied {
             // An iptables rule that is inserted first must be first, wherever else it stands.
             Some(_)
@@ -117,7 +117,7 @@ fn words(words: &[&str]) -> Vec<String> {
 }
 
 impl FirewallEdit {
-    fn of(change: &FirewallChange, context: &FixContext<'_>) -> Result<Self> {
+    fn new(change: &FirewallChange, context: &FixContext<'_>) -> Result<Self> {
         let argv = change.argv();
         let replaced = |from: &str, to: &str| -> Vec<String> {
             argv.iter().map(|word| word.replacen(from, to, 1)).collect()
@@ -261,7 +261,7 @@ impl Change for FirewallEdit {
 impl RuleStore {
     fn of_ufw(context: &FixContext<'_>) -> Result<Self> {
         let files = ["user.rules", "user6.rules"].map(|name| Path::new("/etc/ufw").join(name));
-        Self::of(files, ufw_list(), context)
+        Self::new(files, ufw_list(), context)
     }
 
     /// The files of a zone of firewalld, which only a permanent change writes.
@@ -275,14 +275,14 @@ impl RuleStore {
         };
         let list = words(&["firewall-cmd", "--permanent", &format!("--zone={zone}"), "--list-all"]);
         let file = |end| Path::new("/etc/firewalld/zones").join(format!("{zone}.{end}"));
-        Self::of(["xml", "xml.old"].map(file), list, context).map(Some)
+        Self::new(["xml", "xml.old"].map(file), list, context).map(Some)
     }
 
-    fn of(paths: [PathBuf; 2], list: Vec<String>, context: &FixContext<'_>) -> Result<Self> {
+    fn new(paths: [PathBuf; 2], list: Vec<String>, context: &FixContext<'_>) -> Result<Self> {
         let rules = run(&list, context)?;
         let mut files = Vec::new();
         for path in paths {
-            let content = Saved::of(context.system.config(&path)?);
+            let content = Saved::new(context.system.config(&path)?);
             files.push((path, content));
         }
         Ok(Self { files, list, rules })

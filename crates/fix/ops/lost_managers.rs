@@ -2,7 +2,7 @@
 
 use crate::FixContext;
 use crate::error::{FixError, Result};
-use facts::join::Greeting;
+use facts::join::TlsHandshake;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use std::collections::BTreeSet;
@@ -150,7 +150,7 @@ pub(super) async fn ensure_none_promoted(
     let mut greetings = stream::iter(workers).map(greet).buffered(AT_ONCE);
     while let Some((ip, greeting)) = greetings.next().await {
         // The address may belong to another swarm by now, which its certificate shows.
-        if let Greeting::Tls(answer) = greeting
+        if let TlsHandshake::Tls(answer) = greeting
             && answer.certificate.is_none_or(|certificate| certificate.organisation == cluster_id)
         {
             return Err(FixError::Refused(format!(

@@ -4,7 +4,7 @@ use super::{Change, Operation, Planned, Reversal, engine, items, swarm_state, te
 use crate::error::{FixError, Result};
 use crate::{FixContext, Level};
 use collect::with_port;
-use facts::join::{Greeting, RootCa, Token};
+use facts::join::{RootCa, TlsHandshake, Token};
 use facts::swarm::GOSSIP_PORT;
 use hyper::Method;
 use model::remedies::rejoin::role_name;
@@ -249,7 +249,7 @@ async fn manager_of_token(digest: &str, info: &Value, context: &FixContext<'_>) 
             continue;
         };
         why = match context.system.greet(addr, HANDSHAKE_TIMEOUT).await {
-            Greeting::Tls(answer) => match answer.root_ca {
+            TlsHandshake::Tls(answer) => match answer.root_ca {
                 RootCa::Returned { digest: theirs, .. } if theirs == digest => return Ok(addr),
                 RootCa::Returned { .. } => {
                     format!("the join token is not for the swarm of the manager at {addr}")
@@ -258,7 +258,7 @@ async fn manager_of_token(digest: &str, info: &Value, context: &FixContext<'_>) 
                     format!("the manager at {addr} does not send its root CA: {what}")
                 }
             },
-            Greeting::NoTls { what } => format!("the manager at {addr} does not answer: {what}"),
+            TlsHandshake::NoTls { what } => format!("the manager at {addr} does not answer: {what}"),
         };
     }
     Err(FixError::Refused(why))

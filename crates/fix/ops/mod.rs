@@ -191,7 +191,7 @@ pub struct Planned {
 
 impl Planned {
     /// The operations that these steps need on this host as it is now.
-    pub(super) async fn of(steps: &[Step], context: &FixContext<'_>) -> Result<Self> {
+    pub(super) async fn new(steps: &[Step], context: &FixContext<'_>) -> Result<Self> {
         let mut planned = Self::default();
         for step in steps {
             planned.step(step, context).await?;

@@ -20,7 +20,7 @@ pub(crate) struct Saved {
 }
 
 impl Saved {
-    pub(super) fn of(bytes: Option<Vec<u8>>) -> Self {
+    pub(super) fn new(bytes: Option<Vec<u8>>) -> Self {
         Self { digest: bytes.as_deref().map(sha256::of), file: None, bytes }
     }
 

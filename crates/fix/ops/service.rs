@@ -5,7 +5,7 @@ use super::{Change, Operation, Planned, path_segment, text};
 use crate::error::{FixError, Result};
 use crate::journal::Receipt;
 use crate::{FixContext, Level};
-use facts::Why;
+use facts::GapReason;
 use hyper::Method;
 use model::ServiceChange;
 use serde::{Deserialize, Serialize};
@@ -64,8 +64,8 @@ impl ServiceEdit {
             name: text(&before["Name"]).to_owned(),
             job: is_job(service),
             ports: before["EndpointSpec"] != after["EndpointSpec"],
-            before: Saved::of(Some(before.to_string().into_bytes())),
-            after: Saved::of(Some(after.to_string().into_bytes())),
+            before: Saved::new(Some(before.to_string().into_bytes())),
+            after: Saved::new(Some(after.to_string().into_bytes())),
         }
     }
 
@@ -105,7 +105,7 @@ impl ServiceEdit {
 /// The service with this id; `None` if it was removed.
 pub(super) async fn find(id: &str, context: &FixContext<'_>) -> Result<Option<Value>> {
     match context.get(&format!("/services/{}", path_segment(id)?)).await {
-        Err(FixError::Api { why: Why::Refused { status: 404, .. }, .. }) => Ok(None),
+        Err(FixError::Api { why: GapReason::Refused { status: 404, .. }, .. }) => Ok(None),
         answer => answer.map(Some),
     }
 }

@@ -88,7 +88,7 @@ impl RuleFiles {
         let mut files = Vec::new();
         for (path, name) in &self.files {
             let content = name.as_ref().map(|name| backup(&saved.join(name), context)).transpose()?;
-            files.push((path.clone(), Saved::of(content)));
+            files.push((path.clone(), Saved::new(content)));
         }
         Ok(RuleStore { files, list: self.asked.clone(), rules: self.answer.clone() })
     }

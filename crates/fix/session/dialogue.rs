@@ -14,7 +14,7 @@ use std::io::IsTerminal as _;
 use terminal::{Console, MessageKind};
 
 /// The answer to a plan.
-pub(super) enum Answer {
+pub(super) enum Decision {
     Apply(Box<Plan>, Planned),
     Skip,
     Quit,
@@ -27,7 +27,7 @@ impl Session<'_> {
         plan: Plan,
         tally: &Tally,
         context: &mut FixContext<'_>,
-    ) -> Expected<Answer> {
+    ) -> Expected<Decision> {
         let limited = self.permission.yes || self.permission.level.is_some();
         let plan = if limited { plan.within(self.permission.limit()) } else { plan };
         let number = tally.tried.len();
@@ -36,7 +36,7 @@ impl Session<'_> {
             if let Some(why) = plan.too_weak {
                 self.console.say(MessageKind::Plain, &format!("Not applied: {why}."));
             }
-            return Ok(Answer::Skip);
+            return Ok(Decision::Skip);
         }
         let check = plan.finding.check.to_string();
         let consent = self.permission.consent(
@@ -64,13 +64,13 @@ impl Session<'_> {
         match (consent, planned) {
             (Consent::Withheld(why), _) => {
                 self.console.say(MessageKind::Plain, &format!("Not applied: {why}"));
-                Ok(Answer::Skip)
+                Ok(Decision::Skip)
             }
             (_, Err(why)) => {
                 self.console.say(MessageKind::Bad, &format!("Not applied: {why}"));
-                Ok(Answer::Skip)
+                Ok(Decision::Skip)
             }
-            (Consent::Given, Ok(planned)) => Ok(Answer::Apply(Box::new(plan), planned)),
+            (Consent::Given, Ok(planned)) => Ok(Decision::Apply(Box::new(plan), planned)),
             (Consent::Asked { name }, Ok(planned)) => {
                 self.answer(plan, planned, name.as_deref(), context).await
             }
@@ -83,17 +83,17 @@ impl Session<'_> {
         planned: Planned,
         name: Option<&str>,
         context: &FixContext<'_>,
-    ) -> Expected<Answer> {
+    ) -> Expected<Decision> {
         let question = question(&plan, &context.here, name);
         loop {
             let answer = self.interrupts.unless_caught(self.console.ask(&question)).await?;
             match (answer.as_deref(), name) {
                 (Some(answer), Some(name)) if answer == name => {
-                    return Ok(Answer::Apply(Box::new(plan), planned));
+                    return Ok(Decision::Apply(Box::new(plan), planned));
                 }
-                (Some("y" | "yes"), None) => return Ok(Answer::Apply(Box::new(plan), planned)),
-                (Some("n" | "no"), _) => return Ok(Answer::Skip),
-                (Some("q" | "quit") | None, _) => return Ok(Answer::Quit),
+                (Some("y" | "yes"), None) => return Ok(Decision::Apply(Box::new(plan), planned)),
+                (Some("n" | "no"), _) => return Ok(Decision::Skip),
+                (Some("q" | "quit") | None, _) => return Ok(Decision::Quit),
                 (Some("s" | "show"), _) => self.show_more(&plan, &planned),
                 _ => self.console.lines(&help(name)),
             }

@@ -8,7 +8,7 @@ use crate::{FixContext, Plan};
 use diagnosis::judge::Diagnosis;
 use diagnosis::policy::{Policy, Selection};
 use examine::examine;
-use examine::request::Asked;
+use examine::request::ExtraFacts;
 use facts::NodeName;
 use model::{Finding, Severity, Subject};
 use options::Run;
@@ -36,7 +36,7 @@ const NEXT_START: [&str; 5] = [
 
 impl Session<'_> {
     pub(super) async fn examine_all(&self) -> Expected<(Diagnosis, NodeName)> {
-        let work = examine(self.run, self.policy, Asked::default());
+        let work = examine(self.run, self.policy, ExtraFacts::default());
         let (snapshot, diagnosis) = self.interrupts.unless_caught(work).await??;
         Ok((diagnosis, snapshot.hosts.first().map(|host| host.name.clone()).unwrap_or_default()))
     }
@@ -70,7 +70,7 @@ impl Session<'_> {
         let selection =
             Selection::of(&NEXT_START.map(str::to_owned), "the fix", &catalogue).map_err(FixError::Failed)?;
         let (run, policy) = (Run { save: None, ..self.run.clone() }, Policy::of_checks(catalogue, selection));
-        let examined = self.interrupts.unless_caught(examine(&run, &policy, Asked::default())).await?;
+        let examined = self.interrupts.unless_caught(examine(&run, &policy, ExtraFacts::default())).await?;
         let (_, diagnosis) = examined.map_err(|error| FixError::Failed(error.to_string()))?;
         let is_obstacle =
             |finding: &&Finding| finding.severity == Severity::Error && NEXT_START.contains(&&*finding.check);
@@ -93,7 +93,7 @@ impl Session<'_> {
         self.console.say(MessageKind::Plain, "Checking again...");
         let deadline = context.system.uptime() + limit;
         loop {
-            let work = examine(self.run, policy, Asked::default());
+            let work = examine(self.run, policy, ExtraFacts::default());
             let (_, diagnosis) = self
                 .interrupts
                 .unless_caught(work)

@@ -1,10 +1,10 @@
 //! This host and its engine.
 
-use super::{Answer, Identity, NeighbourStatus, ServiceManager, System, copy, file, interfaces, program};
+use super::{Identity, NeighbourStatus, Pending, ServiceManager, System, copy, file, interfaces, program};
 use crate::error::{FixError, Result};
 use crate::raft;
 use collect::{self, Engine, Options, Session};
-use facts::join::Greeting;
+use facts::join::TlsHandshake;
 use facts::log::Log;
 use facts::swarm::RaftLog;
 use facts::{NodeName, Timestamp};
@@ -236,7 +236,7 @@ impl System for RealSystem {
         kill(Pid::from_raw(pid), Signal::SIGHUP).map_err(|error| failed(error.to_string()))
     }
 
-    fn identity(&self) -> Answer<'_, Identity> {
+    fn identity(&self) -> Pending<'_, Identity> {
         Box::pin(async {
             let line = |path: &str| fs::read_to_string(path).unwrap_or_default().trim().to_owned();
             let info = match &self.options {
@@ -280,7 +280,7 @@ impl System for RealSystem {
         pid.and_then(other_host)
     }
 
-    fn api<'a>(&'a self, method: Method, path: &'a str, body: &'a Value) -> Answer<'a, Result<Value>> {
+    fn api<'a>(&'a self, method: Method, path: &'a str, body: &'a Value) -> Pending<'a, Result<Value>> {
         Box::pin(async move {
             let engine = self.engine().await?;
             let request = format!("{method} {path}");
@@ -294,11 +294,11 @@ impl System for RealSystem {
         })
     }
 
-    fn ping(&self) -> Answer<'_, Result<()>> {
+    fn ping(&self) -> Pending<'_, Result<()>> {
         Box::pin(async { self.engine().await.map(drop) })
     }
 
-    fn connect(&self, addr: SocketAddr, limit: Duration) -> Answer<'_, io::Result<()>> {
+    fn connect(&self, addr: SocketAddr, limit: Duration) -> Pending<'_, io::Result<()>> {
         Box::pin(async move {
             match tokio::time::timeout(limit, TcpStream::connect(addr)).await {
                 Ok(connected) => connected.map(drop),
@@ -307,7 +307,7 @@ impl System for RealSystem {
         })
     }
 
-    fn greet(&self, addr: SocketAddr, limit: Duration) -> Answer<'_, Greeting> {
+    fn greet(&self, addr: SocketAddr, limit: Duration) -> Pending<'_, TlsHandshake> {
         Box::pin(collect::greet(addr, limit))
     }
 
@@ -319,7 +319,7 @@ impl System for RealSystem {
         raft::forced_rotations(state).map_err(FixError::io("read the raft log in", state))
     }
 
-    fn engine_log(&self) -> Answer<'_, Option<Log>> {
+    fn engine_log(&self) -> Pending<'_, Option<Log>> {
         Box::pin(async {
             let session = Session::new(self.options.clone()?);
             let log = session.fact::<facts::artifact::EngineLog>().await;
@@ -335,7 +335,7 @@ impl System for RealSystem {
         self.began.elapsed()
     }
 
-    fn sleep(&self, time: Duration) -> Answer<'_, ()> {
+    fn sleep(&self, time: Duration) -> Pending<'_, ()> {
         Box::pin(tokio::time::sleep(time))
     }
 }
@@ -388,7 +388,7 @@ mod tests {
     use super::{RealSystem, sysctl_path};
     use crate::system::System as _;
     use clap::Parser;
-    use examine::request::{Asked, options};
+    use examine::request::{ExtraFacts, options};
     use options::Source;
     use std::os::unix::net::UnixListener;
 
@@ -400,7 +400,7 @@ mod tests {
 
     fn foreign(arguments: &[&str]) -> Option<String> {
         let line = Line::parse_from(std::iter::once("x").chain(arguments.iter().copied()));
-        RealSystem::new(options(&line.source, Asked::default()).unwrap()).foreign()
+        RealSystem::new(options(&line.source, ExtraFacts::default()).unwrap()).foreign()
     }
 
     #[test]

@@ -1,12 +1,12 @@
 //! The members of applications' clusters, from a manager's services or from their containers.
 
 use crate::phrase::joined;
-use crate::{Evidence, Findings, Subject, View};
+use crate::{CheckContext, Evidence, Findings, Subject};
 use facts::app::{
     App, Apps, ClusterNode, Config, Endpoint, HostSetting, Program, Setting, Settings, version,
 };
 use facts::service::Service;
-use facts::{Fact, Gap, Host, Seen, Source, Why};
+use facts::{Fact, Gap, GapReason, Host, Source, Sourced};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A member, or a whole service where its containers are on other nodes.
@@ -46,7 +46,7 @@ impl Member<'_> {
 
     /// A question that its facts do not decide.
     pub fn undecidable(&self, what: &str) -> Gap {
-        Gap { source: self.source.clone(), why: Why::Undecidable { what: what.into() } }
+        Gap { source: self.source.clone(), why: GapReason::Undecidable { what: what.into() } }
     }
 
     /// Its container's name, else its service's.
@@ -55,12 +55,12 @@ impl Member<'_> {
     }
 
     /// The host of its container.
-    pub fn host<'v>(&self, view: &View<'v>) -> Option<&'v Host> {
+    pub fn host<'v>(&self, ctx: &CheckContext<'v>) -> Option<&'v Host> {
         let own = &self.app?.container;
         let has_it = |host: &&Host| {
             host.apps.get().is_ok_and(|apps| apps.apps.iter().any(|app| app.container == *own))
         };
-        view.snapshot.hosts.iter().find(has_it)
+        ctx.snapshot.hosts.iter().find(has_it)
     }
 
     /// How many tasks its service has, where that is known. A global service counts as several.
@@ -83,9 +83,9 @@ impl Member<'_> {
 
     /// Whether it is a single broker for its own host, so that `localhost` is right: it is on no overlay network, or that
     /// port of the host leads to it.
-    pub fn is_for_its_host(&self, port: Option<u16>, view: &View<'_>) -> bool {
+    pub fn is_for_its_host(&self, port: Option<u16>, ctx: &CheckContext<'_>) -> bool {
         let containers = || {
-            view.snapshot.hosts.iter().filter_map(|host| host.containers.get().ok()).flat_map(|it| &it.value)
+            ctx.snapshot.hosts.iter().filter_map(|host| host.containers.get().ok()).flat_map(|it| &it.value)
         };
         let own = self.app.and_then(|app| containers().find(|container| container.id == app.container));
         let shared = |network: &str| !matches!(network, "ingress" | "bridge" | "host" | "docker_gwbridge");
@@ -158,8 +158,8 @@ impl Member<'_> {
 }
 
 /// All members that are visible. Missing facts make the check incomplete.
-pub fn members<'a>(view: &View<'a>, out: &mut Findings<'_>) -> Vec<Member<'a>> {
-    let snapshot = view.snapshot;
+pub fn members<'a>(ctx: &CheckContext<'a>, out: &mut Findings<'_>) -> Vec<Member<'a>> {
+    let snapshot = ctx.snapshot;
     let services = seen(&snapshot.services, out);
     let mut members = Vec::new();
     let mut named = &BTreeMap::new();
@@ -189,7 +189,7 @@ pub fn members<'a>(view: &View<'a>, out: &mut Findings<'_>) -> Vec<Member<'a>> {
     }
     let Some(services) = services else { return members };
     let here: BTreeSet<&str> = members.iter().map(|member| member.service).collect();
-    let programs = view.index.programs.get_or_init(|| {
+    let programs = ctx.index.programs.get_or_init(|| {
         let running = services.iter().enumerate().filter(|(_, it)| it.replicas != Some(0) && !it.job);
         running.filter_map(|(at, service)| Some((at, Program::of_service(service, named)?))).collect()
     });
@@ -218,7 +218,7 @@ pub fn first_per_service<'m, 'a, T, I: IntoIterator<Item = T>>(
     })
 }
 
-fn seen<'a, T>(fact: &'a Fact<T>, out: &mut Findings<'_>) -> Option<&'a Seen<T>> {
+fn seen<'a, T>(fact: &'a Fact<T>, out: &mut Findings<'_>) -> Option<&'a Sourced<T>> {
     match fact.get() {
         Ok(seen) => Some(seen),
         Err(gap) => {
@@ -230,8 +230,8 @@ fn seen<'a, T>(fact: &'a Fact<T>, out: &mut Findings<'_>) -> Option<&'a Seen<T>>
 
 fn of_container<'a>(
     app: &'a App,
-    apps: &Seen<Apps>,
-    services: Option<&'a Seen<Vec<Service>>>,
+    apps: &Sourced<Apps>,
+    services: Option<&'a Sourced<Vec<Service>>>,
 ) -> Option<Member<'a>> {
     let program = Program::named(&app.program)?;
     let spec = services.and_then(|services| services.iter().find(|service| service.id == app.service));
@@ -268,7 +268,7 @@ fn of_service<'a>(
     service: &'a Service,
     program: &'static Program,
     configured: Option<&Settings>,
-    services: &Seen<Vec<Service>>,
+    services: &Sourced<Vec<Service>>,
 ) -> Member<'a> {
     let mut settings = program.settings_of(service);
     if let Some(configured) = configured {

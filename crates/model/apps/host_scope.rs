@@ -2,7 +2,7 @@
 
 use super::app_member::Member;
 use crate::phrase::joined;
-use crate::{Evidence, View};
+use crate::{CheckContext, Evidence};
 use facts::app::{Endpoint, HostSetting};
 use facts::service::Service;
 use std::net::IpAddr;
@@ -68,12 +68,12 @@ pub fn listed_with(member: &Member<'_>, scope: &HostScope) -> Vec<Evidence> {
 }
 
 /// What a host stands for inside the container of a member.
-pub fn scope_inside(host: &str, member: &Member<'_>, view: &View<'_>) -> HostScope {
+pub fn scope_inside(host: &str, member: &Member<'_>, ctx: &CheckContext<'_>) -> HostScope {
     if let Some(scope) = scope_of_literal(host) {
         return scope;
     }
     if let Ok(addr) = host.parse::<IpAddr>() {
-        return scope_of_address(addr, member, view);
+        return scope_of_address(addr, member, ctx);
     }
     if member.hostname().is_some_and(|hostname| hostname.eq_ignore_ascii_case(host)) {
         return HostScope::Own;
@@ -81,7 +81,7 @@ pub fn scope_inside(host: &str, member: &Member<'_>, view: &View<'_>) -> HostSco
     if let Some(scope) = scope_by_lookup(host, member) {
         return scope;
     }
-    match service_called(host, member, view) {
+    match service_called(host, member, ctx) {
         // Without a VIP the name stands for the tasks.
         Some(service) if service.dnsrr => HostScope::Own,
         Some(service) => HostScope::Vip { what: vips(service), own: service.name == member.service },
@@ -89,8 +89,8 @@ pub fn scope_inside(host: &str, member: &Member<'_>, view: &View<'_>) -> HostSco
     }
 }
 
-fn scope_of_address(addr: IpAddr, member: &Member<'_>, view: &View<'_>) -> HostScope {
-    let services = view.snapshot.services.items();
+fn scope_of_address(addr: IpAddr, member: &Member<'_>, ctx: &CheckContext<'_>) -> HostScope {
+    let services = ctx.snapshot.services.items();
     if let Some(service) = services.iter().find(|service| service.vips.iter().any(|(_, vip)| *vip == addr)) {
         let what = format!("{addr}, the VIP of service {}", service.name);
         return HostScope::Vip { what, own: service.name == member.service };
@@ -130,11 +130,11 @@ fn scope_by_lookup(host: &str, member: &Member<'_>) -> Option<HostScope> {
 }
 
 /// The service that a name stands for in the member's tasks: its own service comes before others.
-fn service_called<'a>(host: &str, member: &Member<'a>, view: &View<'a>) -> Option<&'a Service> {
+fn service_called<'a>(host: &str, member: &Member<'a>, ctx: &CheckContext<'a>) -> Option<&'a Service> {
     let is = |service: &&Service| service.is_called(host);
     let own = member.spec?;
     let stack = |service: &&Service| service.stack() == own.stack();
-    let services = view.snapshot.services.get().ok()?;
+    let services = ctx.snapshot.services.get().ok()?;
     let others = || services.value.iter().filter(stack).find(is);
     Some(own).filter(|own| is(own)).or_else(others)
 }

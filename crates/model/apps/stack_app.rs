@@ -1,7 +1,7 @@
 //! The clustered applications of a stack, and how they will be configured.
 
 use crate::Evidence;
-use facts::Seen;
+use facts::Sourced;
 use facts::app::{Config, Origin, Program, Setting, Settings, setting_names, version};
 use facts::stack::{
     Compose, IN_FOLDERS, MountedFile, SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET, Stack, StackService,
@@ -11,7 +11,7 @@ use facts::stack::{
 const ENTRYPOINT_VARIABLES: &[&str] = &["CONSUL_BIND_INTERFACE"];
 
 /// A line of a stack file.
-pub fn line(stack: &Seen<Stack>, number: u32) -> Evidence {
+pub fn line(stack: &Sourced<Stack>, number: u32) -> Evidence {
     let text = stack.text.line(number).unwrap_or_default().trim_end().to_owned();
     let text = [SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET]
         .iter()
@@ -27,7 +27,7 @@ pub fn files(stack: &Stack) -> String {
 
 /// A service that runs a known program.
 pub struct Member<'a> {
-    pub stack: &'a Seen<Stack>,
+    pub stack: &'a Sourced<Stack>,
     pub service: &'a StackService,
     pub program: &'static Program,
     pub settings: Settings,
@@ -76,7 +76,7 @@ impl Member<'_> {
 }
 
 /// The cluster members that the stack creates.
-pub fn members<'a>(stack: &'a Seen<Stack>, compose: &'a Compose) -> Vec<Member<'a>> {
+pub fn members<'a>(stack: &'a Sourced<Stack>, compose: &'a Compose) -> Vec<Member<'a>> {
     let mut members: Vec<_> = compose.services.iter().filter_map(|service| member(stack, service)).collect();
     let places: Vec<_> = members.iter().map(|it| (it.program.name, constraints(it.service))).collect();
     for (at, member) in members.iter_mut().enumerate() {
@@ -96,7 +96,7 @@ fn constraints(service: &StackService) -> Vec<String> {
     service.constraints.iter().map(|constraint| constraint.value.replace(' ', "")).collect()
 }
 
-fn member<'a>(stack: &'a Seen<Stack>, service: &'a StackService) -> Option<Member<'a>> {
+fn member<'a>(stack: &'a Sourced<Stack>, service: &'a StackService) -> Option<Member<'a>> {
     let image = service.image.as_ref().map_or("", |image| image.value.as_str());
     let targets = service.mounts.iter().map(|mount| mount.value.target.as_str());
     let env = || service.env.iter().map(|(name, value)| (name.as_str(), value.value.as_str()));
@@ -117,7 +117,7 @@ fn member<'a>(stack: &'a Seen<Stack>, service: &'a StackService) -> Option<Membe
 pub fn mounted<'a>(
     stack: &'a Stack,
     service: &'a StackService,
-) -> impl Iterator<Item = &'a Seen<MountedFile>> {
+) -> impl Iterator<Item = &'a Sourced<MountedFile>> {
     let binds = service.mounts.iter().filter(|mount| mount.value.bind);
     let mut paths: Vec<String> = binds.map(|mount| stack.path(&mount.value.source)).collect();
     for (kind, name) in &service.uses {

@@ -2,13 +2,13 @@
 
 use super::observe::Observer;
 use super::{Basis, Condition, Layer, Observation, State};
-use crate::{Finding, Severity, Subject, View};
+use crate::{CheckContext, Finding, Severity, Subject};
 use std::cmp::Reverse;
 
 /// All that one examination knows about the conditions.
 #[derive(Clone, Copy)]
 pub struct Model<'m> {
-    pub view: &'m View<'m>,
+    pub ctx: &'m CheckContext<'m>,
     /// What facts and probes show, and what checks left open.
     pub observed: &'m [Observation],
     /// What checks found.
@@ -75,7 +75,7 @@ impl<'m> Model<'m> {
     }
 
     fn broken_by(self, finding: &Finding, condition: Condition, subject: Subject) -> Observation {
-        let Observer { vantage, at } = Observer::of_swarm(self.view.snapshot);
+        let Observer { vantage, at } = Observer::of_swarm(self.ctx.snapshot);
         Observation {
             condition,
             subject,

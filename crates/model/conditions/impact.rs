@@ -2,7 +2,7 @@
 
 use super::{Condition, Layer};
 use crate::paths::callers;
-use crate::{Finding, Subject, View};
+use crate::{CheckContext, Finding, Subject};
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
@@ -21,14 +21,14 @@ pub(super) enum Impact {
 
 /// The impact of the faults in one swarm.
 pub(super) struct Impacts<'m> {
-    view: &'m View<'m>,
+    ctx: &'m CheckContext<'m>,
     /// Worked out on first use, because a healthy run does not need it.
     services: OnceCell<BTreeMap<&'m str, Impact>>,
 }
 
 impl<'m> Impacts<'m> {
-    pub(super) fn new(view: &'m View<'m>) -> Self {
-        Self { view, services: OnceCell::new() }
+    pub(super) fn new(ctx: &'m CheckContext<'m>) -> Self {
+        Self { ctx, services: OnceCell::new() }
     }
 
     pub(super) fn of_finding(&self, finding: &Finding) -> Impact {
@@ -36,7 +36,7 @@ impl<'m> Impacts<'m> {
             // A proxy serves sites, whatever way their requests take to it.
             _ if finding.broken().any(|condition| condition == Condition::Proxy) => Impact::Site,
             (Subject::Service(name), _) => {
-                let services = self.services.get_or_init(|| used_services(self.view));
+                let services = self.services.get_or_init(|| used_services(self.ctx));
                 services.get(name.as_str()).copied().unwrap_or(Impact::Isolated)
             }
             // A worker reports its failing tasks without knowing their service.
@@ -46,14 +46,14 @@ impl<'m> Impacts<'m> {
     }
 }
 
-fn used_services<'m>(view: &View<'m>) -> BTreeMap<&'m str, Impact> {
+fn used_services<'m>(ctx: &CheckContext<'m>) -> BTreeMap<&'m str, Impact> {
     let mut impacts = BTreeMap::new();
     let mut servers_by_client: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for caller in callers(view, |_, _| ()) {
+    for caller in callers(ctx, |_, _| ()) {
         let networks = caller.networks();
         for dependency in &caller.dependencies {
             // Each stack may have its own `db`.
-            let mut named = view.services_called(dependency.host.trim_start_matches("tasks."));
+            let mut named = ctx.services_called(dependency.host.trim_start_matches("tasks."));
             let server = named
                 .find(|service| service.networks.iter().any(|joined| networks.contains(&joined.as_str())));
             if let Some(server) = server.filter(|server| server.name != caller.name) {
@@ -62,7 +62,7 @@ fn used_services<'m>(view: &View<'m>) -> BTreeMap<&'m str, Impact> {
             }
         }
     }
-    let services = view.snapshot.services.items().iter();
+    let services = ctx.snapshot.services.items().iter();
     let entrances = services.filter(|service| !service.ports.is_empty() || service.traefik_port().is_some());
     let mut reached: Vec<&str> = entrances.map(|service| service.name.as_str()).collect();
     while let Some(name) = reached.pop() {

@@ -5,9 +5,9 @@ use crate::links::tested::{self, Layer};
 use crate::paths::Server;
 use crate::phrase::join_names;
 use crate::placement::has_to_run;
-use crate::{Findings, Subject, View};
+use crate::{CheckContext, Findings, Subject};
 use facts::swarm::{LocalState, NodeState};
-use facts::{Gap, Host, NodeName, Snapshot, Timestamp, Why};
+use facts::{Gap, GapReason, Host, NodeName, Snapshot, Timestamp};
 use std::collections::BTreeSet;
 
 /// How many gaps of one check become observations. Without root, a check has the same gap on every node.
@@ -66,8 +66,9 @@ impl Observer {
     /// The conditions that a check leaves unknown.
     pub fn misses(&self, check: &Findings<'_>) -> Vec<Observation> {
         let mut unknown = Vec::new();
-        for (subject, gap) in check.unknown.iter().filter(|(_, gap)| gap.why.leaves_open()).take(MAX_GAPS) {
-            let basis = Basis::Gap { needs_root: matches!(gap.why, Why::Denied { .. }) };
+        for (subject, gap) in check.unknown.iter().filter(|(_, gap)| gap.why.is_inconclusive()).take(MAX_GAPS)
+        {
+            let basis = Basis::Gap { needs_root: matches!(gap.why, GapReason::Denied { .. }) };
             for condition in check.meta.role.broken() {
                 let reading = Ok((State::Unknown, format!("{} is incomplete", check.meta.id)));
                 unknown.push(Observation { basis, ..self.reads(condition, subject.clone(), reading) });
@@ -124,9 +125,9 @@ pub fn node_list(snapshot: &Snapshot) -> Vec<Observation> {
 }
 
 /// Whether a service runs all its tasks. There may be thousands of services, so each is observed only when it is asked about.
-pub fn replicas(server: &Server<'_>, view: &View<'_>) -> Observation {
+pub fn replicas(server: &Server<'_>, ctx: &CheckContext<'_>) -> Observation {
     let subject = Subject::Service(server.name.to_owned());
-    Observer::of_swarm(view.snapshot).reads(Condition::Replicas, subject, count_tasks(server, view.snapshot))
+    Observer::of_swarm(ctx.snapshot).reads(Condition::Replicas, subject, count_tasks(server, ctx.snapshot))
 }
 
 fn count_tasks(server: &Server<'_>, snapshot: &Snapshot) -> Reading {
@@ -153,7 +154,7 @@ fn count_tasks(server: &Server<'_>, snapshot: &Snapshot) -> Reading {
     }
     Ok(match snapshot.nodes.get() {
         // A task on a node that is down stays listed as running.
-        Err(gap) if gap.why.leaves_open() => {
+        Err(gap) if gap.why.is_inconclusive() => {
             (State::Unknown, format!("{counted}, but the list of nodes: {}", gap.why))
         }
         _ => (State::Holds, counted),

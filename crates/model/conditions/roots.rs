@@ -98,7 +98,7 @@ impl Model<'_> {
             let weight = Reverse((finding.severity, finding.confidence));
             (weight, position_of(finding), finding.subject.clone(), finding.summary.clone())
         };
-        let impacts = Impacts::new(self.view);
+        let impacts = Impacts::new(self.ctx);
         let mut causes: Vec<Cause> = by_root.into_iter().map(|(_, cause)| cause).collect();
         if causes.len() > 1 {
             causes.sort_by_cached_key(|cause| (self.priority(cause, &impacts), tie_break(&cause.finding)));
@@ -119,7 +119,7 @@ impl Model<'_> {
         if !tracing::enabled!(tracing::Level::DEBUG) {
             return;
         }
-        let impacts = Impacts::new(self.view);
+        let impacts = Impacts::new(self.ctx);
         for (rank, cause) in (1..).zip(causes) {
             let priority = self.priority(cause, &impacts);
             let Finding { check, subject, confidence, .. } = &cause.finding;
@@ -168,7 +168,7 @@ impl Model<'_> {
         let is_below_swarm = cause.finding.role.layer() <= Some(Layer::Engine);
         Priority {
             severity: Reverse(severity),
-            is_past: has_no_consequence && cause.finding.is_past(self.view.snapshot.taken),
+            is_past: has_no_consequence && cause.finding.is_past(self.ctx.snapshot.taken),
             is_risk: has_no_consequence && severity < Severity::Error && is_below_swarm,
             impact: cause
                 .findings()
@@ -187,7 +187,7 @@ impl Model<'_> {
         let needs: Vec<Condition> = root.role.shows.iter().flat_map(|shown| shown.needs()).copied().collect();
         if let Subject::Node(node) = &root.subject
             && needs.contains(&Condition::Engine)
-            && !self.view.is_examined(node)
+            && !self.ctx.is_examined(node)
         {
             return Some(format!(
                 "The cause may be on {node}, which was not examined. Run swarm-doctor there."

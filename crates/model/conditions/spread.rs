@@ -23,7 +23,7 @@ pub(super) struct Spread<'a> {
 
 impl<'a> Spread<'a> {
     pub(super) fn new(model: Model<'a>) -> Self {
-        let (found, snapshot) = (model.found, model.view.snapshot);
+        let (found, snapshot) = (model.found, model.ctx.snapshot);
         let mut spread = Self {
             found,
             broken: BTreeMap::new(),

@@ -3,11 +3,11 @@
 use catalogue::{Kind, shows};
 use facts::join_progress::since_start;
 use facts::log::{Line, Log, Program};
-use facts::{Gap, Host, Why};
+use facts::{Gap, GapReason, Host};
 
 /// Whether an answer of the engine is missing because the host is a copy.
 pub fn is_copy(host: &Host, gap: &Gap) -> bool {
-    matches!(gap.why, Why::NotApplicable { .. }) || host.log.get().is_ok_and(|log| log.ends.is_some())
+    matches!(gap.why, GapReason::NotApplicable { .. }) || host.log.get().is_ok_and(|log| log.ends.is_some())
 }
 
 /// Whether the host may be a manager: its engine says so, or it is a copy, of which only the log is known.

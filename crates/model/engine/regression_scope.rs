@@ -2,7 +2,7 @@
 
 use super::regressions::{Condition, REGRESSIONS, Regression};
 use crate::networks::gateway_bridge::GATEWAY;
-use crate::{Evidence, Findings, Judged, Remedy, Subject, Target};
+use crate::{CheckResult, Evidence, Findings, Remedy, Subject, Target};
 use catalogue::engine_version::EngineVersion;
 use facts::engine::Info;
 use facts::host::Protocol;
@@ -29,7 +29,7 @@ impl Concern {
         Ok(applies(row, host, info, snapshot)?.then_some(concern))
     }
 
-    fn new<T>(row: &'static Regression, seen: &facts::Seen<T>, version: String) -> Self {
+    fn new<T>(row: &'static Regression, seen: &facts::Sourced<T>, version: String) -> Self {
         Self { row, evidence: Evidence::value(seen, &version), version }
     }
 
@@ -69,7 +69,7 @@ pub fn report_concerns(
     host: &Host,
     snapshot: &Snapshot,
     out: &mut Findings<'_>,
-) -> Judged {
+) -> CheckResult {
     let subject = || Subject::Node(host.name.clone());
     host.info.get()?;
     for row in REGRESSIONS.iter().filter(|row| wanted(row.condition)) {
@@ -106,7 +106,7 @@ fn affected_peer(row: &'static Regression, host: &Host, snapshot: &Snapshot) -> 
     let nodes = match snapshot.nodes.get() {
         Ok(nodes) => nodes,
         // A worker has no node list.
-        Err(gap) if !gap.why.leaves_open() => return Ok(None),
+        Err(gap) if !gap.why.is_inconclusive() => return Ok(None),
         Err(gap) => return Err(gap),
     };
     let node = ready(nodes).find(|node| has_engine(row, &node.engine));

@@ -1,6 +1,6 @@
 //! The evidence of a finding.
 
-use facts::{Gap, Seen, Source, Timestamp};
+use facts::{Gap, Source, Sourced, Timestamp};
 use std::fmt;
 
 /// A piece of a fact with its source, so that the reader can verify it.
@@ -35,23 +35,23 @@ pub enum Evidence {
 
 impl Evidence {
     /// Quotes a value of a fact.
-    pub fn value<T>(seen: &Seen<T>, shown: impl fmt::Display) -> Self {
+    pub fn value<T>(seen: &Sourced<T>, shown: impl fmt::Display) -> Self {
         Self::Value { source: seen.source.clone(), shown: shown.to_string() }
     }
 
     /// Quotes a line of a file.
-    pub fn line<T>(seen: &Seen<T>, line: u32, text: impl Into<String>) -> Self {
+    pub fn line<T>(seen: &Sourced<T>, line: u32, text: impl Into<String>) -> Self {
         Self::Line { source: seen.source.clone(), line, at: None, text: text.into() }
     }
 
     /// Quotes a line of the engine's log, with its error.
-    pub fn log<T>(seen: &Seen<T>, line: &facts::log::Line) -> Self {
+    pub fn log<T>(seen: &Sourced<T>, line: &facts::log::Line) -> Self {
         let source = Source { origin: line.file.clone(), ..seen.source.clone() };
         Self::Line { source, line: line.number, at: line.at, text: line.text() }
     }
 
     /// States that a fact lacks something.
-    pub fn absent<T>(seen: &Seen<T>, what: impl Into<String>) -> Self {
+    pub fn absent<T>(seen: &Sourced<T>, what: impl Into<String>) -> Self {
         Self::Absent { source: seen.source.clone(), what: what.into() }
     }
 

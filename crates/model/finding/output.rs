@@ -16,7 +16,7 @@ pub struct Findings<'a> {
 
 impl<'a> Findings<'a> {
     /// Creates an empty result.
-    pub fn of(meta: &'a Meta) -> Self {
+    pub fn new(meta: &'a Meta) -> Self {
         Self { meta, found: Vec::new(), unknown: Vec::new() }
     }
 

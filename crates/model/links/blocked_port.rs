@@ -3,7 +3,7 @@
 use super::extent::{ends, grouped};
 use super::open_port::{Direction, open_on_the_way, open_port};
 use super::reachability::{Reach, describe_outcome};
-use crate::{Confidence, Evidence, Findings, Flow, Remedy, View};
+use crate::{CheckContext, Confidence, Evidence, Findings, Flow, Remedy};
 use facts::Host;
 use facts::link::Outcome;
 
@@ -11,7 +11,7 @@ use facts::link::Outcome;
 /// what has to follow once the port is open.
 pub fn report(
     host: &Host,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     number: u16,
     probed: usize,
     blocked: &[(&Reach<'_>, &Outcome)],
@@ -22,7 +22,7 @@ pub fn report(
     let (here, port) = (&host.name, Flow::tcp(number));
     let all = blocked.len() > 1 && blocked.len() == probed;
     for (&(reach, outcome), group) in grouped(blocked, all) {
-        let to = view.name_of_peer(reach.peer);
+        let to = ctx.name_of_peer(reach.peer);
         let (subject, peers) = ends(host, &to, all);
         let manager = if reach.peer.manager_port == Some(number) { "manager " } else { "" };
         let summary = match all {

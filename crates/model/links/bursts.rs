@@ -2,14 +2,14 @@
 
 use super::extent::{ends, grouped};
 use super::table::Path;
-use crate::{Evidence, Findings, Severity, View};
+use crate::{CheckContext, Evidence, Findings, Severity};
 use facts::Host;
 use facts::link::Burst;
 
 impl Path<'_> {
     /// Whether packets are lost or take too long.
-    pub fn is_bad(&self, view: &View<'_>) -> bool {
-        self.bursts().any(|(_, burst)| view.thresholds.is_lossy(burst) || burst.is_slow())
+    pub fn is_bad(&self, ctx: &CheckContext<'_>) -> bool {
+        self.bursts().any(|(_, burst)| ctx.thresholds.is_lossy(burst) || burst.is_slow())
     }
 
     /// The bursts, or the probes without an answer.
@@ -37,7 +37,7 @@ pub struct Affected<'a> {
 /// the packets, such as `are lost`, and its name.
 pub fn report(
     host: &Host,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
     probed: usize,
     affected: &[Affected<'_>],
     (packets, name): (&str, &str),
@@ -46,7 +46,7 @@ pub fn report(
     let here = &host.name;
     let all = affected.len() > 1 && affected.len() == probed;
     for (first, group) in grouped(affected, all) {
-        let to = &view.name_of_peer(first.path.reach.peer);
+        let to = &ctx.name_of_peer(first.path.reach.peer);
         let (subject, peers) = ends(host, to, all);
         let summary = format!("packets between {here} and {peers} {packets}: {}", first.burst);
         let evidence = group.iter().flat_map(|one| one.path.evidence(host));

@@ -48,7 +48,7 @@ pub(crate) enum Frontend {
 }
 
 impl Frontend {
-    pub(crate) fn of(host: &Host) -> Option<Self> {
+    pub(crate) fn find(host: &Host) -> Option<Self> {
         let tables = || host.firewall.get().into_iter().flat_map(|rules| &rules.value.tables);
         let has_chain = |start: &str| tables().flat_map(|it| &it.chains).any(|it| it.name.starts_with(start));
         if tables().any(|table| table.name.starts_with("firewalld")) || has_chain("IN_public") {
@@ -60,7 +60,7 @@ impl Frontend {
 
 /// The commands that open a port to the nodes, for the firewall that a host has. The nodes of one swarm usually have the same.
 pub fn allow(port: Flow, like: &Host) -> Vec<String> {
-    let frontend = Frontend::of(like);
+    let frontend = Frontend::find(like);
     let commands = |sender: Sender| match frontend {
         // Without a reload, which deletes Docker's rules on engines before 25.0.13.
         Some(Frontend::Firewalld) => {

@@ -10,7 +10,7 @@ use facts::log::{Line, Log};
 use facts::network::Network;
 use facts::overlay::{Capture, DataPlane, Echo, EchoPath, Overlay, Peer, SizedEcho};
 use facts::swarm::{SwarmState, saved_ip};
-use facts::{Gap, Host, Seen, SignedDuration, Timestamp, Why};
+use facts::{Gap, GapReason, Host, SignedDuration, Sourced, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -46,13 +46,13 @@ pub fn by_node(overlays: &[Overlay]) -> Vec<NodeEchoes<'_>> {
 }
 
 /// The overlays of a host. Those that could not be read, and nodes that were not probed, leave it inconclusive.
-pub fn probed_overlays<'a>(host: &'a Host, out: &mut Findings<'_>) -> Result<&'a Seen<Vec<Overlay>>, Gap> {
+pub fn probed_overlays<'a>(host: &'a Host, out: &mut Findings<'_>) -> Result<&'a Sourced<Vec<Overlay>>, Gap> {
     let overlays = host.overlays.get()?;
     for overlay in overlays.iter() {
         let why = match &overlay.data_plane {
             Err(why) => why.clone(),
             Ok(DataPlane { not_probed: 0, .. }) => continue,
-            Ok(DataPlane { not_probed, .. }) => Why::NotAsked {
+            Ok(DataPlane { not_probed, .. }) => GapReason::NotAsked {
                 reason: format!("{not_probed} more nodes on {} were not probed", overlay.name),
             },
         };
@@ -173,7 +173,7 @@ const CUT_OFF_WINDOW: SignedDuration = SignedDuration::from_secs(30);
 
 /// The nodes whose endpoints may still be on the way.
 pub struct Joins<'a> {
-    log: &'a Seen<Log>,
+    log: &'a Sourced<Log>,
     /// How long ago each joined.
     by_addr: BTreeMap<IpAddr, i64>,
     /// When this node last learned that others had given it up: any of them may have forgotten its endpoints.
@@ -187,7 +187,7 @@ impl<'a> Joins<'a> {
     /// Source: moby `daemon/libnetwork/networkdb/event_delegate.go`, `NotifyJoin`, `NotifyLeave`; memberlist `state.go`,
     /// `refute`.
     pub fn lately(
-        log: &'a Seen<Log>,
+        log: &'a Sourced<Log>,
         now: Timestamp,
         join_grace: SignedDuration,
         rejoin_grace: SignedDuration,

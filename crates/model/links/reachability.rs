@@ -2,14 +2,14 @@
 
 use crate::links::gossip::gossip_members;
 use crate::links::gossip::history::{GossipHistory, gossip_since_start};
-use crate::{Findings, View};
+use crate::{CheckContext, Findings};
 use facts::errno::EPERM;
 use facts::host::Protocol;
 use facts::join_progress::since_gossip_start;
 use facts::link::{Attempt, Burst, Outcome, Peer, Probe};
 use facts::overlay::Echo;
 use facts::swarm::GOSSIP_PORT;
-use facts::{Gap, Host, Seen, SignedDuration};
+use facts::{Gap, Host, SignedDuration, Sourced};
 use std::net::SocketAddr;
 
 /// How long the peers of networks may lack a node that returned to gossip. It returns over UDP, and its networks
@@ -97,7 +97,7 @@ impl<'a> Reach<'a> {
 }
 
 /// Fails if a connection shows nothing about its port, because this node lacked the resources for it.
-pub fn tested<T>(seen: &Seen<T>, to: SocketAddr, outcome: &Outcome) -> Result<(), Gap> {
+pub fn tested<T>(seen: &Sourced<T>, to: SocketAddr, outcome: &Outcome) -> Result<(), Gap> {
     let gap = || seen.undecidable(format!("the probe of {to} was {outcome}"));
     if outcome.is_untested() { Err(gap()) } else { Ok(()) }
 }
@@ -105,7 +105,7 @@ pub fn tested<T>(seen: &Seen<T>, to: SocketAddr, outcome: &Outcome) -> Result<()
 /// Makes the result unknown if the probe of a port did not test it. `port` selects the port of a peer.
 pub fn note_untested(
     host: &Host,
-    probes: &Seen<Vec<Probe>>,
+    probes: &Sourced<Vec<Probe>>,
     port: impl Fn(&Peer) -> Option<u16>,
     out: &mut Findings<'_>,
 ) {
@@ -118,8 +118,8 @@ pub fn note_untested(
 /// gossip lists the node and gets its answers.
 ///
 /// A worker has no other port, and the peers of networks may lack it while it is in gossip. The log decides then.
-pub fn engine_runs(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> Result<bool, Gap> {
-    if !reach.engine_answers() && (is_suspected(host, reach, view) || has_just_booted(host, reach, view)) {
+pub fn engine_runs(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> Result<bool, Gap> {
+    if !reach.engine_answers() && (is_suspected(host, reach, ctx) || has_just_booted(host, reach, ctx)) {
         return Ok(false);
     }
     if reach.engine_answers() || is_in_gossip(host, reach)? {
@@ -131,7 +131,7 @@ pub fn engine_runs(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> Result<bo
     let networks = host.networks.get()?;
     let peers_unknown = networks.iter().any(|network| network.ingress && network.peers.is_none());
     let logged = host.log.get().ok().and_then(|log| {
-        let now = log.now(view.snapshot.taken);
+        let now = log.now(ctx.snapshot.taken);
         since_gossip_start(log).iter().rev().find_map(|line| {
             let event = gossip_members::event(&line.message).filter(|it| it.addr == reach.peer.addr)?;
             let recent = line.at.is_some_and(|at| now.duration_since(at).as_secs() <= SYNC_GRACE.as_secs());
@@ -145,16 +145,16 @@ pub fn engine_runs(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> Result<bo
 }
 
 /// Whether the peer has only just stopped answering. Gossip goes on listing it for about 10 s.
-fn is_suspected(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> bool {
+fn is_suspected(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> bool {
     let Ok(log) = host.log.get() else { return false };
     let gone = gossip_since_start(log).get(&reach.peer.addr).and_then(GossipHistory::gone_since);
-    gone.is_some_and(|at| view.snapshot.taken.duration_since(at).as_secs() <= MAX_SUSPICION.as_secs())
+    gone.is_some_and(|at| ctx.snapshot.taken.duration_since(at).as_secs() <= MAX_SUSPICION.as_secs())
 }
 
 /// Whether the peer is back from a reboot that gossip has not noticed yet: its host answers, and all its overlays are gone.
 ///
 /// A firewall that rejects every port looks the same, but then gossip keeps the peer in spite of earlier refusals.
-fn has_just_booted(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> bool {
+fn has_just_booted(host: &Host, reach: &Reach<'_>, ctx: &CheckContext<'_>) -> bool {
     let (Ok(overlays), Ok(log)) = (host.overlays.get(), host.log.get()) else { return false };
     let probed = overlays.iter().flat_map(|overlay| &overlay.data_plane).flat_map(|plane| &plane.peers);
     let echoes: Vec<&Echo> =
@@ -168,7 +168,7 @@ fn has_just_booted(host: &Host, reach: &Reach<'_>, view: &View<'_>) -> bool {
     };
     let was_refused_earlier = log.lines.iter().any(|line| {
         line.at > joined
-            && line.age(view.snapshot.taken) > MAX_SUSPICION.as_secs()
+            && line.age(ctx.snapshot.taken) > MAX_SUSPICION.as_secs()
             && line.dialled().is_some_and(|(to, _)| to == gossip_port)
     });
     !was_refused_earlier

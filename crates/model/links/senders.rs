@@ -4,7 +4,7 @@ use crate::Flow;
 use crate::links::local_addresses::{is_docker_bridge, is_public, is_routable, uplink_address};
 use facts::Host;
 use facts::host::{Address, Interface, Protocol};
-use facts::join::Found;
+use facts::join::Resolution;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
@@ -51,7 +51,7 @@ impl Sender {
         let planes =
             host.overlays.peek().into_iter().flatten().filter_map(|overlay| overlay.data_plane.as_ref().ok());
         nodes.extend(planes.flat_map(|plane| &plane.peers).map(|peer| peer.node));
-        if let Some(Found::Resolved(manager)) = host.join.peek().map(|join| &join.found) {
+        if let Some(Resolution::Resolved(manager)) = host.join.peek().map(|join| &join.found) {
             nodes.push(manager.addr.ip());
         }
         let sender = |node: IpAddr| is_routable(node).then(|| Self::of(node, interfaces));

@@ -1,12 +1,12 @@
 //! How far a join got, as text and evidence.
 
 use crate::{Evidence, Finding};
-use facts::Seen;
+use facts::Sourced;
 use facts::join_progress::{JoinProgress, Step};
 use facts::log::{Line, Log};
 
 /// Adds the log lines that show the progress, and the line that is missing.
-pub fn add_evidence(join: &JoinProgress<'_>, log: &Seen<Log>, finding: &mut Finding) {
+pub fn add_evidence(join: &JoinProgress<'_>, log: &Sourced<Log>, finding: &mut Finding) {
     if let (Some(_), Some((_, line))) = (join.error, join.reached) {
         finding.with(Evidence::log(log, line));
     }

@@ -1,6 +1,6 @@
 //! The errors with which a join ends, and their meaning.
 
-use catalogue::{Found, KnownErrors, Place, When};
+use catalogue::{ErrorMatch, ErrorSource, KnownErrors, When};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 /// The address that `docker swarm init` prints in Docker Desktop. Another host may have that address too.
@@ -8,7 +8,7 @@ const DESKTOP: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 168, 65, 3));
 
 /// Why a join failed.
 pub struct JoinFailure {
-    pub error: Found,
+    pub error: ErrorMatch,
     /// What happened, as a clause.
     pub story: String,
     /// The manager's address, where the error names it.
@@ -20,7 +20,7 @@ pub struct JoinFailure {
 }
 
 impl JoinFailure {
-    fn of(error: Found, addr: Option<String>) -> Self {
+    fn new(error: ErrorMatch, addr: Option<String>) -> Self {
         Self { story: error.cause(), error, addr, as_manager: false, unreached: None }
     }
 
@@ -28,7 +28,7 @@ impl JoinFailure {
     pub fn when(self, when: When, holds: bool) -> Self {
         let error = self.error.clone().when(when, holds);
         if error.row.when == Some(when) {
-            Self::of(error, self.addr.filter(|_| when != When::Proxy))
+            Self::new(error, self.addr.filter(|_| when != When::Proxy))
         } else {
             self
         }
@@ -43,14 +43,14 @@ pub fn is_about_raft(reason: &str) -> bool {
 
 /// Why a manager does not answer, if it has the address of Docker Desktop.
 pub fn desktop_manager(addr: SocketAddr) -> Option<JoinFailure> {
-    let row = Place::Join.rows().iter().find(|row| row.when == Some(When::DockerDesktop));
-    Some(JoinFailure::of(Found::of(row.filter(|_| addr.ip() == DESKTOP)?, ""), Some(addr.to_string())))
+    let row = ErrorSource::Join.rows().iter().find(|row| row.when == Some(When::DockerDesktop));
+    Some(JoinFailure::new(ErrorMatch::of(row.filter(|_| addr.ip() == DESKTOP)?, ""), Some(addr.to_string())))
 }
 
 /// The failure of a request to join with an error that is not known.
 pub fn unknown_failure(reason: &str, errors: KnownErrors) -> Option<JoinFailure> {
-    let error = errors.find(Place::Join, &format!("POST /swarm/join returned error: {reason}"))?;
-    Some(JoinFailure::of(error, None))
+    let error = errors.find(ErrorSource::Join, &format!("POST /swarm/join returned error: {reason}"))?;
+    Some(JoinFailure::new(error, None))
 }
 
 /// What an error means; `None` where it does not come from a join or is not known. `manager` is the saved address of the
@@ -65,12 +65,12 @@ pub fn join_failure(reason: &str, manager: Option<&str>, errors: KnownErrors) ->
     let addr = dialled.filter(|addr| !addr.contains(' ')).find(is_addr);
     let target = addr.or(manager);
     let is_desktop = target.and_then(|it| it.parse::<SocketAddr>().ok()).is_some_and(|it| it.ip() == DESKTOP);
-    let error = errors.find(Place::Join, reason)?.when(When::DockerDesktop, is_desktop);
+    let error = errors.find(ErrorSource::Join, reason)?.when(When::DockerDesktop, is_desktop);
     if error.row.when.is_some() {
-        return Some(JoinFailure::of(error, target.map(str::to_owned)));
+        return Some(JoinFailure::new(error, target.map(str::to_owned)));
     }
     let mut failure =
-        JoinFailure { as_manager: is_about_raft(reason), ..JoinFailure::of(error, addr.map(str::to_owned)) };
+        JoinFailure { as_manager: is_about_raft(reason), ..JoinFailure::new(error, addr.map(str::to_owned)) };
     // The leader dials back to the joining host: that address is this host's own.
     if let Some(own) = failure.addr.take_if(|_| reason.contains("using its advertised address")) {
         failure.story += &format!(", {own}");

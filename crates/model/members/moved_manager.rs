@@ -1,10 +1,10 @@
 //! Managers whose session comes from another address than the one that raft dials.
 
-use crate::View;
+use crate::CheckContext;
 use crate::links::local_addresses::{is_docker_bridge, is_routable};
 use facts::link::Outcome;
 use facts::swarm::{Node, NodeState};
-use facts::{Gap, Host, Seen};
+use facts::{Gap, Host, Sourced};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
@@ -60,15 +60,15 @@ fn answers(host: &Host, addr: IpAddr) -> bool {
 
 /// The one address that is connected to this host's manager port and belongs to no node of the list, where exactly one
 /// manager is unreachable and nothing answers at its address. A hint and no more: a monitoring program connects as well.
-pub fn unlisted_caller(host: &Host, view: &View<'_>) -> Result<Option<Seen<IpAddr>>, Gap> {
-    let nodes = view.snapshot.nodes.get()?;
+pub fn unlisted_caller(host: &Host, ctx: &CheckContext<'_>) -> Result<Option<Sourced<IpAddr>>, Gap> {
+    let nodes = ctx.snapshot.nodes.get()?;
     let lost: Vec<SocketAddr> = nodes.iter().filter_map(unreachable_at).collect();
     let [raft] = lost.as_slice() else { return Ok(None) };
     if answers(host, raft.ip()) {
         return Ok(None);
     }
     let callers = match host.manager_connections.get() {
-        Err(gap) if !gap.why.leaves_open() => return Ok(None),
+        Err(gap) if !gap.why.is_inconclusive() => return Ok(None),
         callers => callers?,
     };
     let interfaces = host.interfaces.get()?;
@@ -76,7 +76,7 @@ pub fn unlisted_caller(host: &Host, view: &View<'_>) -> Result<Option<Seen<IpAdd
     let listed: BTreeSet<IpAddr> = nodes.iter().flat_map(addresses).collect();
     let unlisted: Vec<_> = callers.iter().filter(|addr| !listed.contains(addr) && !own(**addr)).collect();
     Ok(match unlisted.as_slice() {
-        [one] => Some(Seen { value: **one, source: callers.source.clone() }),
+        [one] => Some(Sourced { value: **one, source: callers.source.clone() }),
         _ => None,
     })
 }

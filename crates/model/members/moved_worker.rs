@@ -2,12 +2,12 @@
 
 use super::moved_manager::addresses;
 use crate::links::gossip::gossip_members::{self, Event};
-use crate::{Confidence, Evidence, Finding, Subject, View};
+use crate::{CheckContext, Confidence, Evidence, Finding, Subject};
 use facts::host::Protocol;
 use facts::link::{Attempt, Outcome};
 use facts::log::{Line, Log};
 use facts::swarm::{GOSSIP_PORT, Node, NodeState};
-use facts::{Gap, Host, NodeName, Seen};
+use facts::{Gap, Host, NodeName, Sourced};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -18,7 +18,7 @@ pub struct MovedWorker<'a> {
     pub old: IpAddr,
     /// The address that its connection to the managers comes from.
     pub present: IpAddr,
-    log: &'a Seen<Log>,
+    log: &'a Sourced<Log>,
     line: &'a Line,
 }
 
@@ -38,8 +38,8 @@ impl MovedWorker<'_> {
 
 /// The workers whose sessions come from addresses that gossip does not have, while gossip lost an address that no entry of
 /// the node list has. On hosts with two networks the two addresses always differ; gossip answers at the one it knows.
-pub fn moved_workers<'a>(host: &'a Host, view: &View<'a>) -> Result<Vec<MovedWorker<'a>>, Gap> {
-    let nodes = view.snapshot.nodes.get()?;
+pub fn moved_workers<'a>(host: &'a Host, ctx: &CheckContext<'a>) -> Result<Vec<MovedWorker<'a>>, Gap> {
+    let nodes = ctx.snapshot.nodes.get()?;
     let listed: BTreeSet<IpAddr> = nodes.iter().flat_map(addresses).collect();
     let networks = host.networks.get()?;
     let Some(peers) = networks.iter().find(|network| network.ingress).and_then(|n| n.peers.as_ref()) else {
@@ -64,7 +64,7 @@ pub fn moved_workers<'a>(host: &'a Host, view: &View<'a>) -> Result<Vec<MovedWor
     let own: BTreeSet<IpAddr> =
         host.info.get().ok().and_then(|info| info.swarm.node_addr).into_iter().collect();
     // The log may go back to an earlier swarm.
-    let created = view.snapshot.cluster.get().ok().and_then(|cluster| cluster.created);
+    let created = ctx.snapshot.cluster.get().ok().and_then(|cluster| cluster.created);
     let mut events = last_events(&log.lines);
     events.retain(|event| event.line.at.is_none() || event.line.at >= created);
     let unlisted: Vec<&GossipEvent<'_>> = events

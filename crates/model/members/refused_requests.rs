@@ -1,7 +1,7 @@
 //! API requests that the engine refused, as its log records them.
 
 use facts::log::{Line, Log, Program};
-use facts::{Seen, SignedDuration, Timestamp};
+use facts::{SignedDuration, Sourced, Timestamp};
 
 /// A request that the engine refused.
 pub struct RefusedRequest<'a> {
@@ -16,7 +16,7 @@ pub struct RefusedRequest<'a> {
 }
 
 /// The refused requests, oldest first. Engines log only answers of status 500 and above.
-pub fn refused_requests(log: &Seen<Log>) -> impl DoubleEndedIterator<Item = RefusedRequest<'_>> {
+pub fn refused_requests(log: &Sourced<Log>) -> impl DoubleEndedIterator<Item = RefusedRequest<'_>> {
     log.lines.iter().filter(|line| line.program == Program::Engine).filter_map(|line| {
         let (request, reason) = request_and_reason(line)?;
         Some(RefusedRequest { line, at: line.at?, request, reason })

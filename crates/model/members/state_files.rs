@@ -1,9 +1,9 @@
 //! Which file of the engine's state an error is about.
 
-use catalogue::{Kind, shows, sign};
+use catalogue::{Kind, match_signature, shows};
 use facts::join_progress::since_start;
 use facts::log::{Level, Line, Log, Program};
-use facts::{Fact, Gap, Host, Why};
+use facts::{Fact, Gap, GapReason, Host};
 
 /// A state file, or a group of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,7 +71,7 @@ pub fn damaged_file(error: &str, host: &Host) -> Result<Option<(StateFile, Strin
         (Kind::TaskDatabaseInvalid, StateFile::Tasks),
     ];
     for (kind, file) in signs {
-        if let Some(found) = sign(kind, error) {
+        if let Some(found) = match_signature(kind, error) {
             return Ok(Some((file, found.with("file", file.path()).with("why", innermost).cause())));
         }
     }
@@ -107,7 +107,7 @@ pub fn start_error<'a>(log: &'a Log, host: &Host) -> Option<(StateFile, &'a Line
 }
 
 fn malformed<T>(fact: &Fact<T>) -> bool {
-    fact.get().is_err_and(|gap| matches!(gap.why, Why::Malformed { .. }))
+    fact.get().is_err_and(|gap| matches!(gap.why, GapReason::Malformed { .. }))
 }
 
 /// Whether the Go runtime ended a program because threads or memory ran out. Its stack traces are those of any of its goroutines.

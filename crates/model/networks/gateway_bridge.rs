@@ -1,9 +1,9 @@
 //! docker_gwbridge, which connects tasks and the load balancer of the ingress network to their node.
 
-use crate::View;
+use crate::CheckContext;
 use facts::host::{Address, Interface};
 use facts::network::Network;
-use facts::{Gap, Host, Seen, SignedDuration};
+use facts::{Gap, Host, SignedDuration, Sourced};
 use std::net::IpAddr;
 
 /// The name of the network and of its bridge.
@@ -24,8 +24,12 @@ pub fn gateway_subnet_of(addr: IpAddr, networks: &[Network]) -> Option<Address> 
 }
 
 /// A gap while the engine may still configure a network that it has just created.
-pub fn ensure_set_up(network: &Network, networks: &Seen<Vec<Network>>, view: &View<'_>) -> Result<(), Gap> {
-    if network.created.is_none() || view.age_of(network.created) >= SET_UP_GRACE {
+pub fn ensure_set_up(
+    network: &Network,
+    networks: &Sourced<Vec<Network>>,
+    ctx: &CheckContext<'_>,
+) -> Result<(), Gap> {
+    if network.created.is_none() || ctx.age_of(network.created) >= SET_UP_GRACE {
         return Ok(());
     }
     let what = format!("{} was created less than {} s ago", network.name, SET_UP_GRACE.as_secs());

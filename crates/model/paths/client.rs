@@ -1,7 +1,7 @@
 //! Who connects: a service or a plain container, with its dependencies.
 
 use crate::networks::network_names::network_name;
-use crate::{Evidence, Subject, Target, View};
+use crate::{CheckContext, Evidence, Subject, Target};
 use facts::connection::{Client, Dependency, Line, MAX_FAILURE_AGE, Origin, add_failures, sockets};
 use facts::host::Protocol;
 use facts::service::Service;
@@ -9,7 +9,7 @@ use facts::{Gap, NodeName, SignedDuration, Source, TaskState};
 use std::collections::BTreeSet;
 
 /// A service, seen through one of its containers or only by its specification; or a plain container.
-pub struct Caller<'a> {
+pub struct ClientService<'a> {
     pub name: &'a str,
     /// Its specification, where it is a service and a manager was examined.
     pub service: Option<&'a Service>,
@@ -23,7 +23,7 @@ pub struct Caller<'a> {
     source: Source,
 }
 
-impl<'a> Caller<'a> {
+impl<'a> ClientService<'a> {
     /// Whether its settings or the labels of other services give it backends.
     pub fn is_proxy(&self) -> bool {
         self.dependencies
@@ -32,12 +32,12 @@ impl<'a> Caller<'a> {
     }
 
     /// A container that the node `seen_from` examined.
-    fn of(client: &'a Client, seen_from: &'a NodeName, source: &Source, view: &View<'a>) -> Self {
-        let task = client.elsewhere.as_ref().and_then(|task| view.task(task));
-        let node = task.and_then(|task| view.node(task.node.as_ref()?).ok()?);
+    fn new(client: &'a Client, seen_from: &'a NodeName, source: &Source, ctx: &CheckContext<'a>) -> Self {
+        let task = client.elsewhere.as_ref().and_then(|task| ctx.task(task));
+        let node = task.and_then(|task| ctx.node(task.node.as_ref()?).ok()?);
         let mut caller = Self {
             name: client.label(),
-            service: view.services_called(&client.service).find(|it| it.name == client.service),
+            service: ctx.services_called(&client.service).find(|it| it.name == client.service),
             container: client.elsewhere.is_none().then_some((client, seen_from)),
             read: Some((client, node.map_or(seen_from, |node| &node.name))),
             dependencies: client.dependencies.clone(),
@@ -45,7 +45,7 @@ impl<'a> Caller<'a> {
             source: source.clone(),
         };
         // A program that needs no port may have recovered without a word.
-        if view.age_of(client.silent_since) > MAX_FAILURE_AGE && !caller.fails_to_listen(view) {
+        if ctx.age_of(client.silent_since) > MAX_FAILURE_AGE && !caller.fails_to_listen(ctx) {
             caller.dependencies.retain(|it| it.origin != Origin::Output);
             caller.dependencies.iter_mut().for_each(|it| it.failure = None);
         }
@@ -54,7 +54,7 @@ impl<'a> Caller<'a> {
 
     /// Whether it listens on no port, although one is published, routed to, or named by another container. Without root the sockets
     /// of all containers look so.
-    pub fn fails_to_listen(&self, view: &View<'a>) -> bool {
+    pub fn fails_to_listen(&self, ctx: &CheckContext<'a>) -> bool {
         let Some((client, _)) = self.container.filter(|(it, _)| sockets(&it.listeners).next().is_none())
         else {
             return false;
@@ -64,7 +64,7 @@ impl<'a> Caller<'a> {
             (name == self.name || self.service.is_some_and(|service| service.is_called(name)))
                 && it.port.is_some_and(|port| client.listeners.iter().all(|own| own.port != port))
         };
-        let all = view.snapshot.hosts.iter().filter_map(|host| host.clients.get().ok());
+        let all = ctx.snapshot.hosts.iter().filter_map(|host| host.clients.get().ok());
         let mut others = all.flat_map(|it| &it.value).filter(|it| it.label() != self.name);
         let is_offered = |service: &Service| {
             service.traefik_port().is_some()
@@ -87,25 +87,20 @@ impl<'a> Caller<'a> {
     }
 
     /// A service as well as it was seen.
-    pub fn of_service(service: &'a Service, view: &View<'a>) -> Option<Self> {
+    pub fn of_service(service: &'a Service, ctx: &CheckContext<'a>) -> Option<Self> {
         let specified = || {
-            Some(Self::specified(
-                service,
-                service.named_servers(),
-                &view.snapshot.services.get().ok()?.source,
-            ))
+            Some(Self::specified(service, service.named_servers(), &ctx.snapshot.services.get().ok()?.source))
         };
-        Self::called(&service.name, view).or_else(specified)
+        Self::called(&service.name, ctx).or_else(specified)
     }
 
     /// The service with this name, where the output of one of its containers was read.
-    pub fn called(name: &str, view: &View<'a>) -> Option<Self> {
-        let hosts =
-            view.snapshot.hosts.iter().filter_map(|host| Some((&host.name, host.clients.get().ok()?)));
+    pub fn called(name: &str, ctx: &CheckContext<'a>) -> Option<Self> {
+        let hosts = ctx.snapshot.hosts.iter().filter_map(|host| Some((&host.name, host.clients.get().ok()?)));
         let all = hosts.flat_map(|(node, clients)| clients.iter().map(move |it| (it, node, &clients.source)));
         let (client, node, source) =
             all.filter(|(it, ..)| it.service == name).min_by_key(|(it, ..)| it.elsewhere.is_some())?;
-        Some(Self::of(client, node, source, view))
+        Some(Self::new(client, node, source, ctx))
     }
 
     /// Whether it is a container outside any service.
@@ -127,8 +122,8 @@ impl<'a> Caller<'a> {
     }
 
     /// Whether it has the network of its node, where no service name resolves.
-    pub fn is_on_host(&self, view: &View<'_>) -> bool {
-        self.networks().iter().any(|id| network_name(id, view) == "host")
+    pub fn is_on_host(&self, ctx: &CheckContext<'_>) -> bool {
+        self.networks().iter().any(|id| network_name(id, ctx) == "host")
     }
 
     /// Evidence from where its dependencies were read.
@@ -138,9 +133,9 @@ impl<'a> Caller<'a> {
 }
 
 /// The examined containers, then the services without one. `unseen` gets what could not be examined.
-pub fn callers<'a>(view: &View<'a>, mut unseen: impl FnMut(Subject, Gap)) -> Vec<Caller<'a>> {
+pub fn callers<'a>(ctx: &CheckContext<'a>, mut unseen: impl FnMut(Subject, Gap)) -> Vec<ClientService<'a>> {
     let mut callers = Vec::new();
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         let Ok(clients) = host.clients.get().map_err(|gap| unseen(host.into(), gap)) else { continue };
         for client in &clients.value {
             let gap = |why| Gap { source: clients.source.clone(), why };
@@ -148,7 +143,7 @@ pub fn callers<'a>(view: &View<'a>, mut unseen: impl FnMut(Subject, Gap)) -> Vec
                 unseen(host.into(), gap(why));
                 continue;
             }
-            callers.push(Caller::of(client, &host.name, &clients.source, view));
+            callers.push(ClientService::new(client, &host.name, &clients.source, ctx));
         }
     }
     // A look from inside shows more than the output alone.
@@ -162,38 +157,38 @@ pub fn callers<'a>(view: &View<'a>, mut unseen: impl FnMut(Subject, Gap)) -> Vec
             unseen(Subject::Service(caller.name.to_owned()), Gap { source: caller.source.clone(), why });
         }
     }
-    if let Ok(services) = view.snapshot.services.get() {
-        for (service, servers) in view.named_servers() {
+    if let Ok(services) = ctx.snapshot.services.get() {
+        for (service, servers) in ctx.named_servers() {
             if service.replicas != Some(0) && !service.job && !examined.contains(service.name.as_str()) {
-                callers.push(Caller::specified(service, servers.clone(), &services.source));
+                callers.push(ClientService::specified(service, servers.clone(), &services.source));
             }
         }
     }
-    let all_apps = view.snapshot.hosts.iter().filter_map(|host| host.apps.get().ok());
+    let all_apps = ctx.snapshot.hosts.iter().filter_map(|host| host.apps.get().ok());
     // A program that ignores SIGTERM is killed when an update replaces its task.
     for exited in all_apps.flat_map(|apps| &apps.exited) {
-        if exited.exit_code == 0 || view.task(&exited.task).is_some_and(|it| it.state == TaskState::Shutdown)
-        {
+        if exited.exit_code == 0 || ctx.task(&exited.task).is_some_and(|it| it.state == TaskState::Shutdown) {
             continue;
         }
-        let of_it = |caller: &&mut Caller<'_>| caller.service.is_some_and(|it| it.id == exited.service);
+        let of_it =
+            |caller: &&mut ClientService<'_>| caller.service.is_some_and(|it| it.id == exited.service);
         for caller in callers.iter_mut().filter(of_it) {
             // A task that has been running for a while has left the failure of its predecessor behind.
             let mut running = caller
                 .service
                 .into_iter()
-                .flat_map(|it| view.tasks_of(it))
+                .flat_map(|it| ctx.tasks_of(it))
                 .filter(|it| it.state == TaskState::Running);
-            if running.any(|task| view.age_of(task.since) > MIN_STABLE_UPTIME) {
+            if running.any(|task| ctx.age_of(task.since) > MIN_STABLE_UPTIME) {
                 continue;
             }
             caller.exits = true;
             let addresses = |host: &str| {
                 let of_tasks =
-                    |service| view.tasks_of(service).flat_map(|task| task.addresses.iter().copied());
+                    |service| ctx.tasks_of(service).flat_map(|task| task.addresses.iter().copied());
                 let all =
                     |service: &'a Service| service.vips.iter().map(|(_, vip)| *vip).chain(of_tasks(service));
-                view.services_called(host).flat_map(all).collect()
+                ctx.services_called(host).flat_map(all).collect()
             };
             let lines = exited.lines.iter().rev().map(|text| Line { at: None, text });
             add_failures(&mut caller.dependencies, lines, addresses);

@@ -1,15 +1,15 @@
 //! Changes an address in a file of a container, wherever the file comes from: a mount, a config, or the image.
 
-use super::Caller;
+use super::ClientService;
 use crate::remedy::shell_quote;
 use crate::service_change::update_command;
 use crate::service_edit::{create_config, edit_config, mounted};
-use crate::{Effect, ServiceChange, Step, Target, View};
+use crate::{CheckContext, Effect, ServiceChange, Step, Target};
 use facts::connection::FileLine;
 use facts::service::ConfigFile;
 
 /// The steps that write `new` in place of the address, and start the container with it.
-pub(super) fn edit(owner: &Caller<'_>, at: &FileLine, new: &str, view: &View<'_>) -> Vec<Step> {
+pub(super) fn edit(owner: &ClientService<'_>, at: &FileLine, new: &str, ctx: &CheckContext<'_>) -> Vec<Step> {
     let FileLine { path, source, line, written } = at;
     let script = format!("{line}s|\\b{}\\b|{new}|", written.replace('.', "\\."));
     if let Some(source) = source {
@@ -21,7 +21,7 @@ pub(super) fn edit(owner: &Caller<'_>, at: &FileLine, new: &str, view: &View<'_>
         return vec![write.running(edit_config(owner.name, config, &script))];
     }
     let on_manager =
-        owner.container.filter(|(_, node)| owner.service.is_some() && view.manager().as_ref() == Some(node));
+        owner.container.filter(|(_, node)| owner.service.is_some() && ctx.manager().as_ref() == Some(node));
     let Some((container, node)) = on_manager else {
         return vec![step!("paths/edit-and-deploy", Target::AnyManager, new, line, path)];
     };
@@ -36,7 +36,7 @@ pub(super) fn edit(owner: &Caller<'_>, at: &FileLine, new: &str, view: &View<'_>
 }
 
 /// The step that replaces the container.
-pub(super) fn restart(owner: &Caller<'_>, text: String) -> Step {
+pub(super) fn restart(owner: &ClientService<'_>, text: String) -> Step {
     let name = shell_quote(owner.name);
     match owner.is_plain() {
         true => Step::manual(owner.node(), Effect::RestartsTasks, text, [format!("docker restart {name}")]),

@@ -1,12 +1,12 @@
 //! Whether the sockets of a container accept a connection to an address and port, and how to make them.
 
-use super::Caller;
+use super::ClientService;
 use super::edit::edit;
 use crate::apps::loopback_servers::loopback_server;
 use crate::phrase::join_names;
 use crate::remedy::shell_line;
 use crate::service_value::ServiceValue;
-use crate::{Effect, Remedy, Step, Target, View};
+use crate::{CheckContext, Effect, Remedy, Step, Target};
 use catalogue::programs::PROGRAMS;
 pub use facts::connection::sockets;
 use facts::host::{Listener, Owner};
@@ -17,7 +17,7 @@ use std::net::{IpAddr, SocketAddr};
 
 /// Why a container refuses a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Deaf {
+pub enum ListenerMismatch {
     /// It listens on the port, at other addresses.
     Elsewhere(Vec<IpAddr>),
     /// It listens on other ports.
@@ -27,7 +27,7 @@ pub enum Deaf {
 }
 
 /// Why no socket accepts a connection to one of the addresses; `None` if one does. A UDP socket on the port is taken to be meant.
-pub fn deaf(listeners: &[Listener], addrs: &[IpAddr], port: u16) -> Option<Deaf> {
+pub fn deaf(listeners: &[Listener], addrs: &[IpAddr], port: u16) -> Option<ListenerMismatch> {
     // A socket at `::` accepts IPv4, too; one at 0.0.0.0 accepts no IPv6.
     let takes = |own: IpAddr| {
         addrs.iter().any(|addr| {
@@ -41,14 +41,14 @@ pub fn deaf(listeners: &[Listener], addrs: &[IpAddr], port: u16) -> Option<Deaf>
         sockets(listeners).filter(|it| it.port == port).map(|it| it.addr.to_canonical()).collect();
     let ports: BTreeSet<u16> = sockets(listeners).filter(|it| takes(it.addr)).map(|it| it.port).collect();
     Some(match (at.is_empty(), ports.is_empty()) {
-        (false, _) => Deaf::Elsewhere(at.into_iter().collect()),
-        (true, false) => Deaf::OtherPorts(ports.into_iter().collect()),
-        (true, true) => Deaf::Silent,
+        (false, _) => ListenerMismatch::Elsewhere(at.into_iter().collect()),
+        (true, false) => ListenerMismatch::OtherPorts(ports.into_iter().collect()),
+        (true, true) => ListenerMismatch::Silent,
     })
 }
 
 /// As it follows "listens".
-impl fmt::Display for Deaf {
+impl fmt::Display for ListenerMismatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Elsewhere(addrs) => write!(f, "only on {}", join_names(addrs)),
@@ -95,13 +95,13 @@ pub fn listen_everywhere(
     service: Option<&Service>,
     program: &str,
     port: u16,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
 ) -> Remedy {
     let option = service.and_then(|service| unbound(service, port));
-    if let Some(owner) = Caller::called(name, view).filter(|_| option.is_none())
+    if let Some(owner) = ClientService::called(name, ctx).filter(|_| option.is_none())
         && let Some(line) = owner.read.and_then(|(client, _)| client.loopback.as_ref())
     {
-        let mut steps = edit(&owner, line, "0.0.0.0", view).into_iter();
+        let mut steps = edit(&owner, line, "0.0.0.0", ctx).into_iter();
         let opening = steps.next().map(|step| step.with_effect(Effect::GrantsAccess));
         return remedy!("paths/listen-on-all-addresses", Target::AnyManager, name, port)
             .then(opening.into_iter().chain(steps));

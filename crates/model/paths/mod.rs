@@ -12,8 +12,8 @@ mod remedy;
 mod target;
 mod trace;
 
-pub use client::{Caller, callers};
+pub use client::{ClientService, callers};
 pub use finding::report;
 pub use remedy::{is_internal, readdress};
 pub use target::{Instance, Server};
-pub use trace::{Fault, Trace};
+pub use trace::{PathFailure, Trace};

@@ -1,9 +1,9 @@
 //! A dependency on the node of the client itself: at its address, or at the gateway of a bridge.
 
 use super::Trace;
-use super::listening::{Deaf, deaf, owner};
+use super::listening::{ListenerMismatch, deaf, owner};
 use crate::links::open_port::Frontend;
-use crate::{Remedy, Step, View};
+use crate::{CheckContext, Remedy, Step};
 use catalogue::programs::PROGRAMS;
 use facts::Host;
 use facts::link::Outcome;
@@ -20,19 +20,19 @@ pub struct NodePort<'a> {
     /// The process with a socket on the port; empty if it is not known.
     program: &'a str,
     /// Why no socket accepts the connection. If one does, only the firewall of the node is between.
-    deaf: Option<Deaf>,
+    deaf: Option<ListenerMismatch>,
 }
 
 impl<'a> NodePort<'a> {
     /// For a connection that failed. A port that a service publishes has another path.
-    pub(super) fn of(trace: &Trace<'a, '_>, view: &View<'a>) -> Option<Self> {
+    pub(super) fn find(trace: &Trace<'a, '_>, ctx: &CheckContext<'a>) -> Option<Self> {
         let (connect, (_, node)) = (trace.connects().next()?, trace.caller.container?);
         let (addr, port) = (connect.addr, connect.port);
-        let host = view.snapshot.hosts.iter().find(|host| host.name == *node)?;
+        let host = ctx.snapshot.hosts.iter().find(|host| host.name == *node)?;
         host.interfaces.get().ok()?.iter().flat_map(|it| &it.addresses).find(|it| it.addr == addr)?;
         let listeners = &host.listeners.get().ok()?.value;
         let (program, deaf) = (owner(listeners, port), deaf(listeners, &[addr], port));
-        let services = view.snapshot.services.get();
+        let services = ctx.snapshot.services.get();
         let is_published = (["dockerd", "docker-proxy"].contains(&program) && port != METRICS)
             || services
                 .iter()
@@ -40,7 +40,7 @@ impl<'a> NodePort<'a> {
                 .flat_map(|it| &it.ports)
                 .any(|it| it.published == port);
         let is_explained = deaf.is_some() || !matches!(connect.outcome, Outcome::Refused { .. });
-        let is_loopback = matches!(deaf, Some(Deaf::Elsewhere(_)));
+        let is_loopback = matches!(deaf, Some(ListenerMismatch::Elsewhere(_)));
         (is_explained && (is_loopback || !is_published)).then_some(Self { host, addr, port, program, deaf })
     }
 
@@ -50,7 +50,9 @@ impl<'a> NodePort<'a> {
         let program = if self.program.is_empty() { "a program" } else { self.program };
         match &self.deaf {
             None => format!("{program} listens there, and the firewall of {node} keeps containers from it"),
-            Some(why @ Deaf::Elsewhere(_)) => format!("{program} on {node} listens on port {port} {why}"),
+            Some(why @ ListenerMismatch::Elsewhere(_)) => {
+                format!("{program} on {node} listens on port {port} {why}")
+            }
             Some(_) if port == METRICS => format!("the engine of {node} serves no metrics there"),
             Some(_) => format!("nothing listens on port {port} of {node}"),
         }
@@ -71,7 +73,7 @@ impl<'a> NodePort<'a> {
                 };
                 remedy!("paths/serve-metrics", host).then([edit, Step::restart_engine(host)])
             }
-            Some(Deaf::Elsewhere(_)) => {
+            Some(ListenerMismatch::Elsewhere(_)) => {
                 let setting = PROGRAMS.bind_settings.iter().find(|(of, _)| program.starts_with(*of));
                 let setting = setting.map(|(_, it)| format!(" ({})", it.replace("PORT", &port.to_string())));
                 remedy!("paths/listen-on-node", host, addr, port, setting = setting.unwrap_or_default())
@@ -83,7 +85,7 @@ impl<'a> NodePort<'a> {
     /// The command that lets the containers of tasks connect to the port.
     fn allow(&self) -> String {
         let port = self.port;
-        match Frontend::of(self.host) {
+        match Frontend::find(self.host) {
             Some(Frontend::Ufw) => format!("ufw allow in on docker_gwbridge to any port {port} proto tcp"),
             Some(Frontend::Firewalld) => {
                 let add = format!(

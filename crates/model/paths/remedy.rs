@@ -1,15 +1,15 @@
 //! The remedy for a broken path, with the values of this swarm.
 
 use super::edit::{edit, restart};
-use super::listening::{self, Deaf};
+use super::listening::{self, ListenerMismatch};
 use super::target::networks;
-use super::{Fault, Server, Trace};
+use super::{PathFailure, Server, Trace};
 use crate::networks::free_subnet::free_subnet;
 use crate::networks::network_names::network_name;
 use crate::remedies::larger_subnet::with_subnet;
 use crate::remedy::{shell_line, shell_quote};
 use crate::service_value::ServiceValue;
-use crate::{Remedy, ServiceChange, Step, Target, View};
+use crate::{CheckContext, Remedy, ServiceChange, Step, Target};
 use facts::connection::{FileLine, Origin, Proxy};
 use facts::host::Address;
 use facts::service::Service;
@@ -18,32 +18,32 @@ pub(super) fn is_scaled_down(trace: &Trace<'_, '_>) -> bool {
     trace.server.as_ref().and_then(|server| server.service).is_some_and(|service| service.replicas == Some(0))
 }
 
-pub fn is_internal(trace: &Trace<'_, '_>, view: &View<'_>) -> bool {
+pub fn is_internal(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> bool {
     let own = trace.caller.networks();
-    !own.is_empty() && own.iter().all(|id| networks(view).any(|it| it.id.as_str() == *id && it.internal))
+    !own.is_empty() && own.iter().all(|id| networks(ctx).any(|it| it.id.as_str() == *id && it.internal))
 }
 
 /// The network of the server to which the client should be attached: an attachable one, where there is one.
-pub(super) fn network_of(trace: &Trace<'_, '_>, view: &View<'_>) -> Option<String> {
+pub(super) fn network_of(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Option<String> {
     let service = trace.server.as_ref()?.service?;
     let name = trace.dependency.host.trim_start_matches("tasks.");
     let fits = |id: &&String| {
-        (service.goes_by(name, id), networks(view).any(|it| it.id.as_str() == *id && it.attachable))
+        (service.goes_by(name, id), networks(ctx).any(|it| it.id.as_str() == *id && it.attachable))
     };
-    service.networks.iter().rev().max_by_key(fits).map(|id| network_name(id, view))
+    service.networks.iter().rev().max_by_key(fits).map(|id| network_name(id, ctx))
 }
 
 /// Whether only the output of the client says that it needs what the remedy would give it.
-pub(super) fn rests_on_claim(trace: &Trace<'_, '_>, fault: &Fault<'_>) -> bool {
+pub(super) fn rests_on_claim(trace: &Trace<'_, '_>, fault: &PathFailure<'_>) -> bool {
     let dependency = trace.dependency;
     match fault {
         // The engine confirms that the address is vacant, and the remedy has no value of the line.
-        Fault::Gone(..) => false,
+        PathFailure::Gone(..) => false,
         _ if dependency.origin == Origin::Output => true,
         // These remedies open a port.
-        Fault::OfNode(_) => dependency.port_is_logged,
+        PathFailure::OfNode(_) => dependency.port_is_logged,
         // A server with a single port can only be meant to be reached there. One of several may be for its administrator.
-        Fault::Refused(task, Some(Deaf::Elsewhere(_))) if dependency.port_is_logged => {
+        PathFailure::Refused(task, Some(ListenerMismatch::Elsewhere(_))) if dependency.port_is_logged => {
             let announced = trace.server.as_ref().map_or(&[][..], |server| server.announced);
             let listeners = task.netns.map_or(announced, |netns| &netns.listeners);
             listening::sockets(listeners).any(|socket| Some(socket.port) != dependency.port)
@@ -52,31 +52,31 @@ pub(super) fn rests_on_claim(trace: &Trace<'_, '_>, fault: &Fault<'_>) -> bool {
     }
 }
 
-pub(super) fn remedy(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
-    let remedy = cure(trace, fault, view);
+pub(super) fn remedy(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) -> Remedy {
+    let remedy = cure(trace, fault, ctx);
     if rests_on_claim(trace, fault) { remedy.on_claim() } else { remedy }
 }
 
-fn cure(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
+fn cure(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) -> Remedy {
     let (client, to) = (trace.caller.name, trace.dependency);
     let (server, service) =
         trace.server.as_ref().map_or(("", None), |Server { name, service, .. }| (*name, *service));
     let port = to.port.unwrap_or_default();
     match fault {
-        Fault::Itself(Some(meant)) => {
+        PathFailure::Itself(Some(meant)) => {
             let target = meant.ports.iter().find(|it| it.published == port).map(|it| it.target);
-            readdress(trace, &meant.name, target.or(to.port), view)
+            readdress(trace, &meant.name, target.or(to.port), ctx)
         }
-        Fault::NoSuchName(Some(meant)) => {
-            match (readdress(trace, &meant.name, to.port, view), alias(trace, meant, view)) {
+        PathFailure::NoSuchName(Some(meant)) => {
+            match (readdress(trace, &meant.name, to.port, ctx), alias(trace, meant, ctx)) {
                 (edit, Some(alias)) if edit.steps.iter().all(|step| step.commands().is_empty()) => alias,
                 (edit, _) => edit,
             }
         }
-        Fault::Itself(None) | Fault::NoSuchName(None) => {
+        PathFailure::Itself(None) | PathFailure::NoSuchName(None) => {
             remedy!("paths/name-a-service", Target::AnyManager, client, host = to.host)
         }
-        Fault::DesktopName => {
+        PathFailure::DesktopName => {
             let text = "add it under extra_hosts. It then leads to the node of each task, where the server has to listen on more than 127.0.0.1";
             let step = Step::update(
                 client,
@@ -85,16 +85,18 @@ fn cure(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
             );
             remedy!("paths/define-host-gateway", Target::AnyManager, host = to.host, client).then([step])
         }
-        Fault::NoSharedNetwork => attach(trace, view),
-        Fault::NoTask if is_scaled_down(trace) => {
+        PathFailure::NoSharedNetwork => attach(trace, ctx),
+        PathFailure::NoTask if is_scaled_down(trace) => {
             remedy!("service/scale-up", Target::AnyManager, service = server)
         }
-        Fault::NoTask => remedy!("paths/ask-about-server", Target::AnyManager, server),
-        Fault::NoRecord | Fault::Vip => {
+        PathFailure::NoTask => remedy!("paths/ask-about-server", Target::AnyManager, server),
+        PathFailure::NoRecord | PathFailure::Vip => {
             remedy!("dns/announce-tasks-again", Target::AnyManager, service = server)
         }
-        Fault::Overridden(addr) => crate::remedies::host_entry::remove_entry(client, &to.host, *addr, view),
-        Fault::Gone(meant, _) => {
+        PathFailure::Overridden(addr) => {
+            crate::remedies::host_entry::remove_entry(client, &to.host, *addr, ctx)
+        }
+        PathFailure::Gone(meant, _) => {
             let again = match trace
                 .caller
                 .dependencies
@@ -109,44 +111,44 @@ fn cure(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
             let text = format!("restart it, so that it resolves {} again{again}", meant.name);
             remedy!("paths/restart-client", Target::AnyManager, client).then([restart(trace.caller, text)])
         }
-        Fault::GaveUp(_) => {
+        PathFailure::GaveUp(_) => {
             let text = "restart it, unless its log shows that it is still starting; swarm has no order of starts, so let it try again or exit";
             remedy!("paths/restart-client", Target::AnyManager, client)
                 .then([restart(trace.caller, text.into())])
         }
-        Fault::OnlyInHosts(addr) => readdress(trace, &addr.to_string(), to.port, view),
-        Fault::OfNode(port) => port.remedy(client),
-        Fault::Unanswered(_) => remedy!("paths/test-overlay", Target::AnyManager, client, server),
-        Fault::Refused(task, Some(Deaf::Elsewhere(_))) => {
+        PathFailure::OnlyInHosts(addr) => readdress(trace, &addr.to_string(), to.port, ctx),
+        PathFailure::OfNode(port) => port.remedy(client),
+        PathFailure::Unanswered(_) => remedy!("paths/test-overlay", Target::AnyManager, client, server),
+        PathFailure::Refused(task, Some(ListenerMismatch::Elsewhere(_))) => {
             let program =
                 task.netns.map(|netns| listening::owner(&netns.listeners, port)).unwrap_or_default();
-            listening::listen_everywhere(server, service, program, port, view)
+            listening::listen_everywhere(server, service, program, port, ctx)
         }
-        Fault::Refused(_, Some(Deaf::OtherPorts(ports))) => {
+        PathFailure::Refused(_, Some(ListenerMismatch::OtherPorts(ports))) => {
             let published = service
                 .iter()
                 .flat_map(|it| &it.ports)
                 .find(|it| it.published == port && ports.contains(&it.target));
-            readdress(trace, &to.host, published.map(|it| it.target).or(ports.first().copied()), view)
+            readdress(trace, &to.host, published.map(|it| it.target).or(ports.first().copied()), ctx)
         }
-        Fault::Refused(task, None) => {
+        PathFailure::Refused(task, None) => {
             remedy!("paths/see-sockets", Target::manager(task.node.clone()), client, server, port)
         }
-        Fault::Refused(_, Some(Deaf::Silent)) => {
+        PathFailure::Refused(_, Some(ListenerMismatch::Silent)) => {
             remedy!("paths/read-server-output", Target::AnyManager, server)
         }
-        Fault::Shadowed(network, addr) => {
-            let all: Vec<_> = networks(view).cloned().collect();
+        PathFailure::Shadowed(network, addr) => {
+            let all: Vec<_> = networks(ctx).cloned().collect();
             // Its neighbours are likely to be in use outside the swarm, too.
             let subnet = free_subnet(&all, &[Address { addr: *addr, prefix: 16 }], 24);
             let title = format!("Move {} to a subnet that is not used outside the swarm", network.name);
-            with_subnet(title, network, subnet, "set the subnet under ipam in the stack file too", view)
+            with_subnet(title, network, subnet, "set the subnet under ipam in the stack file too", ctx)
         }
-        Fault::Outside(_) if is_internal(trace, view) => {
+        PathFailure::Outside(_) if is_internal(trace, ctx) => {
             remedy!("paths/attach-to-gateway", Target::AnyManager, client)
         }
-        Fault::Outside(outcome) => {
-            if let Some(alias) = own_proxy(trace, view).and_then(|proxy| alias(trace, proxy, view)) {
+        PathFailure::Outside(outcome) => {
+            if let Some(alias) = own_proxy(trace, ctx).and_then(|proxy| alias(trace, proxy, ctx)) {
                 return alias;
             }
             let host = shell_quote(&to.host);
@@ -161,12 +163,11 @@ fn cure(trace: &Trace<'_, '_>, fault: &Fault<'_>, view: &View<'_>) -> Remedy {
     }
 }
 
-fn attach(trace: &Trace<'_, '_>, view: &View<'_>) -> Remedy {
+fn attach(trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) -> Remedy {
     let (client, server) = (trace.caller.name, trace.server.as_ref().map_or("", |server| server.name));
-    let is_usable = |name: &String| {
-        !trace.caller.is_plain() || networks(view).any(|it| it.name == *name && it.attachable)
-    };
-    let usable = network_of(trace, view).filter(is_usable);
+    let is_usable =
+        |name: &String| !trace.caller.is_plain() || networks(ctx).any(|it| it.name == *name && it.attachable);
+    let usable = network_of(trace, ctx).filter(is_usable);
     let network = usable.clone().unwrap_or_else(|| "shared".to_owned());
     let attachment = format!("name={network},alias={}", trace.dependency.host.trim_start_matches("tasks."));
     let create = usable
@@ -185,9 +186,9 @@ fn attach(trace: &Trace<'_, '_>, view: &View<'_>) -> Remedy {
 }
 
 /// The proxy of this swarm that serves a public name. From inside, that name often does not resolve, or does not come back through NAT.
-fn own_proxy<'a>(trace: &Trace<'_, '_>, view: &View<'a>) -> Option<&'a Service> {
+fn own_proxy<'a>(trace: &Trace<'_, '_>, ctx: &CheckContext<'a>) -> Option<&'a Service> {
     let (host, port) = (&trace.dependency.host, trace.dependency.port?);
-    let services = &view.snapshot.services.get().ok()?.value;
+    let services = &ctx.snapshot.services.get().ok()?.value;
     let names_it = |text: &String| text.split(['`', ',', ' ']).any(|word| word.eq_ignore_ascii_case(host));
     let is_routed = |it: &Service| it.labels.values().chain(it.env.get("VIRTUAL_HOST")).any(names_it);
     let mut proxies =
@@ -196,7 +197,7 @@ fn own_proxy<'a>(trace: &Trace<'_, '_>, view: &View<'a>) -> Option<&'a Service> 
 }
 
 /// Gives the server the name that the client uses, which works wherever that name is written.
-fn alias(trace: &Trace<'_, '_>, server: &Service, view: &View<'_>) -> Option<Remedy> {
+fn alias(trace: &Trace<'_, '_>, server: &Service, ctx: &CheckContext<'_>) -> Option<Remedy> {
     let (own, host) = (trace.caller.networks(), trace.dependency.host.trim_start_matches("tasks."));
     // A name that only the output has could be that of any other host, whose traffic the server would then get.
     let is_own_name = server.name.ends_with(&format!("_{host}"));
@@ -206,13 +207,13 @@ fn alias(trace: &Trace<'_, '_>, server: &Service, view: &View<'_>) -> Option<Rem
     let id = server.networks.iter().find(|id| own.contains(&id.as_str()))?;
     let present = server.network_aliases.iter().filter(|(on, _)| on == id).map(|(_, alias)| alias.as_str());
     let aliases: String = present.chain([host]).map(|alias| format!(",alias={alias}")).collect();
-    let network = network_name(id, view);
+    let network = network_name(id, ctx);
     let attachment = format!("name={network}{aliases}");
     Some(remedy!("paths/add-alias", Target::AnyManager, server = server.name, host, network, attachment))
 }
 
 /// Changes the address where the client has it.
-pub fn readdress(trace: &Trace<'_, '_>, host: &str, port: Option<u16>, view: &View<'_>) -> Remedy {
+pub fn readdress(trace: &Trace<'_, '_>, host: &str, port: Option<u16>, ctx: &CheckContext<'_>) -> Remedy {
     let (client, old) = (trace.caller.name, trace.dependency);
     let new = port.map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
     let service = trace.caller.service;
@@ -238,10 +239,10 @@ pub fn readdress(trace: &Trace<'_, '_>, host: &str, port: Option<u16>, view: &Vi
         Origin::File { at, port_line: Some(line), .. } if host == old.host => {
             let of_port =
                 FileLine { line: *line, written: old.port.unwrap_or_default().to_string(), ..at.clone() };
-            edit(trace.caller, &of_port, &port.unwrap_or_default().to_string(), view)
+            edit(trace.caller, &of_port, &port.unwrap_or_default().to_string(), ctx)
         }
         Origin::File { at, .. } => {
-            edit(trace.caller, at, if at.written == old.host && port == old.port { host } else { &new }, view)
+            edit(trace.caller, at, if at.written == old.host && port == old.port { host } else { &new }, ctx)
         }
         Origin::Label => {
             let server = trace

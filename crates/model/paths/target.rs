@@ -1,13 +1,13 @@
 //! What a name or an address stands for: a service, and its tasks with their sockets.
 
-use super::Caller;
-use crate::View;
+use super::ClientService;
+use crate::CheckContext;
 use crate::tasks::task_slots::{is_on_down_node, seconds_since};
 use facts::container::{Container, Netns};
 use facts::host::{Listener, Protocol};
 use facts::network::{EndpointRecord, Network};
 use facts::service::Service;
-use facts::{NodeName, Seen, TaskId, TaskState};
+use facts::{NodeName, Sourced, TaskId, TaskState};
 use std::net::IpAddr;
 
 /// The service that a client connects to.
@@ -32,26 +32,26 @@ pub struct Instance<'a> {
     /// For how many seconds it has been running, where that is known.
     pub age: Option<i64>,
     /// Its network namespace, where its node was examined.
-    pub netns: Option<&'a Seen<Netns>>,
+    pub netns: Option<&'a Sourced<Netns>>,
 }
 
 impl<'a> Server<'a> {
     /// The service behind a host: on a network of the client, else on any.
-    pub fn behind(host: &str, caller: &Caller<'a>, view: &View<'a>) -> Option<Self> {
+    pub fn behind(host: &str, caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<Self> {
         let own = caller.networks();
         let name = host.strip_prefix("tasks.").unwrap_or(host);
         let addr = host.parse::<IpAddr>().ok();
-        let Ok(services) = view.snapshot.services.get() else {
-            return Self::recorded(name, addr, &own, view);
+        let Ok(services) = ctx.snapshot.services.get() else {
+            return Self::recorded(name, addr, &own, ctx);
         };
         let found = match addr {
             Some(addr) => services.iter().find(|service| {
-                let mut running = view.tasks_of(service).filter(|task| task.state == TaskState::Running);
+                let mut running = ctx.tasks_of(service).filter(|task| task.state == TaskState::Running);
                 service.vips.iter().any(|(_, vip)| *vip == addr)
                     || running.any(|task| task.addresses.contains(&addr))
             }),
             None => {
-                let mut called = view.services_called(name);
+                let mut called = ctx.services_called(name);
                 let shared = called.clone().find(|service| own.iter().any(|id| service.goes_by(name, id)));
                 // Many stacks have a db.
                 let stack = caller.service.and_then(Service::stack);
@@ -69,13 +69,13 @@ impl<'a> Server<'a> {
                 service.goes_by(name, id)
             }
         };
-        Some(Self { network: own.iter().copied().find(shares), ..Self::of(service, &own, view) })
+        Some(Self { network: own.iter().copied().find(shares), ..Self::of(service, &own, ctx) })
     }
 
     /// A service with the addresses of its tasks on these networks.
-    pub fn of(service: &'a Service, networks: &[&str], view: &View<'a>) -> Self {
-        let nodes = view.snapshot.nodes.get().map(|nodes| nodes.as_slice()).unwrap_or_default();
-        let running = view
+    pub fn of(service: &'a Service, networks: &[&str], ctx: &CheckContext<'a>) -> Self {
+        let nodes = ctx.snapshot.nodes.get().map(|nodes| nodes.as_slice()).unwrap_or_default();
+        let running = ctx
             .tasks_of(service)
             .filter(|it| it.state == TaskState::Running && it.desired == TaskState::Running);
         let instances = running.filter(|task| !is_on_down_node(task, nodes)).map(|task| {
@@ -87,11 +87,11 @@ impl<'a> Server<'a> {
                     .iter()
                     .find(|node| Some(&node.id) == task.node.as_ref())
                     .map(|node| node.name.clone()),
-                age: Some(seconds_since(task.since, view)),
-                netns: container(&task.id, view).and_then(|it| it.netns.get().ok()),
+                age: Some(seconds_since(task.since, ctx)),
+                netns: container(&task.id, ctx).and_then(|it| it.netns.get().ok()),
             }
         });
-        let read = Caller::called(&service.name, view).and_then(|it| it.read);
+        let read = ClientService::called(&service.name, ctx).and_then(|it| it.read);
         let announced = read.map_or(&[][..], |(client, _)| &client.announced);
         Self {
             name: &service.name,
@@ -120,8 +120,8 @@ impl<'a> Server<'a> {
     }
 
     /// The same from service discovery, which is all that a worker knows.
-    fn recorded(name: &str, addr: Option<IpAddr>, own: &[&str], view: &View<'a>) -> Option<Self> {
-        let networks = view.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok());
+    fn recorded(name: &str, addr: Option<IpAddr>, own: &[&str], ctx: &CheckContext<'a>) -> Option<Self> {
+        let networks = ctx.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok());
         let is_it =
             |it: &&EndpointRecord| !it.service.is_empty() && (Some(it.addr) == addr || it.may_go_by(name));
         let has = |network: &'a Network| Some((network, network.records.iter().flatten().find(is_it)?));
@@ -130,11 +130,11 @@ impl<'a> Server<'a> {
         let (network, first) = shared.into_iter().find_map(has)?;
         let records = network.records.iter().flatten().filter(|it| it.service == first.service);
         let instances = records.map(|record| {
-            let container = record.task().and_then(|task| container(&task, view));
+            let container = record.task().and_then(|task| container(&task, ctx));
             Instance {
                 addrs: vec![record.addr],
-                node: record.host.map(|addr| view.name_of(addr)),
-                age: container.map(|it| seconds_since(it.created, view)),
+                node: record.host.map(|addr| ctx.name_of(addr)),
+                age: container.map(|it| seconds_since(it.created, ctx)),
                 netns: container.and_then(|it| it.netns.get().ok()),
             }
         });
@@ -149,14 +149,14 @@ impl<'a> Server<'a> {
     }
 }
 
-fn container<'a>(task: &TaskId, view: &View<'a>) -> Option<&'a Container> {
-    let all = view.snapshot.hosts.iter().filter_map(|host| host.containers.get().ok());
+fn container<'a>(task: &TaskId, ctx: &CheckContext<'a>) -> Option<&'a Container> {
+    let all = ctx.snapshot.hosts.iter().filter_map(|host| host.containers.get().ok());
     all.flat_map(|containers| &containers.value).find(|container| container.task == *task)
 }
 
 /// The networks that the examined nodes know.
-pub(super) fn networks<'a>(view: &View<'a>) -> impl Iterator<Item = &'a Network> + use<'a> {
-    view.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok()).flat_map(|list| &list.value)
+pub(super) fn networks<'a>(ctx: &CheckContext<'a>) -> impl Iterator<Item = &'a Network> + use<'a> {
+    ctx.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok()).flat_map(|list| &list.value)
 }
 
 /// The usual ports of the servers that the words of a name, joined by `_`, stand for.

@@ -1,10 +1,10 @@
 //! Follows one dependency to the first hop that is broken.
 
-use super::listening::{Deaf, deaf, names_loopback};
+use super::listening::{ListenerMismatch, deaf, names_loopback};
 use super::node::NodePort;
 use super::target::{implied_ports, networks, usual_port};
-use super::{Caller, Instance, Server};
-use crate::View;
+use super::{ClientService, Instance, Server};
+use crate::CheckContext;
 use crate::apps::workload::{base_name, is_stateful};
 use crate::tasks::task_slots::seconds_since;
 use facts::SignedDuration;
@@ -27,16 +27,16 @@ const MAX_LINE_AGE: SignedDuration = SignedDuration::from_secs(45);
 
 /// The path of one dependency.
 pub struct Trace<'a, 't> {
-    pub caller: &'t Caller<'a>,
+    pub caller: &'t ClientService<'a>,
     pub dependency: &'t Dependency,
     /// The service behind the host.
     pub server: Option<Server<'a>>,
     /// The first broken hop; `None` where none is seen to be broken.
-    pub fault: Option<Fault<'a>>,
+    pub fault: Option<PathFailure<'a>>,
 }
 
 /// How a path is broken.
-pub enum Fault<'a> {
+pub enum PathFailure<'a> {
     /// The host is the client itself. A service that has the port may be meant.
     Itself(Option<&'a Service>),
     /// No service has the name. One with a similar name may be meant.
@@ -60,7 +60,7 @@ pub enum Fault<'a> {
     /// The tasks answer, and the VIP does not.
     Vip,
     /// A task refuses the connection; with the reason, where its sockets or its specification show it.
-    Refused(Instance<'a>, Option<Deaf>),
+    Refused(Instance<'a>, Option<ListenerMismatch>),
     /// The address of a host outside the swarm is in the subnet of this overlay of the client, so packets stay on it.
     Shadowed(&'a Network, IpAddr),
     /// The address is that of the client's own node.
@@ -71,7 +71,7 @@ pub enum Fault<'a> {
     Outside(Option<Outcome>),
 }
 
-impl Fault<'_> {
+impl PathFailure<'_> {
     /// The error that the program gets.
     fn fits(&self, error: Error) -> bool {
         match self {
@@ -94,9 +94,9 @@ impl Fault<'_> {
 
 impl<'a, 't> Trace<'a, 't> {
     /// Follows a dependency of the caller.
-    pub fn of(caller: &'t Caller<'a>, dependency: &'t Dependency, view: &View<'a>) -> Self {
+    pub fn of(caller: &'t ClientService<'a>, dependency: &'t Dependency, ctx: &CheckContext<'a>) -> Self {
         let server =
-            if dependency.is_loopback() { None } else { Server::behind(&dependency.host, caller, view) };
+            if dependency.is_loopback() { None } else { Server::behind(&dependency.host, caller, ctx) };
         let mut trace = Self { caller, dependency, server, fault: None };
         // A name that resolves without a shared network is that of a host outside the swarm.
         if trace.resolved().is_some()
@@ -106,15 +106,13 @@ impl<'a, 't> Trace<'a, 't> {
             trace.server = None;
         }
         trace.fault = match &trace.server {
-            Some(server) if trace.is_open() => {
-                trace.kept_address(server, view).or_else(|| trace.gave_up(view))
-            }
-            _ if trace.is_open() => trace.only_in_hosts().or_else(|| trace.gave_up(view)),
-            _ if dependency.is_loopback() => trace.itself(view),
-            Some(server) => trace.to_service(server, view),
-            None => trace.to_other(view),
+            Some(server) if trace.is_open() => trace.kept_address(server, ctx).or_else(|| trace.gave_up(ctx)),
+            _ if trace.is_open() => trace.only_in_hosts().or_else(|| trace.gave_up(ctx)),
+            _ if dependency.is_loopback() => trace.itself(ctx),
+            Some(server) => trace.to_service(server, ctx),
+            None => trace.to_other(ctx),
         };
-        if matches!(trace.fault, Some(Fault::Gone(..))) && trace.has_recovered() {
+        if matches!(trace.fault, Some(PathFailure::Gone(..))) && trace.has_recovered() {
             trace.fault = None;
         }
         trace
@@ -169,11 +167,11 @@ impl<'a, 't> Trace<'a, 't> {
     /// Whether the program was seen to fail in the way that the fault explains, or is known to try.
     pub fn is_tried(&self) -> bool {
         let fits =
-            |fault: &Fault<'_>| self.dependency.failure.as_ref().is_some_and(|it| fault.fits(it.error));
+            |fault: &PathFailure<'_>| self.dependency.failure.as_ref().is_some_and(|it| fault.fits(it.error));
         self.fault.as_ref().is_some_and(|fault| self.dependency.is_polled() || fits(fault))
     }
 
-    fn itself(&self, view: &View<'a>) -> Option<Fault<'a>> {
+    fn itself(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
         let port = self.dependency.port?;
         let own = [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
         let listens =
@@ -183,13 +181,13 @@ impl<'a, 't> Trace<'a, 't> {
         if listens
             || announces
             || self.connects().any(|it| it.outcome == Outcome::Open)
-            || self.caller.is_on_host(view)
+            || self.caller.is_on_host(ctx)
         {
             return None;
         }
         let networks = self.caller.networks();
         let has_port = |service: &&'a Service| {
-            let server = Server::of(service, &networks, view);
+            let server = Server::of(service, &networks, ctx);
             let accepts =
                 |it: &Instance<'_>| it.netns.is_some_and(|ns| deaf(&ns.listeners, &it.addrs, port).is_none());
             let is_known = usual_port(&service.image) == Some(port)
@@ -198,29 +196,29 @@ impl<'a, 't> Trace<'a, 't> {
                 || server.announced.iter().any(|it| it.port == port)
                 || server.instances.iter().any(accepts)
         };
-        let meant = self.neighbours(view).find(has_port);
-        (meant.is_some() || self.caller.container.is_some() || self.lasts(view))
-            .then_some(Fault::Itself(meant))
+        let meant = self.neighbours(ctx).find(has_port);
+        (meant.is_some() || self.caller.container.is_some() || self.lasts(ctx))
+            .then_some(PathFailure::Itself(meant))
     }
 
     /// The other services on the networks of the client.
-    fn neighbours(&self, view: &View<'a>) -> impl Iterator<Item = &'a Service> + use<'a> {
+    fn neighbours(&self, ctx: &CheckContext<'a>) -> impl Iterator<Item = &'a Service> + use<'a> {
         let (networks, name) = (self.caller.networks(), self.caller.name);
-        let services = view.snapshot.services.get().into_iter().flat_map(|services| &services.value);
+        let services = ctx.snapshot.services.get().into_iter().flat_map(|services| &services.value);
         services
             .filter(move |it| it.name != name && it.networks.iter().any(|id| networks.contains(&id.as_str())))
     }
 
-    fn to_service(&self, server: &Server<'a>, view: &View<'a>) -> Option<Fault<'a>> {
+    fn to_service(&self, server: &Server<'a>, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
         if server.network.is_none() {
-            return Some(Fault::NoSharedNetwork);
+            return Some(PathFailure::NoSharedNetwork);
         }
         if server.instances.is_empty() {
-            return Some(Fault::NoTask);
+            return Some(PathFailure::NoTask);
         }
         if self.probe().is_some() && self.resolved().is_none() {
             // A worker only guesses that the name is an alias.
-            return server.service.map(|_| Fault::NoRecord);
+            return server.service.map(|_| PathFailure::NoRecord);
         }
         let port = self.dependency.port?;
         if self.probe().is_some_and(|probe| probe.from_hosts_file)
@@ -228,7 +226,7 @@ impl<'a, 't> Trace<'a, 't> {
             && server.instances.iter().all(|it| !it.addrs.contains(&addr))
             && self.connects().any(|it| it.addr == addr && it.outcome != Outcome::Open)
         {
-            return Some(Fault::Overridden(addr));
+            return Some(PathFailure::Overridden(addr));
         }
         let outcome = |instance: &Instance<'_>| {
             self.connects().find(|it| instance.addrs.contains(&it.addr)).map(|it| &it.outcome)
@@ -236,29 +234,30 @@ impl<'a, 't> Trace<'a, 't> {
         let broken = |instance: &Instance<'a>| {
             let seen = instance.netns.map(|netns| deaf(&netns.listeners, &instance.addrs, port));
             match (outcome(instance), seen) {
-                (None, None) if self.probe().is_none() => self.by_output(server, instance, port, view),
+                (None, None) if self.probe().is_none() => self.by_output(server, instance, port, ctx),
                 (Some(Outcome::Open), _) | (None, None | Some(None)) => None,
                 // Its socket was opened after the probe.
                 (Some(Outcome::Refused { .. }), Some(None)) => None,
                 (Some(Outcome::Refused { .. }) | None, Some(why)) => {
-                    Some(Fault::Refused(instance.clone(), why))
+                    Some(PathFailure::Refused(instance.clone(), why))
                 }
                 (Some(Outcome::Refused { .. }), None) => {
-                    Some(Fault::Refused(instance.clone(), unseen_reason(server, instance, port)))
+                    Some(PathFailure::Refused(instance.clone(), unseen_reason(server, instance, port)))
                 }
-                (Some(_), _) => Some(Fault::Unanswered(instance.clone())),
+                (Some(_), _) => Some(PathFailure::Unanswered(instance.clone())),
             }
         };
         // The task that is known best stands for all.
-        let known = |fault: &Fault<'_>| match fault {
-            Fault::Refused(it, _) | Fault::Unanswered(it) => (it.netns.is_some(), it.age),
+        let known = |fault: &PathFailure<'_>| match fault {
+            PathFailure::Refused(it, _) | PathFailure::Unanswered(it) => (it.netns.is_some(), it.age),
             _ => (false, None),
         };
         let is_vip = |it: &Connect| {
             server.service.is_some_and(|service| service.vips.iter().any(|(_, vip)| *vip == it.addr))
         };
-        let vip =
-            || self.connects().any(|it| is_vip(it) && it.outcome != Outcome::Open).then_some(Fault::Vip);
+        let vip = || {
+            self.connects().any(|it| is_vip(it) && it.outcome != Outcome::Open).then_some(PathFailure::Vip)
+        };
         server.instances.iter().filter_map(broken).max_by_key(known).or_else(vip)
     }
 
@@ -269,31 +268,31 @@ impl<'a, 't> Trace<'a, 't> {
         server: &Server<'a>,
         task: &Instance<'a>,
         port: u16,
-        view: &View<'a>,
-    ) -> Option<Fault<'a>> {
+        ctx: &CheckContext<'a>,
+    ) -> Option<PathFailure<'a>> {
         let failure = self.dependency.failure.as_ref()?;
-        let age = failure.at.map_or(0, |at| seconds_since(Some(at), view));
+        let age = failure.at.map_or(0, |at| seconds_since(Some(at), ctx));
         if task.age? - age < START_GRACE.as_secs() {
             return None;
         }
         match (failure.error, unseen_reason(server, task, port)) {
-            (Error::Refused, why) if why.is_some() || self.lasts(view) => {
-                Some(Fault::Refused(task.clone(), why))
+            (Error::Refused, why) if why.is_some() || self.lasts(ctx) => {
+                Some(PathFailure::Refused(task.clone(), why))
             }
-            (Error::Unspecified, Some(why)) => Some(Fault::Refused(task.clone(), Some(why))),
-            (Error::Unanswered, _) if self.lasts(view) => Some(Fault::Unanswered(task.clone())),
+            (Error::Unspecified, Some(why)) => Some(PathFailure::Refused(task.clone(), Some(why))),
+            (Error::Unanswered, _) if self.lasts(ctx) => Some(PathFailure::Unanswered(task.clone())),
             _ => None,
         }
     }
 
     /// Whether the program failed again and again, up to a moment ago.
-    fn lasts(&self, view: &View<'a>) -> bool {
+    fn lasts(&self, ctx: &CheckContext<'a>) -> bool {
         let is_recent =
-            |it: &Failure| it.earlier >= 2 && it.at.is_some_and(|at| view.age_of(Some(at)) <= MAX_LINE_AGE);
+            |it: &Failure| it.earlier >= 2 && it.at.is_some_and(|at| ctx.age_of(Some(at)) <= MAX_LINE_AGE);
         self.dependency.failure.as_ref().is_some_and(|it| self.caller.exits || is_recent(it))
     }
 
-    fn to_other(&self, view: &View<'a>) -> Option<Fault<'a>> {
+    fn to_other(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
         let host = self.dependency.host.as_str();
         let logged = self
             .dependency
@@ -301,33 +300,37 @@ impl<'a, 't> Trace<'a, 't> {
             .as_ref()
             .filter(|it| it.error == Error::Unresolved && self.address().is_none());
         let logged = logged
-            .filter(|_| self.caller.service.is_some() && (self.lasts(view) || self.similar(view).is_some()));
+            .filter(|_| self.caller.service.is_some() && (self.lasts(ctx) || self.similar(ctx).is_some()));
         let unresolved = self.probe().map(|_| self.resolved().is_none()).or(logged.map(|_| true));
         match (unresolved, self.address()) {
-            (Some(true), _) if host.ends_with(".docker.internal") => Some(Fault::DesktopName),
-            (Some(true), _) if host.trim_start_matches("tasks.").contains('.') => Some(Fault::Outside(None)),
-            (Some(true), _) => Some(Fault::NoSuchName(self.similar(view))),
+            (Some(true), _) if host.ends_with(".docker.internal") => Some(PathFailure::DesktopName),
+            (Some(true), _) if host.trim_start_matches("tasks.").contains('.') => {
+                Some(PathFailure::Outside(None))
+            }
+            (Some(true), _) => Some(PathFailure::NoSuchName(self.similar(ctx))),
             (Some(false), _) if self.connects().any(|it| it.outcome == Outcome::Open) => None,
-            (None, _) if !self.lasts(view) => None,
+            (None, _) if !self.lasts(ctx) => None,
             (_, addr) => {
                 // The members of a cluster go on trying one that has ended.
-                let is_inside = addr.is_some_and(|addr| self.is_vacant(addr, view));
+                let is_inside = addr.is_some_and(|addr| self.is_vacant(addr, ctx));
                 let outside = || {
-                    Some(Fault::Outside(Some(self.connects().next().filter(|_| !is_inside)?.outcome.clone())))
+                    Some(PathFailure::Outside(Some(
+                        self.connects().next().filter(|_| !is_inside)?.outcome.clone(),
+                    )))
                 };
-                addr.and_then(|addr| Some(Fault::Gone(self.former_owner(addr, view)?, addr)))
-                    .or_else(|| NodePort::of(self, view).map(Fault::OfNode))
-                    .or_else(|| self.shadowed(view))
+                addr.and_then(|addr| Some(PathFailure::Gone(self.former_owner(addr, ctx)?, addr)))
+                    .or_else(|| NodePort::find(self, ctx).map(PathFailure::OfNode))
+                    .or_else(|| self.shadowed(ctx))
                     .or_else(outside)
             }
         }
     }
 
     /// The name leads to the server, and the program still fails at what the name led to before: it resolved the name once.
-    fn kept_address(&self, server: &Server<'a>, view: &View<'a>) -> Option<Fault<'a>> {
+    fn kept_address(&self, server: &Server<'a>, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
         let (failure, service) = (self.dependency.failure.as_ref()?, server.service?);
-        let addr = failure.address().filter(|addr| self.is_vacant(*addr, view))?;
-        let age = seconds_since(Some(failure.at?), view);
+        let addr = failure.address().filter(|addr| self.is_vacant(*addr, ctx))?;
+        let age = seconds_since(Some(failure.at?), ctx);
         // During an update any client may meet a task that has just ended.
         let is_after_update = server
             .instances
@@ -335,43 +338,43 @@ impl<'a, 't> Trace<'a, 't> {
             .all(|it| it.age.is_some_and(|of| of - age >= PROPAGATION_GRACE.as_secs()));
         let for_good = matches!(self.dependency.origin, Origin::File { proxy: Some(Proxy::Nginx), .. });
         (is_after_update && (age <= MAX_LINE_AGE.as_secs() || for_good && failure.earlier > 0))
-            .then_some(Fault::Gone(service, addr))
+            .then_some(PathFailure::Gone(service, addr))
     }
 
     /// The hosts file of a container does not change, so a program that read it would never have missed the name.
-    fn only_in_hosts(&self) -> Option<Fault<'a>> {
+    fn only_in_hosts(&self) -> Option<PathFailure<'a>> {
         let failure = self.dependency.failure.as_ref().filter(|it| it.error == Error::Unresolved)?;
         let is_named = failure.line.contains(&self.dependency.host) && !self.dependency.is_loopback();
         let addr = *self.resolved().filter(|_| is_named)?.first()?;
-        self.probe()?.from_hosts_file.then_some(Fault::OnlyInHosts(addr))
+        self.probe()?.from_hosts_file.then_some(PathFailure::OnlyInHosts(addr))
     }
 
     /// A program that started before its server, and neither tries again nor exits.
-    fn gave_up(&self, view: &View<'a>) -> Option<Fault<'a>> {
-        let age = seconds_since(Some(self.dependency.failure.as_ref()?.at?), view);
+    fn gave_up(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
+        let age = seconds_since(Some(self.dependency.failure.as_ref()?.at?), ctx);
         let has_stopped = age > MAX_LINE_AGE.as_secs() || self.caller.container?.0.silent_since.is_some();
-        (has_stopped && !self.caller.is_plain() && self.caller.fails_to_listen(view))
-            .then_some(Fault::GaveUp(age))
+        (has_stopped && !self.caller.is_plain() && self.caller.fails_to_listen(ctx))
+            .then_some(PathFailure::GaveUp(age))
     }
 
     /// Whether the address is in an overlay of the client, and no endpoint or VIP has it.
-    fn is_vacant(&self, addr: IpAddr, view: &View<'a>) -> bool {
+    fn is_vacant(&self, addr: IpAddr, ctx: &CheckContext<'a>) -> bool {
         let own = self.caller.networks();
         let is_free = |all: &Vec<EndpointRecord>| all.iter().all(|it| it.addr != addr);
         let mut shared =
-            networks(view).filter(|it| own.contains(&it.id.as_str()) && it.subnet_of(addr).is_some());
+            networks(ctx).filter(|it| own.contains(&it.id.as_str()) && it.subnet_of(addr).is_some());
         shared.any(|it| it.records.as_ref().is_some_and(is_free))
-            && Server::behind(&addr.to_string(), self.caller, view).is_none()
+            && Server::behind(&addr.to_string(), self.caller, ctx).is_none()
     }
 
     /// The service that had the address: by its ended tasks, else the one that the settings of the client name with this port.
-    fn former_owner(&self, addr: IpAddr, view: &View<'a>) -> Option<&'a Service> {
-        let had = |service: &&Service| view.tasks_of(service).any(|task| task.addresses.contains(&addr));
+    fn former_owner(&self, addr: IpAddr, ctx: &CheckContext<'a>) -> Option<&'a Service> {
+        let had = |service: &&Service| ctx.tasks_of(service).any(|task| task.addresses.contains(&addr));
         // A connection that began while the task ended waits for its timeout, and says nothing about the next one.
         let has_just_ended =
-            |task: &Task| task.addresses.contains(&addr) && view.age_of(task.since) <= MAX_LINE_AGE;
+            |task: &Task| task.addresses.contains(&addr) && ctx.age_of(task.since) <= MAX_LINE_AGE;
         if self.dependency.origin == Origin::Socket
-            && self.neighbours(view).flat_map(|it| view.tasks_of(it)).any(has_just_ended)
+            && self.neighbours(ctx).flat_map(|it| ctx.tasks_of(it)).any(has_just_ended)
         {
             return None;
         }
@@ -379,20 +382,20 @@ impl<'a, 't> Trace<'a, 't> {
             let is_meant =
                 |it: &&Dependency| it.port == self.dependency.port && it.host != self.dependency.host;
             let mut servers = self.caller.dependencies.iter().filter(is_meant);
-            let server = servers.find_map(|it| Server::behind(&it.host, self.caller, view)?.service)?;
+            let server = servers.find_map(|it| Server::behind(&it.host, self.caller, ctx)?.service)?;
             let is_logged = matches!(self.dependency.origin, Origin::Output | Origin::Socket);
             let is_of_name = |it: &Dependency| {
                 it.probe.as_ref().is_some_and(|it| it.resolved.as_ref().is_ok_and(|all| all.contains(&addr)))
                     && it.host != self.dependency.host
             };
-            (is_logged && self.is_vacant(addr, view) && !self.caller.dependencies.iter().any(is_of_name))
+            (is_logged && self.is_vacant(addr, ctx) && !self.caller.dependencies.iter().any(is_of_name))
                 .then_some(server)
         };
-        self.neighbours(view).find(had).or_else(named)
+        self.neighbours(ctx).find(had).or_else(named)
     }
 
     /// An address that only the output names may be that of a task which the managers have forgotten.
-    fn shadowed(&self, view: &View<'a>) -> Option<Fault<'a>> {
+    fn shadowed(&self, ctx: &CheckContext<'a>) -> Option<PathFailure<'a>> {
         let failure = self.dependency.failure.as_ref();
         let logged = || {
             let words = failure?.line.split(|char: char| !char.is_ascii_digit() && char != '.');
@@ -403,9 +406,8 @@ impl<'a, 't> Trace<'a, 't> {
         let own = self.caller.networks();
         let is_in_mesh = self.caller.service.is_some_and(|it| it.ports.iter().any(|port| port.ingress));
         let is_own = |it: &&Network| own.contains(&it.id.as_str()) || (it.ingress && is_in_mesh);
-        let network = networks(view)
-            .filter(is_own)
-            .find(|it| it.driver == "overlay" && it.subnet_of(addr).is_some())?;
+        let network =
+            networks(ctx).filter(is_own).find(|it| it.driver == "overlay" && it.subnet_of(addr).is_some())?;
         let is_endpoint = network.records.iter().flatten().any(|record| record.addr == addr);
         let is_refused = self.connects().any(|it| matches!(it.outcome, Outcome::Refused { .. }));
         let is_outside = match self.address() {
@@ -414,7 +416,7 @@ impl<'a, 't> Trace<'a, 't> {
             // A short name may come from a search domain or the hosts file.
             None => self.resolved().is_some() && network.records.is_some() && !is_endpoint,
         };
-        is_outside.then_some(Fault::Shadowed(network, addr))
+        is_outside.then_some(PathFailure::Shadowed(network, addr))
     }
 
     /// Whether the client is a proxy, which needs a server to forward to.
@@ -426,7 +428,7 @@ impl<'a, 't> Trace<'a, 't> {
     }
 
     /// The service on a network of the client that a wrong name may stand for.
-    fn similar(&self, view: &View<'a>) -> Option<&'a Service> {
+    fn similar(&self, ctx: &CheckContext<'a>) -> Option<&'a Service> {
         let plain = |name: &str| name.to_ascii_lowercase().replace(['-', '.'], "_");
         let host = plain(self.dependency.host.trim_start_matches("tasks."));
         // Compose calls a container `shop_db_1`; swarm ignores `container_name`.
@@ -437,30 +439,34 @@ impl<'a, 't> Trace<'a, 't> {
                 || host.ends_with(&format!("_{name}"))
                 || strsim::osa_distance(&name, host) <= host.len() / 4
         };
-        let by_name = self.neighbours(view).find(|service| service.names().any(is_near));
+        let by_name = self.neighbours(ctx).find(|service| service.names().any(is_near));
         // Without a port the name tells the kind of server: `mysql` for a MariaDB, `database` for any.
         let ports = self.dependency.port.map_or_else(|| implied_ports(host), |port| vec![port]);
         let has_port = |it: &&Service| usual_port(&it.image).is_some_and(|port| ports.contains(&port));
-        let mut by_port = self.neighbours(view).filter(has_port);
+        let mut by_port = self.neighbours(ctx).filter(has_port);
         // Swarm ignores `links`, whose aliases have no likeness to a name.
         let stack = self.caller.service.and_then(Service::stack);
         let may_be = |it: &&Service| stack.is_some() && it.stack() == stack && !is_stateful(&it.image);
-        let mut of_stack = self.neighbours(view).filter(may_be);
+        let mut of_stack = self.neighbours(ctx).filter(may_be);
         let only = |all: &mut dyn Iterator<Item = &'a Service>| all.next().filter(|_| all.next().is_none());
         by_name.or_else(|| only(&mut by_port)).or_else(|| only(&mut of_stack).filter(|_| self.is_upstream()))
     }
 }
 
 /// Why a task whose sockets were not seen refuses a connection: by what it wrote at its start, else by its specification.
-fn unseen_reason(server: &Server<'_>, task: &Instance<'_>, port: u16) -> Option<Deaf> {
-    let announced = deaf(server.announced, &task.addrs, port).filter(|why| *why != Deaf::Silent);
+fn unseen_reason(server: &Server<'_>, task: &Instance<'_>, port: u16) -> Option<ListenerMismatch> {
+    let announced = deaf(server.announced, &task.addrs, port).filter(|why| *why != ListenerMismatch::Silent);
     let on_loopback =
         || server.service.filter(|it| names_loopback(it, port)).map(|_| vec![Ipv4Addr::LOCALHOST.into()]);
-    announced.or_else(|| published_as(server, port)).or_else(|| on_loopback().map(Deaf::Elsewhere))
+    announced
+        .or_else(|| published_as(server, port))
+        .or_else(|| on_loopback().map(ListenerMismatch::Elsewhere))
 }
 
 /// Clients on an overlay often use the port that is published on the nodes.
-fn published_as(server: &Server<'_>, port: u16) -> Option<Deaf> {
+fn published_as(server: &Server<'_>, port: u16) -> Option<ListenerMismatch> {
     let mut ports = server.service?.ports.iter().filter(|it| it.protocol == Some(Protocol::Tcp));
-    ports.find(|it| it.published == port && it.target != port).map(|it| Deaf::OtherPorts(vec![it.target]))
+    ports
+        .find(|it| it.published == port && it.target != port)
+        .map(|it| ListenerMismatch::OtherPorts(vec![it.target]))
 }

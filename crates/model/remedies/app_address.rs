@@ -2,7 +2,7 @@
 
 use crate::apps::app_member::Member;
 use crate::remedy::shell_quote;
-use crate::{Effect, Remedy, ServiceChange, Step, Target, View};
+use crate::{CheckContext, Effect, Remedy, ServiceChange, Step, Target};
 use facts::app::{Origin, Setting};
 
 /// The remedy: `fix` is the setting with its value, and `verb` what the application does with the address. In the `variables` that
@@ -20,13 +20,18 @@ pub fn configure(service: &str, verb: &str, fix: &str, variables: &[(&str, &str)
 }
 
 /// The step that gives a line a host as its value, where the file of properties is mounted from the node.
-pub fn edit_mounted(member: &Member<'_>, setting: &Setting, host: &str, view: &View<'_>) -> Option<Step> {
+pub fn edit_mounted(
+    member: &Member<'_>,
+    setting: &Setting,
+    host: &str,
+    ctx: &CheckContext<'_>,
+) -> Option<Step> {
     let Origin::File { path, line } = &setting.origin else { return None };
     let mount = member.spec?.mounts.iter().find(|it| it.kind == "bind" && it.target == *path)?;
     let is_plain = host.chars().all(|char| char.is_ascii_alphanumeric() || "-.".contains(char));
     let command = format!("sed -i.bak '{line}s/=.*/={host}/' {}", shell_quote(&mount.source));
     let text = format!("in {}, line {line}, set {}={host}", mount.source, setting.name);
-    let node = member.host(view)?.name.clone();
+    let node = member.host(ctx)?.name.clone();
     (is_plain && path.ends_with(".properties"))
         .then(|| Step::manual(node, Effect::Configures, text, [command]))
 }

@@ -5,19 +5,19 @@ use super::host_entry::remove_entry;
 use crate::apps::app_member::Member;
 use crate::remedy::shell_quote;
 use crate::service_edit::{edit_command, edit_config};
-use crate::{Effect, Remedy, ServiceChange, Step, Target, View};
+use crate::{CheckContext, Effect, Remedy, ServiceChange, Step, Target};
 use facts::app::{Addressing, HostSetting, Origin, SERVICE_NAME, Setting};
 
 /// Gives each task a unique hostname and puts it into these settings.
-pub fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], view: &View<'_>) -> Remedy {
+pub fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], ctx: &CheckContext<'_>) -> Remedy {
     // An entry of extra_hosts comes before the address of the task.
     let entries = member.spec.iter().flat_map(|spec| &spec.hosts).filter_map(|entry| entry.split_once(' '));
     let mut pinned = entries.filter(|(_, name)| host_settings.iter().any(|it| it.host == *name));
     if let Some((addr, name)) = pinned.find_map(|(addr, name)| Some((addr.parse().ok()?, name))) {
-        return remove_entry(member.service, name, addr, view);
+        return remove_entry(member.service, name, addr, ctx);
     }
     if let Some(remedy) =
-        own_entry(member, host_settings, view).or_else(|| own_address(member, host_settings, view))
+        own_entry(member, host_settings, ctx).or_else(|| own_address(member, host_settings, ctx))
     {
         return remedy;
     }
@@ -46,7 +46,7 @@ pub fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], view: &View
                     None => manual.push(format!("in {variable} replace {} with {value}", setting.value)),
                 }
             }
-            Origin::File { path, line } => match edit_mounted(member, setting, &value, view)
+            Origin::File { path, line } => match edit_mounted(member, setting, &value, ctx)
                 .or_else(|| in_config(member, host_setting, &name))
             {
                 Some(step) => steps.push(step),
@@ -74,7 +74,7 @@ pub fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], view: &View
         text.push_str("; ");
         text.push_str(what);
     }
-    let node = Target::manager(view.manager());
+    let node = Target::manager(ctx.manager());
     let step = match (changes.is_empty(), manual.is_empty()) {
         _ if option.is_some() => {
             let options: Vec<String> = changes.iter().map(ServiceChange::flag).chain(option).collect();
@@ -130,12 +130,16 @@ fn with_arguments(member: &Member<'_>, new: &[(&Setting, String)]) -> Option<Str
 }
 
 /// The remedy for settings in which the program accepts no hostname.
-fn own_address(member: &Member<'_>, host_settings: &[&HostSetting], view: &View<'_>) -> Option<Remedy> {
+fn own_address(
+    member: &Member<'_>,
+    host_settings: &[&HostSetting],
+    ctx: &CheckContext<'_>,
+) -> Option<Remedy> {
     let is_bound = |host: &&HostSetting| member.bound().any(|(_, bound)| bound == *host);
     let (service, program) = (member.service, member.program.title);
     let manual = |text| {
         Step::manual(
-            Target::manager(view.manager()),
+            Target::manager(ctx.manager()),
             Effect::RestartsTasks,
             text,
             member.spec.map(|_| format!("docker service inspect --pretty {}", shell_quote(service))),
@@ -217,7 +221,7 @@ fn template_note(origin: &Origin) -> Option<&'static str> {
 }
 
 /// A ZooKeeper server that cannot bind its own entry listens on all addresses instead; its peers keep the name.
-fn own_entry(member: &Member<'_>, host_settings: &[&HostSetting], view: &View<'_>) -> Option<Remedy> {
+fn own_entry(member: &Member<'_>, host_settings: &[&HostSetting], ctx: &CheckContext<'_>) -> Option<Remedy> {
     let own = host_settings.first().filter(|_| member.program.name == "zookeeper")?;
     let (name, entry) = (&own.setting.name, &own.setting.value);
     let wild = replace_host(entry, &own.host, "0.0.0.0");
@@ -238,7 +242,7 @@ fn own_entry(member: &Member<'_>, host_settings: &[&HostSetting], view: &View<'_
                 format!("let {} resolve to its task (endpoint_mode: dnsrr), in the stack file too", own.host);
             Step::update_by_hand(member.service, text, "--endpoint-mode dnsrr".to_owned())
         }
-        _ => step!("shared/replace-own-entry", Target::manager(view.manager()), name, entry, wild),
+        _ => step!("shared/replace-own-entry", Target::manager(ctx.manager()), name, entry, wild),
     };
     Some(remedy!("shared/listen-for-peers", Target::AnyManager, service = member.service).then([step]))
 }

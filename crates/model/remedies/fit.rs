@@ -1,14 +1,14 @@
 //! Fits the remedies that checks write to the nodes that were examined.
 
 use crate::engine_history::has_unit_failed;
-use crate::{Command, Effect, Finding, Remedy, Risk, ServiceChange, Step, Subject, Target, View};
+use crate::{CheckContext, Command, Effect, Finding, Remedy, Risk, ServiceChange, Step, Subject, Target};
 use facts::Snapshot;
 use facts::engine::EngineService;
 
 /// Gives each step its manager, and the commands of the service manager of its node.
 pub fn fit_remedies(found: &mut [Finding], snapshot: &Snapshot) {
-    let view = &View::of(snapshot);
-    let on_workers = view.snapshot.hosts.iter().all(|host| host.is_manager() == Ok(false));
+    let ctx = &CheckContext::new(snapshot);
+    let on_workers = ctx.snapshot.hosts.iter().all(|host| host.is_manager() == Ok(false));
     for finding in found {
         let Some(remedy) = &mut finding.remedy else { continue };
         // A worker does not know the settings of services, from which most commands for them are made.
@@ -17,16 +17,16 @@ pub fn fit_remedies(found: &mut [Finding], snapshot: &Snapshot) {
             remedy.steps.push(step!("shared/ask-manager", Target::AnyManager));
         }
         for step in &mut remedy.steps {
-            step.fit_update(view);
-            fit_service_manager(step, view);
+            step.fit_update(ctx);
+            fit_service_manager(step, ctx);
         }
-        state_impact(remedy, view);
+        state_impact(remedy, ctx);
         remedy.risk = remedy.risk();
     }
 }
 
 /// Says what the steps break or expose, where the check has not.
-fn state_impact(remedy: &mut Remedy, view: &View<'_>) {
+fn state_impact(remedy: &mut Remedy, ctx: &CheckContext<'_>) {
     let effect = remedy.effect();
     if remedy.impact.is_empty() && effect != Effect::GrantsAccess {
         remedy.warn(match effect {
@@ -41,7 +41,7 @@ fn state_impact(remedy: &mut Remedy, view: &View<'_>) {
         let mut opens_internal = false;
         for change in changes {
             if let ServiceChange::Network(network) = change {
-                opens_internal |= is_internal(network, view);
+                opens_internal |= is_internal(network, ctx);
                 let kind = if opens_internal { "internal network" } else { "network" };
                 warnings.push(format!("{service} can then reach everything on the {kind} {network}."));
             }
@@ -65,13 +65,13 @@ fn state_impact(remedy: &mut Remedy, view: &View<'_>) {
     warnings.iter().for_each(|warning| remedy.warn(warning));
 }
 
-fn is_internal(name: &str, view: &View<'_>) -> bool {
-    let lists = view.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok());
+fn is_internal(name: &str, ctx: &CheckContext<'_>) -> bool {
+    let lists = ctx.snapshot.hosts.iter().filter_map(|host| host.networks.get().ok());
     lists.flat_map(|networks| networks.iter()).any(|network| network.name == name && network.internal)
 }
 
-fn fit_service_manager(step: &mut Step, view: &View<'_>) {
-    let Some(host) = view.snapshot.hosts.iter().find(|host| step.target().is(&host.name)) else { return };
+fn fit_service_manager(step: &mut Step, ctx: &CheckContext<'_>) {
+    let Some(host) = ctx.snapshot.hosts.iter().find(|host| step.target().is(&host.name)) else { return };
     let own =
         EngineService { has_failed: host.log.peek().is_some_and(has_unit_failed), ..host.engine_service() };
     match step {

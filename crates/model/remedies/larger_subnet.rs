@@ -2,24 +2,30 @@
 
 use super::remove_network::{about_services, create_again_in_use};
 use crate::networks::free_subnet::free_subnet;
-use crate::{Remedy, Target, View};
+use crate::{CheckContext, Remedy, Target};
 use facts::network::Network;
 
 /// Re-creates the network with more addresses.
-pub fn larger_subnet(network: &Network, all: &[Network], view: &View<'_>) -> Remedy {
+pub fn larger_subnet(network: &Network, all: &[Network], ctx: &CheckContext<'_>) -> Remedy {
     let title = format!("Re-create {} with a larger subnet", network.name);
     let text = "re-create it with an address for each task, service and node, in the stack file too";
-    with_subnet(title, network, free_subnet(all, &[], 22), text, view)
+    with_subnet(title, network, free_subnet(all, &[], 22), text, ctx)
 }
 
 /// Re-creates the network with this subnet.
-pub fn with_subnet(title: String, network: &Network, subnet: String, text: &str, view: &View<'_>) -> Remedy {
+pub fn with_subnet(
+    title: String,
+    network: &Network,
+    subnet: String,
+    text: &str,
+    ctx: &CheckContext<'_>,
+) -> Remedy {
     remedy!(
         "shared/enlarge-subnet",
-        Target::manager(view.manager()),
+        Target::manager(ctx.manager()),
         title,
         text,
-        services = about_services(view)
+        services = about_services(ctx)
     )
-    .running(create_again_in_use(&[Network { subnets: vec![subnet], ..network.clone() }], view))
+    .running(create_again_in_use(&[Network { subnets: vec![subnet], ..network.clone() }], ctx))
 }

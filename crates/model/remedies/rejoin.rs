@@ -3,7 +3,7 @@
 use super::retried;
 use crate::data_root::root;
 use crate::remedy::shell_quote;
-use crate::{Remedy, Step, Target, View};
+use crate::{CheckContext, Remedy, Step, Target};
 use facts::{Host, NodeId, NodeName};
 use std::net::{IpAddr, SocketAddr};
 
@@ -25,47 +25,47 @@ pub fn promote_again(name: &NodeName, id: &str) -> Step {
 }
 
 /// The remedy for a node of either role that needs another address.
-pub fn rejoin(node: &NodeName, new: &str, view: &View<'_>) -> Remedy {
-    let mut listed = view.snapshot.nodes.peek().into_iter().flatten();
+pub fn rejoin(node: &NodeName, new: &str, ctx: &CheckContext<'_>) -> Remedy {
+    let mut listed = ctx.snapshot.nodes.peek().into_iter().flatten();
     let is_manager = listed.any(|other| other.name == *node && other.wants_manager)
-        || view.snapshot.hosts.iter().any(|host| host.name == *node && was_manager(host));
-    if is_manager { rejoin_manager(node, new, view) } else { rejoin_worker(node, new, view) }
+        || ctx.snapshot.hosts.iter().any(|host| host.name == *node && was_manager(host));
+    if is_manager { rejoin_manager(node, new, ctx) } else { rejoin_worker(node, new, ctx) }
 }
 
 /// The remedy for a worker whose address changed.
-pub fn rejoin_worker(node: &NodeName, new: &str, view: &View<'_>) -> Remedy {
-    remedy!("shared/rejoin-worker", node, new).then(leave_and_join(node, new, false, view))
+pub fn rejoin_worker(node: &NodeName, new: &str, ctx: &CheckContext<'_>) -> Remedy {
+    remedy!("shared/rejoin-worker", node, new).then(leave_and_join(node, new, false, ctx))
 }
 
 /// The remedy for a manager whose address changed.
-pub fn rejoin_manager(node: &NodeName, new: &str, view: &View<'_>) -> Remedy {
-    let count = quorum_without(node, view).unwrap_or_else(|| "the swarm has one manager less".to_owned());
+pub fn rejoin_manager(node: &NodeName, new: &str, ctx: &CheckContext<'_>) -> Remedy {
+    let count = quorum_without(node, ctx).unwrap_or_else(|| "the swarm has one manager less".to_owned());
     // A promoted node that never got a raft log is no member of raft, and the managers refuse to demote it.
-    let mut own = view.snapshot.hosts.iter().filter(|host| host.name == *node);
+    let mut own = ctx.snapshot.hosts.iter().filter(|host| host.name == *node);
     let is_in_raft = !own.any(|host| host.raft_log.get().is_ok_and(|log| log.value.is_none()));
-    let demotion = is_in_raft.then(|| demote(node, view));
+    let demotion = is_in_raft.then(|| demote(node, ctx));
     remedy!("shared/rejoin-manager", node, new, count)
-        .then(demotion.into_iter().chain(leave_and_join(node, new, true, view)))
+        .then(demotion.into_iter().chain(leave_and_join(node, new, true, ctx)))
 }
 
-fn leave_and_join(node: &NodeName, new: &str, manager: bool, view: &View<'_>) -> Vec<Step> {
+fn leave_and_join(node: &NodeName, new: &str, manager: bool, ctx: &CheckContext<'_>) -> Vec<Step> {
     let is_stopped = |host: &&Host| {
         host.info.get().is_err() && host.engine.get().is_ok_and(|engine| engine.running().is_none())
     };
-    let leave = match view.snapshot.hosts.iter().find(|host| host.name == *node).filter(is_stopped) {
+    let leave = match ctx.snapshot.hosts.iter().find(|host| host.name == *node).filter(is_stopped) {
         // `docker swarm leave` needs an engine, and with the old state it may not start.
         Some(host) => step!("shared/leave-without-dockerd", host, swarm = format!("{}/swarm", root(host))),
         None => Step::Leave { node: node.clone().into(), force: manager },
     };
-    let through = join_target(node, view);
+    let through = join_target(node, ctx);
     let join = Step::Join { node: node.clone().into(), advertise: Some(new.to_owned()), manager, through };
-    vec![leave, join, remove_old_entry(node, view)]
+    vec![leave, join, remove_old_entry(node, ctx)]
 }
 
 /// The manager through which `node` can join: one that the node list shows as reachable, else one that `node` knows.
-pub fn join_target(node: &NodeName, view: &View<'_>) -> Option<SocketAddr> {
+pub fn join_target(node: &NodeName, ctx: &CheckContext<'_>) -> Option<SocketAddr> {
     let usable = |addr: IpAddr| !addr.is_loopback() && !addr.is_unspecified();
-    let listed = view.snapshot.nodes.get().ok().and_then(|nodes| {
+    let listed = ctx.snapshot.nodes.get().ok().and_then(|nodes| {
         let mut managers: Vec<_> = nodes
             .iter()
             .filter(|other| other.name != *node)
@@ -77,7 +77,7 @@ pub fn join_target(node: &NodeName, view: &View<'_>) -> Option<SocketAddr> {
         managers.first().map(|(_, addr)| *addr)
     });
     let known = || {
-        let host = view.snapshot.hosts.iter().find(|host| host.name == *node)?;
+        let host = ctx.snapshot.hosts.iter().find(|host| host.name == *node)?;
         let info = host.info.get().ok();
         let own = host.own_id();
         let engine = info.iter().flat_map(|info| info.swarm.managers.iter());
@@ -96,13 +96,13 @@ pub fn join_command(advertise: Option<&str>, through: Option<SocketAddr>) -> Str
 }
 
 /// Demotes a manager from another one: from the manager that was examined, where it lists the nodes.
-pub(crate) fn demote(node: &NodeName, view: &View<'_>) -> Step {
-    let listed = view.snapshot.nodes.get().ok().and_then(|nodes| {
+pub(crate) fn demote(node: &NodeName, ctx: &CheckContext<'_>) -> Step {
+    let listed = ctx.snapshot.nodes.get().ok().and_then(|nodes| {
         let mut managers = nodes.iter().filter(|other| other.name == *node && other.manager.is_some());
         // A hostname that two managers have identifies neither.
         managers.next().filter(|_| managers.next().is_none())
     });
-    let here = view.snapshot.hosts.first().map(|host: &Host| host.name.clone());
+    let here = ctx.snapshot.hosts.first().map(|host: &Host| host.name.clone());
     let here = here.filter(|here| listed.is_some() && here != node);
     Step::DemoteManager {
         node: here.map_or(Target::OtherManager, Target::Node),
@@ -112,8 +112,8 @@ pub(crate) fn demote(node: &NodeName, view: &View<'_>) -> Step {
 }
 
 /// The quorum of the managers without `node`, as a clause.
-fn quorum_without(node: &NodeName, view: &View<'_>) -> Option<String> {
-    let nodes = view.snapshot.nodes.get().ok()?;
+fn quorum_without(node: &NodeName, ctx: &CheckContext<'_>) -> Option<String> {
+    let nodes = ctx.snapshot.nodes.get().ok()?;
     let others: Vec<_> = nodes
         .iter()
         .filter(|other| other.name != *node)
@@ -135,10 +135,10 @@ fn quorum_without(node: &NodeName, view: &View<'_>) -> Option<String> {
 }
 
 /// Removes the entry that the node leaves behind in the node list.
-pub fn remove_old_entry(node: &NodeName, view: &View<'_>) -> Step {
-    let listed = view.snapshot.nodes.get().ok();
+pub fn remove_old_entry(node: &NodeName, ctx: &CheckContext<'_>) -> Step {
+    let listed = ctx.snapshot.nodes.get().ok();
     let mut ids = listed.iter().flat_map(|nodes| nodes.iter()).filter(|other| other.name == *node);
-    let own = || view.snapshot.hosts.iter().find(|host| host.name == *node)?.own_id();
+    let own = || ctx.snapshot.hosts.iter().find(|host| host.name == *node)?.own_id();
     let id = own().or_else(|| Some(ids.next().filter(|_| ids.next().is_none())?.id.clone()));
     let id = old_entry(id.as_ref(), node);
     // The managers take some seconds to notice that it is down.

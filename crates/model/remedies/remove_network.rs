@@ -1,7 +1,7 @@
 //! The removal of a network, and the command that creates it again.
 
 use super::retried;
-use crate::View;
+use crate::CheckContext;
 use crate::port_option::{added, removed};
 use crate::remedy::shell_quote;
 use facts::network::Network;
@@ -11,8 +11,8 @@ use facts::service::Service;
 const TEARDOWN: u64 = 15;
 
 /// What happens to the services in the block of [`create_again_in_use`].
-pub fn about_services(view: &View<'_>) -> &'static str {
-    match view.snapshot.services.get() {
+pub fn about_services(ctx: &CheckContext<'_>) -> &'static str {
+    match ctx.snapshot.services.get() {
         Ok(_) => "the services stop meanwhile",
         Err(_) => "first detach the services; a run on a manager prints those commands, too",
     }
@@ -38,8 +38,8 @@ pub fn create_again(wanted: &Network) -> Vec<String> {
 
 /// The same for networks in use, as one block for a manager: it stops and detaches their services, and brings them back. Without
 /// the list of services, which only a manager has, that is left to the operator.
-pub fn create_again_in_use(wanted: &[Network], view: &View<'_>) -> Vec<String> {
-    let services = view.snapshot.services.get().into_iter().flat_map(|all| &all.value);
+pub fn create_again_in_use(wanted: &[Network], ctx: &CheckContext<'_>) -> Vec<String> {
+    let services = ctx.snapshot.services.get().into_iter().flat_map(|all| &all.value);
     let (graces, (detach, attach)): (Vec<_>, (Vec<_>, Vec<_>)) =
         services.filter_map(|it| Some((it.stop_seconds(), updates(it, wanted)?))).unzip();
     // The managers remove the ingress network under a task that still stops, and its node then keeps a copy that blocks the name.

@@ -2,7 +2,7 @@
 
 use crate::links::local_addresses::uplink_address;
 use crate::remedy::shell_quote;
-use crate::{Evidence, Remedy, Step, View};
+use crate::{CheckContext, Evidence, Remedy, Step};
 use facts::Host;
 use facts::host::{Address, Interface, NeighbourState};
 use std::net::IpAddr;
@@ -17,13 +17,13 @@ pub struct Holder {
 
 /// The machine that has `addr` now, if another one than this host answers for it: a floating address has moved, or a new
 /// machine got the address.
-pub fn holder_of(host: &Host, addr: IpAddr, view: &View<'_>) -> Option<Holder> {
+pub fn holder_of(host: &Host, addr: IpAddr, ctx: &CheckContext<'_>) -> Option<Holder> {
     let neighbours = host.neighbours.get().ok()?;
     let answers = |state| matches!(state, NeighbourState::Reachable | NeighbourState::Stale);
     let entry =
         neighbours.iter().find(|one| one.addr == addr && !one.mac.is_empty() && answers(one.state))?;
     let same_machine = neighbours.iter().filter(|one| one.mac == entry.mac && one.addr != addr);
-    let node = same_machine.map(|one| (one.addr, view.name_of(one.addr)));
+    let node = same_machine.map(|one| (one.addr, ctx.name_of(one.addr)));
     let mut named = node.filter(|(addr, name)| name.as_str() != addr.to_string());
     let name = named.next().map(|(_, name)| name.to_string());
     let name = name.unwrap_or_else(|| format!("the machine with the MAC address {}", entry.mac));
@@ -32,15 +32,15 @@ pub fn holder_of(host: &Host, addr: IpAddr, view: &View<'_>) -> Option<Holder> {
 }
 
 /// Adds `addr` to `device` again. Without a known device or prefix length a person has to fill them in.
-pub fn restore_address(host: &Host, addr: IpAddr, device: Option<&str>, view: &View<'_>) -> Remedy {
+pub fn restore_address(host: &Host, addr: IpAddr, device: Option<&str>, ctx: &CheckContext<'_>) -> Remedy {
     let node = host.name.clone();
-    let step = match (device, prefix_length(host, addr, view)) {
+    let step = match (device, prefix_length(host, addr, ctx)) {
         (Some(device), Some(prefix)) => Step::AddAddress {
             node: node.into(),
             device: device.to_owned(),
             addr,
             prefix,
-            as_source: has_to_be_source(host, addr, view),
+            as_source: has_to_be_source(host, addr, ctx),
         },
         (device, prefix) => {
             // Beside an address that has the routes, the old one needs no network.
@@ -57,16 +57,21 @@ pub fn restore_address(host: &Host, addr: IpAddr, device: Option<&str>, view: &V
 }
 
 /// A second address in one subnet is not the source of packets, and the other nodes accept overlay packets only from this one.
-fn has_to_be_source(host: &Host, addr: IpAddr, view: &View<'_>) -> bool {
+fn has_to_be_source(host: &Host, addr: IpAddr, ctx: &CheckContext<'_>) -> bool {
     let mut addresses = host.interfaces.items().iter().flat_map(|interface| &interface.addresses);
-    view.snapshot.nodes.peek().is_some_and(|nodes| nodes.len() > 1)
+    ctx.snapshot.nodes.peek().is_some_and(|nodes| nodes.len() > 1)
         && addr.is_ipv4()
         && addresses.any(|own| own.covers(addr))
 }
 
 /// Connects the host to the network of the nodes again, in which it had `addr`; `stopped` is the interface that is down.
-pub fn restore_network(host: &Host, addr: IpAddr, stopped: Option<&Interface>, view: &View<'_>) -> Remedy {
-    let Some(stopped) = stopped else { return restore_address(host, addr, None, view) };
+pub fn restore_network(
+    host: &Host,
+    addr: IpAddr,
+    stopped: Option<&Interface>,
+    ctx: &CheckContext<'_>,
+) -> Remedy {
+    let Some(stopped) = stopped else { return restore_address(host, addr, None, ctx) };
     remedy!("shared/start-interface", host, stopped = stopped.name, addr)
 }
 
@@ -76,18 +81,18 @@ pub fn move_address_back(
     addr: IpAddr,
     holder: &Holder,
     device: &str,
-    view: &View<'_>,
+    ctx: &CheckContext<'_>,
 ) -> Remedy {
-    let prefix = prefix_length(host, addr, view).map_or_else(|| "PREFIX".to_owned(), |it| it.to_string());
+    let prefix = prefix_length(host, addr, ctx).map_or_else(|| "PREFIX".to_owned(), |it| it.to_string());
     let device = shell_quote(device);
     remedy!("shared/move-address-back", host, addr, holder = holder.name, shell_device = device, prefix)
 }
 
 /// The prefix length of the network of `addr`: from an interface in that network, here or on another examined host; else 24
 /// where every manager that the host knows is in the same /24.
-fn prefix_length(host: &Host, addr: IpAddr, view: &View<'_>) -> Option<u8> {
+fn prefix_length(host: &Host, addr: IpAddr, ctx: &CheckContext<'_>) -> Option<u8> {
     let here = std::iter::once(host);
-    let hosts = here.chain(view.snapshot.hosts.iter().filter(|other| other.name != host.name));
+    let hosts = here.chain(ctx.snapshot.hosts.iter().filter(|other| other.name != host.name));
     let mut interfaces = hosts.filter_map(|host| host.interfaces.get().ok()).flat_map(|all| all.iter());
     let covering = interfaces.find_map(|interface| {
         interface.addresses.iter().find(|own| own.addr.is_ipv4() == addr.is_ipv4() && own.covers(addr))

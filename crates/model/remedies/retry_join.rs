@@ -38,7 +38,7 @@ pub fn retry_join(
     // With another error the address that was dialled may be the mistake.
     let through = manager.filter(|_| is_blocked).and_then(|addr| addr.parse().ok());
     let mut steps = vec![first];
-    if is_blocked && failure.error.row.on == Node::Manager && Frontend::of(host).is_some() {
+    if is_blocked && failure.error.row.on == Node::Manager && Frontend::find(host).is_some() {
         steps.push(step!("join/open-node-ports", host).running(others()));
     }
     steps.extend(join_again(host, leaves, through, failure.as_manager));

@@ -3,7 +3,7 @@
 use crate::phrase::join_names;
 use crate::tasks::last_update::{MAX_FAILURE_DELAY, SuspectUpdate};
 use crate::tasks::task_slots::seconds_since;
-use crate::{Command, Instruction, Remedy, Step, Target, View, shell_quote};
+use crate::{CheckContext, Command, Instruction, Remedy, Step, Target, shell_quote};
 use facts::TaskState;
 use facts::service::{Changed, Service, SpecPart};
 
@@ -29,29 +29,29 @@ pub fn reverts(service: &Service) -> String {
 /// Whether a rollback leads to other tasks than those that fail.
 ///
 /// Swarm keeps one previous specification. Each update overwrites it, also `--force`, scaling and a repeated deployment.
-pub fn has_way_back(service: &Service, view: &View<'_>) -> bool {
+pub fn has_way_back(service: &Service, ctx: &CheckContext<'_>) -> bool {
     use SpecPart::{EndpointMode, Logging, Networks, Placement, Ports, Resources};
     let can_fail_tasks =
         |part: &SpecPart| matches!(part, EndpointMode | Logging | Networks | Placement | Ports | Resources);
     let differs = !service.changed.is_empty()
         || service.hidden.login_changed
         || service.changed_parts.iter().any(can_fail_tasks);
-    differs && !previous_failed_too(service, view)
+    differs && !previous_failed_too(service, ctx)
 }
 
 /// Whether the previous specification has no task that runs, and one that failed shortly before the update or after it.
-fn previous_failed_too(service: &Service, view: &View<'_>) -> bool {
+fn previous_failed_too(service: &Service, ctx: &CheckContext<'_>) -> bool {
     // After a change of ports or of a redacted value, old and new tasks look the same.
     if service.previous_template == service.template {
         return false;
     }
-    let update_age = seconds_since(service.update.as_ref().and_then(|update| update.started), view);
+    let update_age = seconds_since(service.update.as_ref().and_then(|update| update.started), ctx);
     let mut failed = false;
-    for task in view.tasks_of(service).filter(|task| task.template == service.previous_template) {
+    for task in ctx.tasks_of(service).filter(|task| task.template == service.previous_template) {
         match task.state {
             TaskState::Running => return false,
             TaskState::Failed | TaskState::Rejected => {
-                failed |= seconds_since(task.since, view) - update_age <= MAX_FAILURE_DELAY.as_secs()
+                failed |= seconds_since(task.since, ctx) - update_age <= MAX_FAILURE_DELAY.as_secs()
             }
             _ => {}
         }
@@ -60,7 +60,7 @@ fn previous_failed_too(service: &Service, view: &View<'_>) -> bool {
 }
 
 /// Adds the rollback as another way, where the failures may have begun with an update.
-pub fn or_roll_back(mut remedy: Remedy, service: &Service, view: &View<'_>) -> Remedy {
+pub fn or_roll_back(mut remedy: Remedy, service: &Service, ctx: &CheckContext<'_>) -> Remedy {
     let step = step!(
         "service/return-to-settings",
         Target::AnyManager,
@@ -69,7 +69,7 @@ pub fn or_roll_back(mut remedy: Remedy, service: &Service, view: &View<'_>) -> R
     );
     let is_offered = rollback_in(&mut remedy, service).is_some();
     let is_paused = service.update.as_ref().is_some_and(|update| update.state == "paused");
-    let may_help = (is_paused || SuspectUpdate::of(service, view).is_some()) && has_way_back(service, view);
+    let may_help = (is_paused || SuspectUpdate::of(service, ctx).is_some()) && has_way_back(service, ctx);
     remedy.steps.extend((may_help && !is_offered).then(|| step.instead()));
     remedy
 }

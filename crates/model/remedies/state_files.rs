@@ -4,17 +4,17 @@ use super::rejoin::{demote, join_command, join_target, remove_old_entry};
 use crate::data_root::root;
 use crate::links::local_addresses::uplink_address;
 use crate::members::state_files::StateFile;
-use crate::{Remedy, View};
+use crate::{CheckContext, Remedy};
 use facts::Host;
 
 /// The remedy for a file that cannot be used.
-pub fn replace_state_file(host: &Host, file: StateFile, view: &View<'_>) -> Remedy {
+pub fn replace_state_file(host: &Host, file: StateFile, ctx: &CheckContext<'_>) -> Remedy {
     match file {
-        StateFile::Managers => write_managers(host, view),
+        StateFile::Managers => write_managers(host, ctx),
         file if file.is_rebuilt() => rebuild(host, file),
         StateFile::DockerState => write_docker_state(host),
-        StateFile::RaftEnd if join_target(&host.name, view).is_none() => repair_by_upgrade(host, view),
-        _ => rejoin(host, was_manager(host) && file != StateFile::OtherRootCa, view),
+        StateFile::RaftEnd if join_target(&host.name, ctx).is_none() => repair_by_upgrade(host, ctx),
+        _ => rejoin(host, was_manager(host) && file != StateFile::OtherRootCa, ctx),
     }
 }
 
@@ -45,13 +45,13 @@ fn rebuild(host: &Host, file: StateFile) -> Remedy {
 }
 
 /// The file holds only a list of managers. One address is enough: the node learns the others from that manager.
-fn write_managers(host: &Host, view: &View<'_>) -> Remedy {
+fn write_managers(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     let file = StateFile::Managers.path();
     let path = format!("{}/{file}", root(host));
     let saved = host.swarm_state.get().ok().and_then(|state| state.value.as_ref());
     let joined = saved
         .and_then(|it| [&it.remote_addr, &it.advertise_addr].into_iter().find_map(|addr| addr.parse().ok()));
-    let manager = join_target(&host.name, view)
+    let manager = join_target(&host.name, ctx)
         .or(joined)
         .map_or_else(|| "MANAGER:2377".to_owned(), |it| it.to_string());
     let line = format!(r#"[{{"addr":"{manager}"}}]"#);
@@ -68,10 +68,10 @@ fn write_docker_state(host: &Host) -> Remedy {
 }
 
 /// For the only manager, which has no other copy of the log: a later engine repairs it, and a backup is the last resort.
-fn repair_by_upgrade(host: &Host, view: &View<'_>) -> Remedy {
+fn repair_by_upgrade(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
     let swarm = format!("{}/swarm", root(host));
     let upgrade = step!("shared/upgrade-to-repair-raft", host, root = root(host), swarm);
-    let mut remedy = rejoin(host, true, view);
+    let mut remedy = rejoin(host, true, ctx);
     remedy.title = format!("Let a newer engine repair the raft log of {}", host.name).into();
     remedy.impact = format!("The last change of the swarm is lost. {}", tasks_restart(host)).into();
     remedy.steps.insert(0, upgrade);
@@ -79,21 +79,21 @@ fn repair_by_upgrade(host: &Host, view: &View<'_>) -> Remedy {
 }
 
 /// The node gives up its identity and joins with a new one.
-fn rejoin(host: &Host, manager: bool, view: &View<'_>) -> Remedy {
+fn rejoin(host: &Host, manager: bool, ctx: &CheckContext<'_>) -> Remedy {
     let swarm = format!("{}/swarm", root(host));
     let role = if manager { "manager" } else { "worker" };
-    let through = join_target(&host.name, view);
+    let through = join_target(&host.name, ctx);
     if manager && through.is_none() {
         return remedy!("shared/restore-swarm-state", host, swarm);
     }
     let shell_join = join_command(None, through);
     let join = step!("shared/back-up-and-join", host, role, root = root(host), swarm, shell_join);
-    let remove = remove_old_entry(&host.name, view);
+    let remove = remove_old_entry(&host.name, ctx);
     if !manager {
         return remedy!("shared/rejoin-with-new-identity", host).then([join, remove]);
     }
     let restore = step!("shared/restore-from-backup", host, swarm);
-    remedy!("shared/rejoin-or-restore-manager", host).then([demote(&host.name, view), join, remove, restore])
+    remedy!("shared/rejoin-or-restore-manager", host).then([demote(&host.name, ctx), join, remove, restore])
 }
 
 /// Whether the node was a manager, by its certificate or by the error.

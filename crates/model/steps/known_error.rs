@@ -1,7 +1,7 @@
 //! The remedy of a known error as a step.
 
 use crate::{Step, Target};
-use catalogue::{Found, Node};
+use catalogue::{ErrorMatch, Node};
 
 /// Turns the remedy of a catalogue row into a step for a node.
 pub trait KnownRemedy {
@@ -17,7 +17,7 @@ pub trait KnownRemedy {
     }
 }
 
-impl KnownRemedy for Found {
+impl KnownRemedy for ErrorMatch {
     fn target(&self, node: impl Into<Target>) -> Target {
         if self.row.on == Node::Manager { Target::AnyManager } else { node.into() }
     }

@@ -1,7 +1,7 @@
 //! Who ended a task. Its exit code alone does not tell: most servers exit with 0 when their host shuts down.
 
-use super::last_words::unhealthy;
-use crate::View;
+use super::exit_output::unhealthy;
+use crate::CheckContext;
 use crate::engine_history::{Restarts, engine_starts};
 use catalogue::{Kind, shows};
 use facts::service::{Service, Task};
@@ -29,10 +29,10 @@ pub enum EndedBy {
 }
 
 /// What ended this task of the service.
-pub fn ended_by(task: &Task, service: &Service, view: &View<'_>) -> EndedBy {
+pub fn ended_by(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> EndedBy {
     if unhealthy(task) {
         EndedBy::HealthCheck
-    } else if ended_with_engine(task, service, view) {
+    } else if ended_with_engine(task, service, ctx) {
         EndedBy::Shutdown
     } else if task.state == TaskState::Shutdown {
         EndedBy::Swarm
@@ -43,8 +43,8 @@ pub fn ended_by(task: &Task, service: &Service, view: &View<'_>) -> EndedBy {
     }
 }
 
-fn ended_with_engine(task: &Task, service: &Service, view: &View<'_>) -> bool {
-    let all = view.index.restarts.get_or_init(|| restarts(view));
+fn ended_with_engine(task: &Task, service: &Service, ctx: &CheckContext<'_>) -> bool {
+    let all = ctx.index.restarts.get_or_init(|| restarts(ctx));
     let of_node = task.node.as_ref().and_then(|node| all.get(node));
     let (Some(restarts), Some(created), Some(ended)) = (of_node, task.created, task.since) else {
         return false;
@@ -58,7 +58,7 @@ fn ended_with_engine(task: &Task, service: &Service, view: &View<'_>) -> bool {
     let fits_shutdown =
         matches!(task.exit_code, Some(0 | 137 | 143 | 255)) || shows(Kind::ContainerGone, &task.error);
     // Swarm replaces a task as soon as it learns of its end. A node that was away tells it only with its next session.
-    let of_slot = view
+    let of_slot = ctx
         .tasks_of(service)
         .filter(|other| other.slot == task.slot && (task.slot != 0 || other.node == task.node));
     let replaced = of_slot.filter_map(|other| other.created).filter(|at| *at > created).min();
@@ -71,12 +71,12 @@ fn ended_with_engine(task: &Task, service: &Service, view: &View<'_>) -> bool {
         && restarts.last_session.is_some_and(is_reported_on_return)
 }
 
-fn restarts(view: &View<'_>) -> HashMap<NodeId, Restarts> {
+fn restarts(ctx: &CheckContext<'_>) -> HashMap<NodeId, Restarts> {
     let mut restarts: HashMap<NodeId, Restarts> = HashMap::new();
-    for node in view.snapshot.nodes.peek().into_iter().flatten() {
+    for node in ctx.snapshot.nodes.peek().into_iter().flatten() {
         restarts.entry(node.id.clone()).or_default().last_session = node.updated;
     }
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         if let (Some(id), Ok(log)) = (host.own_id(), host.log.get()) {
             restarts.entry(id).or_default().starts = Some(engine_starts(log));
         }

@@ -2,9 +2,9 @@
 
 use crate::KnownRemedy as _;
 use crate::remedy::shell_line;
-use crate::{Claim, Evidence, Remedy, ServiceChange, Step, Target, View};
-use catalogue::{Found, Kind, KnownErrors, Place};
-use facts::Seen;
+use crate::{CheckContext, Claim, Evidence, Remedy, ServiceChange, Step, Target};
+use catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors};
+use facts::Sourced;
 use facts::app::{Apps, Exited};
 use facts::connection::host_and_port;
 use facts::log::{Line, Log};
@@ -19,19 +19,19 @@ pub struct HealthOutput {
 /// Why it failed.
 pub enum Cause {
     /// It calls a program that the image does not have.
-    Missing(Found),
+    Missing(ErrorMatch),
     /// Nothing listens where it connects to.
-    Refused(Found),
+    Refused(ErrorMatch),
     /// It does not end within its timeout.
-    Slow(Found),
+    Slow(ErrorMatch),
 }
 
 /// The output of the newest health check that killed one of the tasks: from its container, else from the engine's log, which
 /// has it only where the check could not be started.
 pub fn health_output(
     deaths: &[&Task],
-    crashed: Option<(&Seen<Apps>, &Exited)>,
-    view: &View<'_>,
+    crashed: Option<(&Sourced<Apps>, &Exited)>,
+    ctx: &CheckContext<'_>,
 ) -> Option<HealthOutput> {
     let of_container = crashed.filter(|(_, exited)| !exited.health.is_empty()).map(|(apps, exited)| {
         let shown = format!("{}: its last health check: {}", exited.name, exited.health);
@@ -39,7 +39,7 @@ pub fn health_output(
     });
     of_container.or_else(|| {
         // Without the log of a node the tasks alone are the proof.
-        let logs = view.snapshot.hosts.iter().filter_map(|host| host.log.get().ok());
+        let logs = ctx.snapshot.hosts.iter().filter_map(|host| host.log.get().ok());
         let is_of_task = |line: &&Line| {
             let container = line.message.strip_prefix("Health check for container ");
             let container = container.and_then(|rest| rest.split(' ').next());
@@ -47,7 +47,7 @@ pub fn health_output(
                 deaths.iter().any(|task| task.container.as_ref().is_some_and(|it| it.as_str() == id))
             })
         };
-        let found = |log: &Seen<Log>| {
+        let found = |log: &Sourced<Log>| {
             let line = log.lines.iter().rev().find(is_of_task)?;
             Some(HealthOutput { text: line.message.clone(), evidence: Evidence::log(log, line) })
         };
@@ -58,7 +58,7 @@ pub fn health_output(
 impl Cause {
     /// The cause that the output names.
     pub fn of(output: &str) -> Option<Self> {
-        let error = KnownErrors::BUILT_IN.find(Place::Health, output)?;
+        let error = KnownErrors::BUILT_IN.find(ErrorSource::Health, output)?;
         Some(match error.row.kind {
             Some(Kind::MissingProgram) => Self::Missing(error),
             Some(Kind::TooSlow) => Self::Slow(error),
@@ -66,7 +66,7 @@ impl Cause {
         })
     }
 
-    pub fn error(&self) -> &Found {
+    pub fn error(&self) -> &ErrorMatch {
         let (Self::Missing(error) | Self::Refused(error) | Self::Slow(error)) = self;
         error
     }

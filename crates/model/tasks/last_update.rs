@@ -1,7 +1,7 @@
 //! Whether the last update of a service is why its tasks fail.
 
 use super::task_slots::seconds_since;
-use crate::View;
+use crate::CheckContext;
 use crate::phrase::join_names;
 use facts::detail::File;
 use facts::service::{Changed, Edit, Service, SpecPart, Task};
@@ -23,14 +23,14 @@ pub struct SuspectUpdate {
 
 impl SuspectUpdate {
     /// For a service whose tasks fail now.
-    pub fn of(service: &Service, view: &View<'_>) -> Option<Self> {
+    pub fn of(service: &Service, ctx: &CheckContext<'_>) -> Option<Self> {
         let update = service.update.as_ref().filter(|_| !service.changed.is_empty())?;
         let is_paused = update.state == "paused";
         if !is_paused && !matches!(update.state.as_str(), "updating" | "completed") {
             return None;
         }
-        let is_cause = by_tasks(service, view).or_else(|| by_log(service, update.started?, view));
-        let is_recent = is_paused || view.age_of(update.started) < MAX_UPDATE_AGE;
+        let is_cause = by_tasks(service, ctx).or_else(|| by_log(service, update.started?, ctx));
+        let is_recent = is_paused || ctx.age_of(update.started) < MAX_UPDATE_AGE;
         is_cause.unwrap_or(is_recent).then_some(Self { is_cause: is_cause.is_some(), is_paused })
     }
 }
@@ -44,8 +44,8 @@ pub fn changes(service: &Service) -> String {
 }
 
 /// The configs of a service whose lines its last update changed.
-pub fn changed_files<'a>(service: &Service, view: &View<'a>) -> impl Iterator<Item = &'a File> {
-    let details = view
+pub fn changed_files<'a>(service: &Service, ctx: &CheckContext<'a>) -> impl Iterator<Item = &'a File> {
+    let details = ctx
         .snapshot
         .hosts
         .iter()
@@ -58,7 +58,7 @@ pub fn changed_files<'a>(service: &Service, view: &View<'a>) -> impl Iterator<It
 }
 
 /// Each change with its values, as it follows "the update".
-pub fn edits(service: &Service, view: &View<'_>) -> Vec<String> {
+pub fn edits(service: &Service, ctx: &CheckContext<'_>) -> Vec<String> {
     let in_words = |old: Option<String>, new: Option<String>| match (old, new) {
         (Some(old), Some(new)) if old == new => format!("changed {old}"),
         (Some(old), Some(new)) => format!("changed {old} to {new}"),
@@ -66,7 +66,7 @@ pub fn edits(service: &Service, view: &View<'_>) -> Vec<String> {
         (None, new) => format!("added {}", new.unwrap_or_default()),
     };
     let (mut edits, mut told) = (Vec::new(), Vec::new());
-    for file in changed_files(service, view) {
+    for file in changed_files(service, ctx) {
         let lines = |lines: &[String]| {
             (!lines.is_empty()).then(|| format!("`{}`", lines[..lines.len().min(2)].join(" ")))
         };
@@ -98,15 +98,15 @@ pub fn edits(service: &Service, view: &View<'_>) -> Vec<String> {
 }
 
 /// Whether the failures began with the update, by the history of the tasks. A crash loop fills that within a minute.
-fn by_tasks(service: &Service, view: &View<'_>) -> Option<bool> {
-    let known = view.tasks_of(service).filter(|task| task.template.is_some());
+fn by_tasks(service: &Service, ctx: &CheckContext<'_>) -> Option<bool> {
+    let known = ctx.tasks_of(service).filter(|task| task.template.is_some());
     let (new, old): (Vec<&Task>, Vec<&Task>) = known.partition(|task| task.template == service.template);
     let last = old.iter().max_by_key(|task| task.created)?;
     let worked = matches!(last.state, TaskState::Running | TaskState::Shutdown) && last.exit_code.is_some();
-    let life = |task: &&Task| seconds_since(task.created, view) - seconds_since(task.since, view);
+    let life = |task: &&Task| seconds_since(task.created, ctx) - seconds_since(task.since, ctx);
     let failed_too = |task: &&Task| {
         task.state == TaskState::Failed
-            && view.age_of(task.since) - view.age_of(last.since) <= MAX_FAILURE_DELAY
+            && ctx.age_of(task.since) - ctx.age_of(last.since) <= MAX_FAILURE_DELAY
     };
     Some(
         worked
@@ -116,8 +116,8 @@ fn by_tasks(service: &Service, view: &View<'_>) -> Option<bool> {
 }
 
 /// The same by the engines' logs, which have a line for each task that failed on their node.
-fn by_log(service: &Service, started: Timestamp, view: &View<'_>) -> Option<bool> {
-    let logs = view.snapshot.hosts.iter().filter_map(|host| host.log.get().ok());
+fn by_log(service: &Service, started: Timestamp, ctx: &CheckContext<'_>) -> Option<bool> {
+    let logs = ctx.snapshot.hosts.iter().filter_map(|host| host.log.get().ok());
     let after = |at: Option<Timestamp>| Some(at?.duration_since(started).as_secs_f64());
     let covering = logs.filter(|log| {
         log.lines.iter().find_map(|line| after(line.at)).is_some_and(|first| first < 0.0)
@@ -132,8 +132,8 @@ fn by_log(service: &Service, started: Timestamp, view: &View<'_>) -> Option<bool
 }
 
 /// The first [`edits`], as one clause.
-pub fn main_edits(service: &Service, view: &View<'_>) -> Option<String> {
-    match edits(service, view).as_slice() {
+pub fn main_edits(service: &Service, ctx: &CheckContext<'_>) -> Option<String> {
+    match edits(service, ctx).as_slice() {
         [] => None,
         [first, second, _, ..] => Some(format!("{first} and {second}, and more")),
         few => Some(few.join(" and ")),

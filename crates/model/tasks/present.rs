@@ -1,7 +1,7 @@
 //! What is seen to hold now. A log line that says otherwise is history.
 
 use super::missing_image::is_missing_image;
-use crate::View;
+use crate::CheckContext;
 use facts::log::{Line, Log};
 use facts::{Host, SignedDuration};
 
@@ -9,18 +9,16 @@ use facts::{Host, SignedDuration};
 const MAX_RETRY_INTERVAL: SignedDuration = SignedDuration::from_mins(1);
 
 /// Whether an error with which the node rejected a task is over: it has not come again, and no task of its service waits there.
-pub fn starts_tasks_again(host: &Host, error: &Line, view: &View<'_>) -> bool {
+pub fn starts_tasks_again(host: &Host, error: &Line, ctx: &CheckContext<'_>) -> bool {
     let (Some(id), Some(at)) = (error.fields.get("service.id"), error.at) else { return false };
     let Ok(log) = host.log.get() else { return false };
-    let is_old = log.now(view.snapshot.taken).duration_since(at).as_secs() > MAX_RETRY_INTERVAL.as_secs();
-    if view.snapshot.services.get().is_err() {
+    let is_old = log.now(ctx.snapshot.taken).duration_since(at).as_secs() > MAX_RETRY_INTERVAL.as_secs();
+    if ctx.snapshot.services.get().is_err() {
         return is_old && host.info.get().is_ok();
     }
-    let Some(service) = view.service(&id.as_str().into()) else { return true };
+    let Some(service) = ctx.service(&id.as_str().into()) else { return true };
     let is_empty = |slot: &super::task_slots::Slot<'_>| slot.running().is_none();
-    is_old
-        && view.snapshot.tasks.get().is_ok()
-        && !super::task_slots::slots(service, view).iter().any(is_empty)
+    is_old && ctx.snapshot.tasks.get().is_ok() && !super::task_slots::slots(service, ctx).iter().any(is_empty)
 }
 
 /// Whether a later task of the same service failed for its image. The engine checks the mounts of a task and creates its networks

@@ -1,7 +1,7 @@
 //! The slots of a service, and the tasks that filled each, the newest first.
 
 use super::missing_image::is_missing_image;
-use crate::View;
+use crate::CheckContext;
 use catalogue::{Kind, shows};
 use facts::service::{Service, Task};
 use facts::swarm::NodeState;
@@ -17,27 +17,27 @@ pub struct Slot<'a> {
 }
 
 /// The slots of a service that should run a task, or should have until it failed. Those of a job are empty once it is complete.
-pub fn slots<'a>(service: &Service, view: &View<'a>) -> Vec<Slot<'a>> {
-    let mut slots = all_slots(service, view);
+pub fn slots<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<Slot<'a>> {
+    let mut slots = all_slots(service, ctx);
     slots.retain(Slot::is_wanted);
     slots
 }
 
 /// The last task of each of the other slots: it is complete or was shut down, and no task replaces it.
-pub fn not_replaced<'a>(service: &Service, view: &View<'a>) -> Vec<&'a Task> {
-    let empty = all_slots(service, view).into_iter().filter(|slot| !slot.is_wanted());
+pub fn not_replaced<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<&'a Task> {
+    let empty = all_slots(service, ctx).into_iter().filter(|slot| !slot.is_wanted());
     empty
         .filter_map(|slot| slot.tasks.first().copied())
         .filter(|task| task.desired == TaskState::Shutdown)
         .collect()
 }
 
-fn all_slots<'a>(service: &Service, view: &View<'a>) -> Vec<Slot<'a>> {
+fn all_slots<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<Slot<'a>> {
     if service.replicas == Some(0) {
         return Vec::new();
     }
     let mut slots: BTreeMap<(u64, Option<&NodeId>), Vec<&Task>> = BTreeMap::new();
-    for task in view.tasks_of(service) {
+    for task in ctx.tasks_of(service) {
         let node = task.node.as_ref().filter(|_| task.slot == 0);
         slots.entry((task.slot, node)).or_default().push(task);
     }
@@ -82,11 +82,11 @@ impl<'a> Slot<'a> {
     }
 
     /// The tasks that no container could be started for, where that is what keeps the slot empty now.
-    pub fn refused(&self, view: &View<'_>) -> Vec<&'a Task> {
+    pub fn refused(&self, ctx: &CheckContext<'_>) -> Vec<&'a Task> {
         let (refused, ran): (Vec<_>, Vec<_>) = self.ended().partition(|task| never_started(task));
         let in_a_row = self.ended().take_while(|task| never_started(task)).count();
         // One retry may well succeed. Two rejections are a pattern, and so is a slot that stays empty.
-        let lasting = refused.first().is_some_and(|task| view.age_of(task.since) > RETRY_GRACE)
+        let lasting = refused.first().is_some_and(|task| ctx.age_of(task.since) > RETRY_GRACE)
             && !self.current().is_some_and(makes_progress);
         let fails = in_a_row > 1 || (in_a_row > 0 && lasting) || refused.len() > ran.len();
         let fails = fails && (lasting || refused.len() > 2 || !refused.iter().all(|task| lost_a_race(task)));
@@ -95,7 +95,7 @@ impl<'a> Slot<'a> {
         let starts = self
             .current()
             .filter(|task| task.state == TaskState::Starting)
-            .is_some_and(|task| !fails_at_start || view.age_of(task.since) > RETRY_GRACE);
+            .is_some_and(|task| !fails_at_start || ctx.age_of(task.since) > RETRY_GRACE);
         if self.running().is_none() && !starts && fails { refused } else { Vec::new() }
     }
 }
@@ -157,8 +157,8 @@ pub fn is_superseded(task: &Task, refused: &[&Task]) -> bool {
 }
 
 /// Seconds from a time to now; 0 where the time is not known.
-pub fn seconds_since(at: Option<Timestamp>, view: &View<'_>) -> i64 {
-    view.age_of(at).as_secs()
+pub fn seconds_since(at: Option<Timestamp>, ctx: &CheckContext<'_>) -> i64 {
+    ctx.age_of(at).as_secs()
 }
 
 /// Whether a task is on a node that is down: swarm counts it as running, and it is unreachable.
@@ -167,9 +167,9 @@ pub fn is_on_down_node(task: &Task, nodes: &[facts::swarm::Node]) -> bool {
 }
 
 /// The nodes of these tasks, by name where the node list has them.
-pub fn nodes_of<'a>(tasks: impl IntoIterator<Item = &'a Task>, view: &View<'_>) -> Vec<NodeName> {
+pub fn nodes_of<'a>(tasks: impl IntoIterator<Item = &'a Task>, ctx: &CheckContext<'_>) -> Vec<NodeName> {
     let ids: BTreeSet<&NodeId> = tasks.into_iter().filter_map(|task| task.node.as_ref()).collect();
-    let name = |id: &NodeId| match view.node(id) {
+    let name = |id: &NodeId| match ctx.node(id) {
         Ok(Some(node)) => node.name.clone(),
         _ => NodeName(id.to_string()),
     };

@@ -1,13 +1,13 @@
 //! The settings that a stack file and a running service both have.
 
-use crate::View;
+use crate::CheckContext;
 use crate::networks::network_names::network_name;
 use facts::service::Service;
-use facts::stack::{At, StackService};
+use facts::stack::{StackService, WithLine};
 use std::collections::BTreeMap;
 
 /// A value, with its line in the stack file; 0 for a running service.
-pub type Setting<T> = At<T>;
+pub type Setting<T> = WithLine<T>;
 
 /// A service.
 pub struct Workload<'a> {
@@ -37,11 +37,11 @@ pub struct Mount<'a> {
 impl<'a> Workload<'a> {
     /// A service of a stack file.
     pub fn planned(service: &'a StackService) -> Self {
-        let text = |it: &'a At<String>| At { line: it.line, value: it.value.as_str() };
-        let map = |map: &'a BTreeMap<String, At<String>>| {
+        let text = |it: &'a WithLine<String>| WithLine { line: it.line, value: it.value.as_str() };
+        let map = |map: &'a BTreeMap<String, WithLine<String>>| {
             map.iter().map(|(key, it)| (key.as_str(), text(it))).collect::<BTreeMap<_, _>>()
         };
-        let mounts = service.mounts.iter().map(|At { line, value }| At {
+        let mounts = service.mounts.iter().map(|WithLine { line, value }| WithLine {
             line: *line,
             value: Mount { bind: value.bind, source: &value.source, target: &value.target },
         });
@@ -64,12 +64,12 @@ impl<'a> Workload<'a> {
     }
 
     /// A service of the swarm.
-    pub fn running(service: &'a Service, view: &View<'_>) -> Self {
-        let text = |value: &'a String| At { line: 0, value: value.as_str() };
+    pub fn running(service: &'a Service, ctx: &CheckContext<'_>) -> Self {
+        let text = |value: &'a String| WithLine { line: 0, value: value.as_str() };
         let map = |map: &'a BTreeMap<String, String>| {
             map.iter().map(|(key, it)| (key.as_str(), text(it))).collect::<BTreeMap<_, _>>()
         };
-        let mounts = service.mounts.iter().map(|it| At {
+        let mounts = service.mounts.iter().map(|it| WithLine {
             line: 0,
             value: Mount { bind: it.kind == "bind", source: &it.source, target: &it.target },
         });
@@ -81,7 +81,7 @@ impl<'a> Workload<'a> {
             env: map(&service.env),
             labels: map(&service.labels),
             mounts: mounts.collect(),
-            networks: service.networks.iter().map(|id| network_name(id, view)).collect(),
+            networks: service.networks.iter().map(|id| network_name(id, ctx)).collect(),
             secret_files: &service.secret_files,
             has_several_tasks: service.replicas.is_none_or(|replicas| replicas > 1),
         }
@@ -94,6 +94,6 @@ impl<'a> Workload<'a> {
 
     /// A fact about the whole service, as evidence.
     pub fn shown(&self, text: String) -> Setting<String> {
-        At { line: self.name.line, value: text }
+        WithLine { line: self.name.line, value: text }
     }
 }

@@ -32,7 +32,7 @@ const QUANTITY: &str = "buffer bytes count delay gid interval limit max maxmemor
 
 impl Kind {
     /// The kind of the values under a name. `is_setting` knows more names whose values are no secrets.
-    pub(super) fn of(name: &str, is_setting: fn(&str) -> bool) -> Self {
+    pub(super) fn new(name: &str, is_setting: fn(&str) -> bool) -> Self {
         let words = words(name);
         let is_word = |word: &&String| !word.bytes().all(|byte| byte.is_ascii_digit());
         let last = words.iter().rfind(is_word).map(|word| word.trim_end_matches(char::is_numeric));

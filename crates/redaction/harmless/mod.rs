@@ -67,7 +67,7 @@ impl Harmless {
 
     /// The value of a variable, a label or an option.
     pub fn value(&mut self, name: &str, value: &str) -> String {
-        let kind = Kind::of(name, self.is_setting);
+        let kind = Kind::new(name, self.is_setting);
         // A whole file is more than its name says.
         let is_file = kind != Kind::Secret && value.trim().contains('\n');
         self.learnt(name, if is_file { Kind::Other } else { kind }, value, Syntax::Value)
@@ -106,7 +106,7 @@ impl Harmless {
             [first] if is_among("CMD CMD-SHELL", first) => self.command(argument),
             [.., shell, flag] if is_shell(shell) && flag.starts_with('-') => self.command(argument),
             [.., flag] if flag.starts_with('-') && !flag.contains(['=', ' ']) => {
-                let kind = Kind::of(flag.trim_start_matches('-'), self.is_setting);
+                let kind = Kind::new(flag.trim_start_matches('-'), self.is_setting);
                 let is_flag = argument.starts_with("--") || argument.starts_with('-') && argument.len() == 2;
                 self.learnt(flag, if is_flag { Kind::Other } else { kind }, argument, Syntax::Value)
             }
@@ -250,7 +250,7 @@ impl Harmless {
         if let Some(flag) = self.flag(word, is_assigned) {
             let name = word.trim_start_matches('-');
             let name = name.strip_prefix(['D', 'E']).filter(|name| name.contains('.')).unwrap_or(name);
-            context.named = Some(Kind::of(name, self.is_setting));
+            context.named = Some(Kind::new(name, self.is_setting));
             return Some(flag);
         }
         let name = word.strip_suffix(':').unwrap_or(word);
@@ -268,7 +268,7 @@ impl Harmless {
             return None;
         }
         if is_key || context.syntax == Syntax::File {
-            context.named = Some(Kind::of(name, self.is_setting));
+            context.named = Some(Kind::new(name, self.is_setting));
         }
         (is_key || name.split('/').all(|part| part.is_empty() || is_plain(part))).then(|| word.to_owned())
     }
@@ -323,7 +323,7 @@ impl Harmless {
         if !is_identifier(variable) {
             return None;
         }
-        let kind = match (kind, Kind::of(variable, self.is_setting)) {
+        let kind = match (kind, Kind::new(variable, self.is_setting)) {
             (Kind::Secret, _) | (_, Kind::Other) => kind,
             (_, own) => own,
         };

@@ -128,7 +128,7 @@ impl Harmless {
         let host = parts.next()?;
         let rest: Vec<&str> = parts.collect();
         let is_login = !rest.is_empty()
-            && (is_among(USERS, host) && !self.knows(host) || Kind::of(host, |_| false) == Kind::Secret);
+            && (is_among(USERS, host) && !self.knows(host) || Kind::new(host, |_| false) == Kind::Secret);
         let has_port = matches!(rest[..], [port] if is_port(port)) && !host.contains(char::is_uppercase);
         if is_login && kind != Kind::Host && !self.names.contains(host) {
             return None;

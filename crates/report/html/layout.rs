@@ -30,7 +30,7 @@ pub(super) struct Layout {
 }
 
 impl Layout {
-    pub(super) fn of(number: usize) -> Self {
+    pub(super) fn new(number: usize) -> Self {
         let rows = |columns: usize| number.div_ceil(columns) as f64;
         if number <= RING {
             // Of three, two stand at the same height, and none below.
@@ -80,7 +80,7 @@ mod tests {
     #[test]
     fn every_node_is_in_the_picture_and_none_on_another() {
         for number in [1, 2, 3, 5, 8, 9, 40, 41, 100, 500, 2000] {
-            let layout = Layout::of(number);
+            let layout = Layout::new(number);
             let size = layout.card.unwrap_or(Point { x: layout.pitch * 0.92, y: layout.pitch * 0.92 });
             let points: Vec<Point> = (0..number).map(|at| layout.point(at)).collect();
             for (at, one) in points.iter().enumerate() {

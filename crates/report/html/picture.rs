@@ -1,7 +1,7 @@
 //! The picture of the swarm: its nodes, the paths between them, and where the errors are.
 
 use super::layout::{Layout, Point};
-use diagnosis::judge::{Diagnosis, Link, Map, Role, Spot};
+use diagnosis::judge::{Diagnosis, Link, Map, MapNode, Role};
 use diagnosis::matrix::{Layer, State};
 use model::{Severity, Subject};
 use std::collections::BTreeMap;
@@ -34,7 +34,7 @@ impl Health {
         }
     }
 
-    fn of(severity: Severity) -> Self {
+    fn new(severity: Severity) -> Self {
         match severity {
             Severity::Error => Self::Error,
             Severity::Warning => Self::Warning,
@@ -55,7 +55,7 @@ pub(super) struct Picture<'a> {
 }
 
 impl<'a> Picture<'a> {
-    pub(super) fn of(diagnosis: &'a Diagnosis) -> Self {
+    pub(super) fn new(diagnosis: &'a Diagnosis) -> Self {
         let map = &diagnosis.map;
         let labels: BTreeMap<&str, usize> =
             map.spots.iter().enumerate().map(|(at, spot)| (spot.label.as_str(), at)).collect();
@@ -81,7 +81,7 @@ impl<'a> Picture<'a> {
             *spot = Health::Error;
         }
         for found in diagnosis.all_findings() {
-            let health = Health::of(found.severity);
+            let health = Health::new(found.severity);
             let at = |name: &str| labels.get(name).copied();
             match &found.subject {
                 Subject::Node(name) => {
@@ -98,8 +98,11 @@ impl<'a> Picture<'a> {
             }
         }
         // A state of a node without a finding is never shown worse than the verdict.
-        let worst =
-            diagnosis.all_findings().map(|found| Health::of(found.severity)).max().unwrap_or(Health::Healthy);
+        let worst = diagnosis
+            .all_findings()
+            .map(|found| Health::new(found.severity))
+            .max()
+            .unwrap_or(Health::Healthy);
         let limit = worst.max(Health::Warning);
         spots
             .iter_mut()
@@ -109,7 +112,7 @@ impl<'a> Picture<'a> {
     }
 
     /// The unhealthy nodes, each with how many of the paths to and from it are broken.
-    pub(super) fn unhealthy(&self) -> impl Iterator<Item = (&'a Spot, String)> {
+    pub(super) fn unhealthy(&self) -> impl Iterator<Item = (&'a MapNode, String)> {
         let mut ways = vec![(0_usize, 0_usize); self.spots.len()];
         for ((from, to), health) in &self.links {
             for end in [from, to] {
@@ -127,7 +130,7 @@ impl<'a> Picture<'a> {
     }
 
     pub(super) fn draw(&self, out: &mut dyn Write) -> io::Result<()> {
-        let layout = Layout::of(self.map.spots.len());
+        let layout = Layout::new(self.map.spots.len());
         let managers = self.map.spots.iter().filter(|spot| spot.role <= Role::Manager).count();
         let alt = format!(
             "{} nodes, {managers} of them managers; {} unhealthy; {} of {} paths between nodes broken",
@@ -254,7 +257,7 @@ fn worsen(links: &mut BTreeMap<(usize, usize), Health>, from: usize, to: usize, 
 }
 
 /// The state of a node by the node list.
-fn standing(spot: &Spot) -> Health {
+fn standing(spot: &MapNode) -> Health {
     match (spot.state.as_deref(), spot.availability.as_deref()) {
         (Some("down" | "disconnected"), _) => Health::Error,
         (Some("ready"), Some(_)) => Health::Warning,
@@ -273,7 +276,7 @@ fn quality(link: &Link) -> Health {
 }
 
 /// The role of a node, and its state unless it is ready.
-fn role(spot: &Spot) -> String {
+fn role(spot: &MapNode) -> String {
     let role = match spot.role {
         Role::Leader => "leader",
         Role::Manager => "manager",
@@ -287,18 +290,18 @@ fn role(spot: &Spot) -> String {
     }
 }
 
-fn title(spot: &Spot) -> String {
+fn title(spot: &MapNode) -> String {
     let addr = spot.addr.as_ref().filter(|addr| **addr != spot.label);
     let addr = addr.map(|addr| format!(", {addr}")).unwrap_or_default();
     markup(&format!("{}{addr}: {}", spot.label, role(spot)))
 }
 
-fn classes(spot: &Spot, health: Health) -> String {
+fn classes(spot: &MapNode, health: Health) -> String {
     let manager = if spot.role <= Role::Manager { " manager" } else { "" };
     format!("{}{manager}", health.class())
 }
 
-fn card(spot: &Spot, health: Health, at: Point, size: Point, out: &mut dyn Write) -> io::Result<()> {
+fn card(spot: &MapNode, health: Health, at: Point, size: Point, out: &mut dyn Write) -> io::Result<()> {
     // Managers are square, all others are round.
     let round = if spot.role <= Role::Manager { 6.0 } else { size.y / 2.0 };
     let symbol = match health {
@@ -328,7 +331,7 @@ fn card(spot: &Spot, health: Health, at: Point, size: Point, out: &mut dyn Write
     )
 }
 
-fn dot(spot: &Spot, health: Health, at: Point, pitch: f64, out: &mut dyn Write) -> io::Result<()> {
+fn dot(spot: &MapNode, health: Health, at: Point, pitch: f64, out: &mut dyn Write) -> io::Result<()> {
     let radius = pitch * if health > Health::Healthy { 0.46 } else { 0.32 };
     let corner = if spot.role <= Role::Manager { 0.0 } else { radius };
     writeln!(
@@ -344,7 +347,7 @@ fn dot(spot: &Spot, health: Health, at: Point, pitch: f64, out: &mut dyn Write) 
 }
 
 /// The name of an unhealthy node, above it or, in the first row, below it.
-fn name(spot: &Spot, at: Point, layout: &Layout, out: &mut dyn Write) -> io::Result<()> {
+fn name(spot: &MapNode, at: Point, layout: &Layout, out: &mut dyn Write) -> io::Result<()> {
     let above = at.y > layout.pitch;
     let y = if above { at.y - layout.pitch * 0.6 } else { at.y + layout.pitch * 1.2 };
     // At the edges a centred name would be cut off.

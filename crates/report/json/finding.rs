@@ -2,7 +2,7 @@
 
 use super::subject::{JsonSubject, json_subject};
 use diagnosis::judge::{Cause, Ignored};
-use facts::{Need, Timestamp};
+use facts::{FactGroup, Timestamp};
 use model::{Confidence, Effect, Evidence, Finding, Logged, Remedy, Step};
 use serde::Serialize;
 
@@ -38,7 +38,7 @@ pub(super) struct Excused<'a> {
 #[derive(Serialize)]
 struct Proof<'a> {
     kind: &'static str,
-    need: Need,
+    need: FactGroup,
     artifact: &'a str,
     origin: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -2,7 +2,7 @@
 
 use super::subject::{JsonSubject, json_subject};
 use diagnosis::judge::Verdict;
-use facts::{Gap, Need, Why};
+use facts::{FactGroup, Gap, GapReason};
 use model::Subject;
 use serde::Serialize;
 
@@ -17,7 +17,7 @@ pub(super) struct CheckEnd<'a> {
 #[derive(Serialize)]
 struct Blank<'a> {
     subject: JsonSubject<'a>,
-    need: Need,
+    need: FactGroup,
     origin: &'a str,
     reason: String,
     why: &'static str,
@@ -35,15 +35,15 @@ pub(super) fn end(verdict: &Verdict) -> CheckEnd<'_> {
 
 fn blank<'a>(subject: &'a Subject, gap: &'a Gap) -> Blank<'a> {
     let why = match &gap.why {
-        Why::NotAsked { .. } => "not-asked",
-        Why::NotApplicable { .. } => "not-applicable",
-        Why::Denied { .. } => "denied",
-        Why::TimedOut { .. } => "timed-out",
-        Why::Unreachable { .. } => "unreachable",
-        Why::Refused { .. } => "refused",
-        Why::Undecidable { .. } => "undecidable",
-        Why::Starting { .. } => "starting",
-        Why::Malformed { .. } => "malformed",
+        GapReason::NotAsked { .. } => "not-asked",
+        GapReason::NotApplicable { .. } => "not-applicable",
+        GapReason::Denied { .. } => "denied",
+        GapReason::TimedOut { .. } => "timed-out",
+        GapReason::Unreachable { .. } => "unreachable",
+        GapReason::Refused { .. } => "refused",
+        GapReason::Undecidable { .. } => "undecidable",
+        GapReason::Starting { .. } => "starting",
+        GapReason::Malformed { .. } => "malformed",
     };
     Blank {
         subject: json_subject(subject),
@@ -51,6 +51,6 @@ fn blank<'a>(subject: &'a Subject, gap: &'a Gap) -> Blank<'a> {
         origin: &gap.source.origin,
         reason: gap.why.to_string(),
         why,
-        open: gap.why.leaves_open(),
+        open: gap.why.is_inconclusive(),
     }
 }

@@ -1,8 +1,9 @@
 //! Scripted checks.
 
-use facts::{Gap, Need, NodeName, Source, Why};
+use facts::{FactGroup, Gap, GapReason, NodeName, Source};
 use model::{
-    BuiltIn, Confidence, Effect, Evidence, Findings, Judged, Meta, Remedy, Run, Step, Subject, View,
+    BuiltIn, CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Meta, Remedy, Run, Step,
+    Subject,
 };
 use std::borrow::Cow;
 
@@ -56,7 +57,7 @@ sample!(
     "swarm/stale-advertise-addr",
     Error,
     "the manager advertises an address it does not have",
-    &[Need::Nodes, Need::Interfaces],
+    &[FactGroup::Nodes, FactGroup::Interfaces],
     &[Cow::Borrowed("swarm/not-a-member")],
     stale
 );
@@ -65,7 +66,7 @@ sample!(
     "swarm/lost-quorum",
     Error,
     "more than half of the managers do not answer",
-    &[Need::Nodes],
+    &[FactGroup::Nodes],
     &[Cow::Borrowed("swarm/stale-advertise-addr")],
     quorum
 );
@@ -74,7 +75,7 @@ sample!(
     "network/port-closed",
     Warning,
     "a node does not answer on a port that the swarm needs",
-    &[Need::Probes],
+    &[FactGroup::Probes],
     &[Cow::Borrowed("swarm/stale-advertise-addr")],
     ports
 );
@@ -83,35 +84,56 @@ sample!(
     "dns/upstream-dead",
     Warning,
     "a name server of the node does not answer",
-    &[Need::ResolvConf, Need::EngineLog],
+    &[FactGroup::ResolvConf, FactGroup::EngineLog],
     &[],
     dns
 );
-sample!(DISK, "host/disk-full", Error, "the disk of the data root is full", &[Need::Disk], &[], |_, _| {
-    denied(Need::Disk)
-});
-sample!(CLOCK, "host/clock-skew", Warning, "the clock is not kept in step", &[Need::Clock], &[], |_, _| gap(
-    Need::Clock,
-    Why::TimedOut { after_ms: 2000 }
-));
+sample!(
+    DISK,
+    "host/disk-full",
+    Error,
+    "the disk of the data root is full",
+    &[FactGroup::Disk],
+    &[],
+    |_, _| { denied(FactGroup::Disk) }
+);
+sample!(
+    CLOCK,
+    "host/clock-skew",
+    Warning,
+    "the clock is not kept in step",
+    &[FactGroup::Clock],
+    &[],
+    |_, _| gap(FactGroup::Clock, GapReason::TimedOut { after_ms: 2000 })
+);
 sample!(
     EVEN,
     "swarm/even-managers",
     Warning,
     "an even number of managers tolerates no more than one fewer",
-    &[Need::Nodes],
+    &[FactGroup::Nodes],
     &[],
-    |_, _| gap(Need::Nodes, Why::NotApplicable { reason: "this node is a worker".into() })
+    |_, _| gap(FactGroup::Nodes, GapReason::NotApplicable { reason: "this node is a worker".into() })
 );
-sample!(IPVS, "host/ipvs-missing", Warning, "the kernel has no IPVS", &[Need::Modules], &[], |_, _| Ok(()));
-sample!(IPVS_MISSING, "host/ipvs-missing", Warning, "the kernel has no IPVS", &[Need::Modules], &[], ipvs);
+sample!(IPVS, "host/ipvs-missing", Warning, "the kernel has no IPVS", &[FactGroup::Modules], &[], |_, _| Ok(
+    ()
+));
+sample!(
+    IPVS_MISSING,
+    "host/ipvs-missing",
+    Warning,
+    "the kernel has no IPVS",
+    &[FactGroup::Modules],
+    &[],
+    ipvs
+);
 
 sample!(
     UPRIGHT,
     "swarm/stale-advertise-addr",
     Error,
     "the manager advertises an address it does not have",
-    &[Need::Nodes],
+    &[FactGroup::Nodes],
     &[],
     |_, _| Ok(())
 );
@@ -123,25 +145,25 @@ pub(crate) fn long_line() -> String {
     format!("{line}{}\nmodule=node/agent/taskmanager 節点=\u{202e}", "node.id=x7k2m9 ".repeat(24))
 }
 
-pub(super) fn source(need: Need, artifact: &str, origin: &str) -> Source {
+pub(super) fn source(need: FactGroup, artifact: &str, origin: &str) -> Source {
     Source { need, artifact: artifact.into(), origin: origin.into() }
 }
 
-fn value(need: Need, origin: &str, shown: &str) -> Evidence {
+fn value(need: FactGroup, origin: &str, shown: &str) -> Evidence {
     Evidence::Value { source: source(need, "engine/x.json", origin), shown: shown.into() }
 }
 
-fn gap(need: Need, why: Why) -> Judged {
+fn gap(need: FactGroup, why: GapReason) -> CheckResult {
     Err(Gap { source: source(need, "host/x.json", need.name()), why })
 }
 
-pub(super) fn denied(need: Need) -> Judged {
-    gap(need, Why::Denied { what: "connect to /var/run/docker.sock".into() })
+pub(super) fn denied(need: FactGroup) -> CheckResult {
+    gap(need, GapReason::Denied { what: "connect to /var/run/docker.sock".into() })
 }
 
-fn stale(_: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn stale(_: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let subject = Subject::Node("m3".into());
-    let first = value(Need::Nodes, "GET /nodes", "ManagerStatus.Addr 192.0.2.3:2377");
+    let first = value(FactGroup::Nodes, "GET /nodes", "ManagerStatus.Addr 192.0.2.3:2377");
     let by_hand = |node: &str, text: &str, command: &str| {
         Step::manual(model::Target::Node(node.into()), Effect::ResetsMembership, text, [command.into()])
     };
@@ -160,40 +182,40 @@ fn stale(_: &View<'_>, out: &mut Findings<'_>) -> Judged {
     );
     out.report(subject, "raft knows this manager as 192.0.2.3:2377, which no interface holds", first)
         .with(value(
-            Need::Interfaces,
+            FactGroup::Interfaces,
             "netlink",
             "eth0 10.0.0.3/24, docker0 172.17.0.1/16, docker_gwbridge 172.18.0.1/16",
         ))
         .with(Evidence::Absent {
-            source: source(Need::Interfaces, "host/interfaces.json", "netlink"),
+            source: source(FactGroup::Interfaces, "host/interfaces.json", "netlink"),
             what: "no interface with 192.0.2.3".into(),
         })
         .remedy(remedy);
     Ok(())
 }
 
-fn quorum(_: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn quorum(_: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let first = Evidence::Absent {
-        source: source(Need::Nodes, "engine/nodes.json", "GET /nodes"),
+        source: source(FactGroup::Nodes, "engine/nodes.json", "GET /nodes"),
         what: "answered 500: rpc error: code = Unknown desc = The swarm does not have a leader".into(),
     };
     out.report(Subject::Cluster, "1 of 3 managers answers, and 2 are needed", first);
     Ok(())
 }
 
-fn ports(_: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn ports(_: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     for at in 1..=6 {
         let link =
             Subject::Link { from: NodeName("m3".into()), to: NodeName(format!("worker-{at}.example.net")) };
-        let first = value(Need::Probes, "probe", &format!("10.0.0.{at}:7946/tcp filtered (no answer)"));
+        let first = value(FactGroup::Probes, "probe", &format!("10.0.0.{at}:7946/tcp filtered (no answer)"));
         out.report(link, format!("10.0.0.{at} does not answer on 7946/tcp"), first);
     }
     Ok(())
 }
 
-fn dns(_: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn dns(_: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let subject = Subject::Service("evil\u{1b}]0;pwned\u{7}\u{202e}gnp".into());
-    let log = source(Need::EngineLog, "logs/messages", "/var/log/messages");
+    let log = source(FactGroup::EngineLog, "logs/messages", "/var/log/messages");
     let first = Evidence::Line { source: log, line: 51_200, at: None, text: long_line() };
     let node = NodeName::from("m1");
     let remedy = Remedy::new(
@@ -207,16 +229,16 @@ fn dns(_: &View<'_>, out: &mut Findings<'_>) -> Judged {
         )],
     );
     out.report(subject, "10.0.0.53 has not answered 41 questions since 02:10", first)
-        .with(value(Need::ResolvConf, "/etc/resolv.conf", "nameserver 10.0.0.53"))
+        .with(value(FactGroup::ResolvConf, "/etc/resolv.conf", "nameserver 10.0.0.53"))
         .confidence(Confidence::Medium)
         .remedy(remedy);
     Ok(())
 }
 
-fn ipvs(_: &View<'_>, out: &mut Findings<'_>) -> Judged {
+fn ipvs(_: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let node = NodeName::from("m1");
     let first = Evidence::Absent {
-        source: source(Need::Modules, "host/modules.json", "/proc/modules"),
+        source: source(FactGroup::Modules, "host/modules.json", "/proc/modules"),
         what: "no ip_vs".into(),
     };
     out.report(

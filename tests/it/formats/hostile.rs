@@ -1,10 +1,11 @@
 //! A report in which everything that comes from the swarm wants to be something else.
 
-use facts::{Gap, Need, Source, Why};
+use facts::{FactGroup, Gap, GapReason, Source};
 use model::{
-    Check, Confidence, Effect, Evidence, Finding, Findings, Meta, Remedy, Severity, Step, Subject, View,
+    Check, CheckContext, Confidence, Effect, Evidence, Finding, Findings, Meta, Remedy, Severity, Step,
+    Subject,
 };
-use swarm_doctor::judge::{Diagnosis, Link, PeerAnswers, Role, Spot};
+use swarm_doctor::judge::{Diagnosis, Link, MapNode, PeerAnswers, Role};
 use swarm_doctor::matrix::{Layer, Path, State};
 
 /// Malicious names of services.
@@ -39,7 +40,7 @@ impl Check for Hostile {
         &self.0
     }
 
-    fn judge(&self, _: &View<'_>, out: &mut Findings<'_>) {
+    fn judge(&self, _: &CheckContext<'_>, out: &mut Findings<'_>) {
         for (at, nasty) in NASTY.iter().enumerate() {
             let subject = match at % 5 {
                 0 => Subject::Node((*nasty).into()),
@@ -49,7 +50,7 @@ impl Check for Hostile {
                 _ => Subject::Cluster,
             };
             let source = |origin: &str| Source {
-                need: Need::EngineLog,
+                need: FactGroup::EngineLog,
                 artifact: (*nasty).into(),
                 origin: origin.into(),
             };
@@ -66,7 +67,7 @@ impl Check for Hostile {
             ];
             let (title, impact) = ((*nasty).to_owned().into(), (*nasty).to_owned().into());
             found.remedy(Remedy { title, impact, ..Remedy::new("", "", steps) });
-            let why = Why::Malformed { line: 1, what: (*nasty).into() };
+            let why = GapReason::Malformed { line: 1, what: (*nasty).into() };
             out.inconclusive(Subject::Service((*nasty).into()), Gap { source: source(nasty), why });
         }
     }
@@ -81,7 +82,7 @@ pub(crate) fn diagnosis() -> Diagnosis {
             healthy: "".into(),
             severity: Severity::Error,
             explain: "".into(),
-            needs: vec![Need::EngineLog].into(),
+            needs: vec![FactGroup::EngineLog].into(),
             caused_by: caused_by.into(),
             role: model::Role::NONE,
             remaining: false,
@@ -116,7 +117,7 @@ pub(crate) fn diagnosis() -> Diagnosis {
         });
         let (label, addr) = (nasty.into(), Some(nasty.into()));
         let (state, availability) = (Some(nasty.into()), Some(nasty.into()));
-        map.spots.push(Spot { label, addr, role: Role::Manager, state, availability, looked_at: false });
+        map.spots.push(MapNode { label, addr, role: Role::Manager, state, availability, looked_at: false });
         let path =
             |layer, state| Path { layer, state, says: nasty.into(), why: nasty.into(), refused: false };
         let paths = vec![path(Layer::Manager, State::Refuted), path(Layer::Icmp, State::Proven)];

@@ -1,11 +1,11 @@
 //! What each format costs on a swarm of 500 nodes, each looked at from inside.
 
 use clap::ValueEnum;
-use facts::{Need, Source};
-use model::{Check, Evidence, Findings, Meta, Severity, Subject, View};
+use facts::{FactGroup, Source};
+use model::{Check, CheckContext, Evidence, Findings, Meta, Severity, Subject};
 use std::time::Instant;
 use swarm_doctor::cli::Format;
-use swarm_doctor::judge::{Diagnosis, Link, Role, Spot};
+use swarm_doctor::judge::{Diagnosis, Link, MapNode, Role};
 use swarm_doctor::matrix::{Layer, Path, State};
 
 const NODES: usize = 500;
@@ -19,9 +19,9 @@ impl Check for Blocked {
         &self.0
     }
 
-    fn judge(&self, _: &View<'_>, out: &mut Findings<'_>) {
+    fn judge(&self, _: &CheckContext<'_>, out: &mut Findings<'_>) {
         let source = |origin: &str| Source {
-            need: Need::Overlays,
+            need: FactGroup::Overlays,
             artifact: "host/overlays.json".into(),
             origin: origin.into(),
         };
@@ -49,8 +49,8 @@ impl Check for Blocked {
     }
 }
 
-fn spot(at: usize) -> Spot {
-    Spot {
+fn spot(at: usize) -> MapNode {
+    MapNode {
         label: format!("node{at}"),
         addr: Some(format!("10.0.{}.{}", at / 250, at % 250)),
         role: match at {
@@ -94,7 +94,7 @@ pub(crate) fn diagnosis() -> Diagnosis {
             healthy: "".into(),
             severity,
             explain: "".into(),
-            needs: vec![Need::Overlays].into(),
+            needs: vec![FactGroup::Overlays].into(),
             caused_by: caused_by.into(),
             role: model::Role::NONE,
             remaining: false,

@@ -68,7 +68,8 @@ fn judged(own: &[&dyn Check], host: &str) -> Diagnosis {
         root: None,
         entries: Vec::new(),
     };
-    let snapshot = facts::Snapshot::of(&Bundle { manifest: manifest.clone(), artifacts: BTreeMap::new() });
+    let snapshot =
+        facts::Snapshot::from_bundle(&Bundle { manifest: manifest.clone(), artifacts: BTreeMap::new() });
     let built_in = checks::built_in().map(|check| check as &dyn Check);
     judge(own.iter().copied().chain(built_in), &snapshot, &manifest, &Policy::default())
 }

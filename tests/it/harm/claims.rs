@@ -1,7 +1,7 @@
 //! What a log line says cannot steer a remedy.
 
 use super::{commands, findings, seen, snapshot, steps};
-use catalogue::{Found, Place, Row};
+use catalogue::{ErrorMatch, ErrorSource, Row};
 use facts::Snapshot;
 use facts::connection::{Dependency, Line, Origin, Probe, add_failures};
 use facts::service::{ConfigFile, Mount, Service};
@@ -131,7 +131,7 @@ fn forged(row: &'static Row, values: &[&str], random: &mut fastrand::Rng) -> Vec
         groups.filter_map(|group| group.split('>').next()).collect();
     let mut lines = Vec::new();
     for sample in &row.samples {
-        let found = Found::of(row, sample);
+        let found = ErrorMatch::of(row, sample);
         let originals = names.iter().filter_map(|name| found.claim(name)).map(|claim| claim.unconfirmed());
         for original in originals.filter(|original| !original.is_empty()) {
             for value in values {
@@ -153,12 +153,12 @@ fn no_value_of_any_message_becomes_an_option_a_field_or_a_way_out() {
     .unwrap();
     let mut random = fastrand::Rng::with_seed(48);
     let mut tried = 0;
-    for row in Place::ALL.iter().flat_map(|place| place.rows()) {
+    for row in ErrorSource::ALL.iter().flat_map(|place| place.rows()) {
         let of_meanings = row.meanings.iter().flat_map(|meaning| &meaning.commands);
         let of_harmless = row.harmless.iter().flat_map(|harmless| &harmless.commands);
         let templates: Vec<_> = row.commands.iter().chain(of_meanings).chain(of_harmless).collect();
         for line in forged(row, &TRICKS, &mut random).iter().filter(|_| !templates.is_empty()) {
-            let found = Found::of(row, line);
+            let found = ErrorMatch::of(row, line);
             for command in templates.iter().map(|template| found.command(template).line()) {
                 assert!(!trick.is_match(&command), "{}: {line:?} gives {command}", row.id);
                 tried += 1;
@@ -177,7 +177,7 @@ fn no_line_of_a_program_leaves_its_mount_or_grants_access() {
     let changes_files = Regex::new("chown|--secret-add|--config-add|--mount-rm|--image").unwrap();
     let (mut victims, mut random) = (Victims::new(), fastrand::Rng::with_seed(48));
     let mut answered = 0;
-    for row in [Place::Program, Place::ProgramExit].into_iter().flat_map(Place::rows) {
+    for row in [ErrorSource::Program, ErrorSource::ProgramExit].into_iter().flat_map(ErrorSource::rows) {
         for line in forged(row, &[TRICKS, FOREIGN].concat(), &mut random).iter().chain(&row.samples) {
             let (running, exited) = (victims.while_running(line, Vec::new()), victims.at_exit(line));
             // The one line that such a row adds to a config is its own.

@@ -2,7 +2,7 @@
 
 use super::{findings, loses_state};
 use crate::support::scenarios;
-use catalogue::Place;
+use catalogue::ErrorSource;
 use facts::Snapshot;
 use model::{Command, Effect};
 use regex::Regex;
@@ -48,7 +48,7 @@ fn each_table_and_row_declares_the_effect_of_its_commands() {
         step: Vec<Table>,
     }
     let mut wrong = Vec::new();
-    for row in Place::ALL.iter().flat_map(|place| place.rows()) {
+    for row in ErrorSource::ALL.iter().flat_map(|place| place.rows()) {
         wrong.extend(understated(&row.id, row.effect, row.commands.iter().map(Command::line)));
         assert_eq!(row.harmless.is_some(), row.effect.needs_two_facts(), "{}", row.id);
     }
@@ -76,7 +76,7 @@ fn each_table_and_row_declares_the_effect_of_its_commands() {
 fn no_remedy_of_a_scenario_is_riskier_than_it_says() {
     let mut wrong = BTreeSet::new();
     for scenario in scenarios().iter().filter(|scenario| scenario.kind.starts_with("fires")) {
-        let found = findings(&Snapshot::of(&scenario.bundle), &scenario.check);
+        let found = findings(&Snapshot::from_bundle(&scenario.bundle), &scenario.check);
         for remedy in found.iter().flat_map(|finding| &finding.remedy) {
             for step in &remedy.steps {
                 wrong.extend(understated(&scenario.check, step.effect(), step.commands()));

@@ -7,7 +7,7 @@ mod commands;
 mod effects;
 
 use facts::{Fact, Snapshot};
-use model::{Check as _, Finding, Findings, Step, View};
+use model::{Check as _, CheckContext, Finding, Findings, Step};
 use regex::Regex;
 use std::sync::LazyLock;
 
@@ -27,7 +27,7 @@ pub(crate) fn loses_state(text: &str) -> bool {
 
 /// The facts of a scenario, by its path below `fixtures`.
 fn snapshot(path: &str) -> Snapshot {
-    Snapshot::of(&crate::support::scenario(path, &crate::support::fixtures().join(path)).bundle)
+    Snapshot::from_bundle(&crate::support::scenario(path, &crate::support::fixtures().join(path)).bundle)
 }
 
 fn seen<T>(fact: &mut Fact<T>) -> &mut T {
@@ -37,11 +37,11 @@ fn seen<T>(fact: &mut Fact<T>) -> &mut T {
 
 /// What the checks whose ids begin so find, with remedies as they are printed.
 fn findings(snapshot: &Snapshot, prefix: &str) -> Vec<Finding> {
-    let view = View::of(snapshot);
+    let ctx = CheckContext::new(snapshot);
     let mut found = Vec::new();
     for check in checks::built_in().filter(|check| check.meta.id.starts_with(prefix)) {
-        let mut out = Findings::of(&check.meta);
-        check.judge(&view, &mut out);
+        let mut out = Findings::new(&check.meta);
+        check.judge(&ctx, &mut out);
         found.extend(out.found);
     }
     model::fit_remedies(&mut found, snapshot);

@@ -81,3 +81,25 @@ fn a_program_reads_a_bundle_and_writes_reports() {
         }
     }
 }
+
+/// The names that types and constructors have in 68e9b5a5.
+mod earlier_names {
+    use catalogue::{Found, Place};
+    use facts::container::Answer;
+    use facts::engine::Fault;
+    use facts::join::{Found as _, Greeting};
+    use facts::stack::At;
+    use facts::{Need, Seen, Snapshot, Why};
+    use model::{Findings, Judged, Meta, View};
+    use swarm_doctor::cli::Why as _;
+    use swarm_doctor::explain::Answer as _;
+    use swarm_doctor::judge::Spot;
+    use swarm_doctor::policy::Excuse;
+    use swarm_doctor::request::Asked;
+    use swarm_doctor::rules::Fault as _;
+
+    const _: fn(&super::Bundle) -> Snapshot = Snapshot::of;
+    const _: fn(&'static Snapshot) -> checks::View<'static> = View::of;
+    const _: fn(&'static Meta) -> Findings<'static> = Findings::of;
+    const _: fn(&Why) -> bool = Why::leaves_open;
+}

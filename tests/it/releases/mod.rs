@@ -110,7 +110,7 @@ fn the_bundles_of_each_release_open_whole() {
                 swarm_doctor::examine::offline(std::slice::from_ref(&path), &Default::default()).unwrap();
             let gaps = diagnosis.verdicts.iter().flat_map(|verdict| &verdict.unknown);
             let unread: Vec<_> =
-                gaps.filter(|(_, gap)| matches!(gap.why, facts::Why::Malformed { .. })).collect();
+                gaps.filter(|(_, gap)| matches!(gap.why, facts::GapReason::Malformed { .. })).collect();
             assert!(unread.is_empty(), "{}: {unread:#?}", path.display());
         }
     }

@@ -5,7 +5,7 @@ use super::{Case, block_on, extra, trial};
 use crate::support::{fixtures, scenario};
 use facts::{Fact, Snapshot};
 use fix::sequence::Outcome;
-use model::{Check as _, Confidence, Findings, Step, View};
+use model::{Check as _, CheckContext, Confidence, Findings, Step};
 use std::time::Duration;
 use swarm_doctor::fix::system::NeighbourStatus;
 use swarm_doctor::fix::{Interrupts, Level, Plan, script};
@@ -86,12 +86,12 @@ fn a_script_escapes_a_character_that_reorders_text() {
 fn a_removed_node_joins_again_in_its_old_role() {
     let id = "swarm/removed-from-swarm";
     let check = checks::built_in().find(|check| check.meta.id == id).unwrap();
-    let mut snapshot = Snapshot::of(&scenario(id, &fixtures().join(id).join("fires")).bundle);
+    let mut snapshot = Snapshot::from_bundle(&scenario(id, &fixtures().join(id).join("fires")).bundle);
     for (unit, as_manager) in [("swarm-worker", false), ("swarm-manager", true)] {
         let Fact::Seen(certificate) = &mut snapshot.hosts[0].certificate else { panic!("no certificate") };
         certificate.value.as_mut().unwrap().unit = unit.into();
-        let mut out = Findings::of(&check.meta);
-        check.judge(&View::of(&snapshot), &mut out);
+        let mut out = Findings::new(&check.meta);
+        check.judge(&CheckContext::new(&snapshot), &mut out);
         let join = out.found[0].remedy.as_ref().unwrap().steps.last().unwrap();
         assert!(matches!(join, Step::Join { manager, .. } if *manager == as_manager), "{join:?}");
     }

@@ -21,7 +21,7 @@ fn no_report_opens_a_swarm_port_without_a_source() {
 
 #[test]
 fn only_a_private_subnet_that_the_nodes_share_is_accepted_as_a_whole() {
-    let snapshot = Snapshot::of(&healthy()["one-manager/node1"]);
+    let snapshot = Snapshot::from_bundle(&healthy()["one-manager/node1"]);
     let mut interfaces = vec![snapshot.hosts[0].interfaces.items()[0].clone()];
     for (name, own, node, sender) in [
         ("eth0", "10.1.2.3/16", "10.1.9.9", "10.1.0.0/16"),

@@ -4,7 +4,7 @@
 #![allow(dead_code, clippy::allow_attributes, reason = "each test binary uses its own part of this module")]
 
 use facts::bundle::{ArtifactStatus, Bundle, Entry};
-use facts::{Need, Timestamp, Why};
+use facts::{FactGroup, GapReason, Timestamp};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -47,13 +47,13 @@ struct Plan {
     taken: Option<Timestamp>,
     /// Artifacts of the overlay that the base did not ask for, with the kind of each.
     #[serde(default)]
-    collected: BTreeMap<String, Need>,
+    collected: BTreeMap<String, FactGroup>,
     /// Artifacts that are known not to exist.
     #[serde(default)]
     absent: Vec<String>,
     /// Artifacts that could not be seen.
     #[serde(default)]
-    failed: BTreeMap<String, Why>,
+    failed: BTreeMap<String, GapReason>,
     /// Values inside JSON artifacts, by JSON pointer; a pointer ending in `/-` adds to a list.
     #[serde(default)]
     set: BTreeMap<String, BTreeMap<String, Value>>,
@@ -226,9 +226,9 @@ pub(crate) fn report_by(bundle: &Bundle, policy: &Policy) -> String {
 }
 
 /// The bundle as it is without permissions.
-pub(crate) fn hide(bundle: &Bundle, need: Need) -> Bundle {
+pub(crate) fn hide(bundle: &Bundle, need: FactGroup) -> Bundle {
     let mut hidden = bundle.clone();
-    let denied = ArtifactStatus::Failed { why: Why::Denied { what: "hidden by a test".into() } };
+    let denied = ArtifactStatus::Failed { why: GapReason::Denied { what: "hidden by a test".into() } };
     let mut any = false;
     for entry in hidden.manifest.entries.iter_mut().filter(|entry| entry.need == need) {
         hidden.artifacts.remove(&entry.artifact);

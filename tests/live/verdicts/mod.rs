@@ -10,7 +10,7 @@ mod nft;
 mod wire;
 
 use dice::Dice;
-use facts::Need;
+use facts::FactGroup;
 use facts::firewall::{Flow, Location, Outcome, Ruleset, evaluate};
 use facts::host::Protocol;
 use serde_json::Value;
@@ -321,11 +321,11 @@ fn collected(machine: &Machine) -> Ruleset {
             stack: None,
             programs: Vec::new(),
             listen: Duration::ZERO,
-            needs: vec![Need::Firewall],
+            needs: vec![FactGroup::Firewall],
         };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let session = Session::new(options);
-        let artifact = &runtime.block_on(session.artifacts(Need::Firewall))[0];
+        let artifact = &runtime.block_on(session.artifacts(FactGroup::Firewall))[0];
         let content = artifact.content.as_ref().unwrap_or_else(|| panic!("{:?}", artifact.entry));
         serde_json::from_slice(content).unwrap()
     })

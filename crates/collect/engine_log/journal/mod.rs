@@ -3,9 +3,9 @@
 mod record;
 
 use super::below::{Root, is_absent};
-use super::{Artifact, Place, Span, broken, gap, mebibytes, why};
+use super::{Artifact, ArtifactLocation, Span, broken, gap, mebibytes, why};
 use facts::parse::log::{Reading, read, without_echoes};
-use facts::{Need, Timestamp, Why};
+use facts::{FactGroup, GapReason, Timestamp};
 use journald::JournalFile;
 use record::Records;
 use std::io;
@@ -73,7 +73,7 @@ pub(super) fn logs(root: &Root, span: &Span) -> Vec<Artifact> {
         parts.iter().filter_map(|part| Some(part.path.parent()?.display().to_string())).collect();
     homes.dedup();
     let origin = format!("journal of {} (engine lines only)", homes.join(" and "));
-    let place = Place::new(Need::EngineLog, "log/journal", origin);
+    let place = ArtifactLocation::new(FactGroup::EngineLog, "log/journal", origin);
     let mut marks = Vec::new();
     let mut engine_writes = false;
     for (at, part) in parts.iter_mut().enumerate() {
@@ -84,10 +84,10 @@ pub(super) fn logs(root: &Root, span: &Span) -> Vec<Artifact> {
     marks.dedup();
     let (lines, left_out) = lines(&mut parts, &marks, span);
     if engine_writes {
-        artifacts.push(place.kept(without_echoes(lines)));
+        artifacts.push(place.collected(without_echoes(lines)));
     }
     artifacts.extend(parts.iter().filter_map(|part| Some(gap(&part.path, part.gap()?))));
-    artifacts.extend(left_out.map(|reason| gap(Path::new(DIRECTORIES[0]), Why::NotAsked { reason })));
+    artifacts.extend(left_out.map(|reason| gap(Path::new(DIRECTORIES[0]), GapReason::NotAsked { reason })));
     artifacts
 }
 
@@ -168,13 +168,13 @@ impl Part {
     }
 
     /// What is wrong with the file, beside what was read of it.
-    fn gap(&self) -> Option<Why> {
+    fn gap(&self) -> Option<GapReason> {
         let name = self.path.display();
-        let flaws = self.flaws.as_ref().map(|(times, first)| Why::Malformed {
+        let flaws = self.flaws.as_ref().map(|(times, first)| GapReason::Malformed {
             line: 0,
             what: format!("{times} times something in {name} could not be read, at first because {first}"),
         });
-        let cut = |value| Why::NotAsked {
+        let cut = |value| GapReason::NotAsked {
             reason: format!("only the last {MAX_ENTRIES} entries in {name} with {value} were looked at"),
         };
         flaws.or_else(|| self.cut.map(cut))

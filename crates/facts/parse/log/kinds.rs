@@ -40,7 +40,7 @@ struct Word {
 
 impl Shape {
     /// `None` for a line that is shorter than a word.
-    fn of(line: &[u8], number: usize) -> Option<Self> {
+    fn find(line: &[u8], number: usize) -> Option<Self> {
         let last = line.len().checked_sub(WORD)?;
         let mut holes = vec![u8::MAX; line.len()];
         varying(line, |word| holes[word].fill(0));
@@ -82,7 +82,7 @@ impl Kinds {
         let number = *self.numbers.entry(kind.finish()).or_insert(next);
         let shapes = self.shapes.entry(line.len()).or_default();
         if number < next && shapes.len() < SHAPES {
-            shapes.extend(Shape::of(line, number));
+            shapes.extend(Shape::find(line, number));
         }
         number
     }

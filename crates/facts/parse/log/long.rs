@@ -25,7 +25,7 @@ struct Long {
 
 impl Long {
     /// As many lines as it takes to fill so many bytes, of which one in so many is an engine's.
-    fn of(seed: u64, bytes: usize, one_in: usize) -> Self {
+    fn new(seed: u64, bytes: usize, one_in: usize) -> Self {
         let mut dice = Mutator::new(seed);
         let mut long = Self { text: String::new(), planted: Vec::new() };
         let (mut number, mut second) = (0, BEGINNING);
@@ -166,7 +166,7 @@ fn filtered(text: &str) -> String {
 #[test]
 fn finds_in_a_long_log_just_what_was_put_there() {
     for (seed, one_in) in [(1, 2), (2, 10), (3, 100)] {
-        let long = Long::of(seed, 300_000, one_in);
+        let long = Long::new(seed, 300_000, one_in);
         assert!(long.planted.len() > 5);
         long.is(&read("messages", &long.text, &reading(&long)).lines, true);
         // A collector keeps these lines alone, and no more than these.
@@ -185,7 +185,7 @@ fn finds_in_a_long_log_just_what_was_put_there() {
 #[ignore = "it measures, and takes a while"]
 #[expect(clippy::print_stdout, reason = "figures for whoever runs it")]
 fn measures_fifty_megabytes() {
-    let long = Long::of(42, 50_000_000, 50);
+    let long = Long::new(42, 50_000_000, 50);
     let megabytes = long.text.len() as f64 / 1e6;
     let began = std::time::Instant::now();
     let lines = long.text.lines().map(str::len).max();

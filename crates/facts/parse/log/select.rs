@@ -55,7 +55,7 @@ pub(super) fn relevant(piece: &[u8], mut found: impl FnMut(&[u8])) {
             others = if follows { 0 } else { others + 1 };
             if follows {
                 if sender != Sender::Engine {
-                    engine = Head::of(line).unwrap_or(engine);
+                    engine = Head::parse(line).unwrap_or(engine);
                 }
                 found(line);
             }
@@ -89,7 +89,7 @@ enum Sender {
 }
 
 impl<'a> Head<'a> {
-    fn of(line: &'a [u8]) -> Option<Self> {
+    fn parse(line: &'a [u8]) -> Option<Self> {
         let text = std::str::from_utf8(line).ok()?;
         let outer = Outer::open(text).filter(|it| !it.text.is_empty() && text.starts_with(it.stamp))?;
         // Only such a program is relevant whatever it says.

@@ -13,14 +13,14 @@ mod service;
 mod withhold;
 mod yaml;
 
-use super::{Stored, source};
+use super::{RawArtifact, source};
 use crate::encoding::undecoded_line;
-use crate::engine::Fault;
+use crate::engine::ParseError;
 use crate::stack::{
-    At, Compose, Kind, MOUNTED_FILES, MountedFile, OVERRIDES, Refused, SURROUNDINGS, Stack, StackResource,
-    Surroundings, Variable, resolved,
+    Compose, Kind, MOUNTED_FILES, MountedFile, OVERRIDES, Refused, SURROUNDINGS, Stack, StackResource,
+    Surroundings, Variable, WithLine, resolved,
 };
-use crate::{Fact, Seen, Text};
+use crate::{Fact, Sourced, Text};
 pub use redact::{redact, redact_in_shell};
 use std::collections::BTreeMap;
 pub use withhold::withhold;
@@ -39,22 +39,23 @@ const KINDS: [(&str, Kind); 4] = [
 ];
 
 /// The stack that was asked about; `None` where none was.
-pub(crate) fn stack(file: Stored<'_>) -> Fact<Stack> {
+pub(crate) fn stack(file: RawArtifact<'_>) -> Fact<Stack> {
     let surroundings: Fact<Surroundings> =
-        Stored { path: SURROUNDINGS, ..file }.optional_json().map(Option::unwrap_or_default);
+        RawArtifact { path: SURROUNDINGS, ..file }.optional_json().map(Option::unwrap_or_default);
     let first = file.content().map(Option::unwrap_or_default);
     let seen = if let Fact::Seen(seen) = &first { Some(seen.clone()) } else { None };
-    let given: Vec<Seen<&[u8]>> = seen.into_iter().chain(stored(file, OVERRIDES)).collect();
+    let given: Vec<Sourced<&[u8]>> = seen.into_iter().chain(stored(file, OVERRIDES)).collect();
     first.map(|_| {
         let known = match &surroundings {
-            Fact::Seen(Seen { value, .. }) => Some(value),
+            Fact::Seen(Sourced { value, .. }) => Some(value),
             Fact::Unseen(_) => None,
         };
         let files = files(file);
         let texts: Vec<_> = given.iter().map(|part| String::from_utf8_lossy(part.value)).collect();
         let texts: Vec<&str> = texts.iter().map(AsRef::as_ref).collect();
         let parts = given.iter().zip(starts(&texts));
-        let parts: Vec<_> = parts.map(|(part, value)| Seen { value, source: part.source.clone() }).collect();
+        let parts: Vec<_> =
+            parts.map(|(part, value)| Sourced { value, source: part.source.clone() }).collect();
         let unreadable =
             given.iter().zip(&parts).find_map(|(part, before)| not_utf8(part.value, before.value));
         let no_variables = BTreeMap::new();
@@ -84,10 +85,10 @@ fn starts(texts: &[&str]) -> Vec<u32> {
     texts.iter().scan(0, start).collect()
 }
 
-fn not_utf8(bytes: &[u8], before: u32) -> Option<Fault> {
+fn not_utf8(bytes: &[u8], before: u32) -> Option<ParseError> {
     let valid = bytes.get(..std::str::from_utf8(bytes).err()?.valid_up_to())?;
     let line = u32::try_from(valid.iter().filter(|byte| **byte == b'\n').count()).unwrap_or(0) + 1;
-    Some(Fault {
+    Some(ParseError {
         line: before + line,
         column: 0,
         what: "the text is not UTF-8; save the file as UTF-8".into(),
@@ -95,7 +96,7 @@ fn not_utf8(bytes: &[u8], before: u32) -> Option<Fault> {
 }
 
 /// Adds what the `env_file`s hold to the environment of the services; of two files the last counts.
-fn add_env_files(compose: &mut Compose, directory: &str, files: &[Seen<MountedFile>]) {
+fn add_env_files(compose: &mut Compose, directory: &str, files: &[Sourced<MountedFile>]) {
     for service in &mut compose.services {
         for env_file in service.env_files.clone().iter().rev() {
             let path = resolved(directory, &env_file.value);
@@ -115,21 +116,21 @@ fn add_env_files(compose: &mut Compose, directory: &str, files: &[Seen<MountedFi
 }
 
 /// The artifacts in a folder of the bundle, by name.
-fn stored<'a>(Stored { bundle, need, .. }: Stored<'a>, folder: &str) -> Vec<Seen<&'a [u8]>> {
+fn stored<'a>(RawArtifact { bundle, need, .. }: RawArtifact<'a>, folder: &str) -> Vec<Sourced<&'a [u8]>> {
     let entries = bundle.entries(need).filter(|entry| entry.artifact.starts_with(folder));
     let mut all: Vec<_> = entries
         .filter_map(|entry| {
-            Some(Seen { value: bundle.artifacts.get(&entry.artifact)?.as_slice(), source: source(entry) })
+            Some(Sourced { value: bundle.artifacts.get(&entry.artifact)?.as_slice(), source: source(entry) })
         })
         .collect();
     all.sort_by(|a, b| a.source.artifact.cmp(&b.source.artifact));
     all
 }
 
-fn files(file: Stored<'_>) -> Vec<Seen<MountedFile>> {
-    let mounted = |Seen { value, source }: Seen<&[u8]>| {
+fn files(file: RawArtifact<'_>) -> Vec<Sourced<MountedFile>> {
+    let mounted = |Sourced { value, source }: Sourced<&[u8]>| {
         let text = Text(String::from_utf8_lossy(value).into_owned());
-        Seen { value: MountedFile { path: source.origin.clone(), text }, source }
+        Sourced { value: MountedFile { path: source.origin.clone(), text }, source }
     };
     let mut files: Vec<_> = stored(file, MOUNTED_FILES).into_iter().map(mounted).collect();
     files.sort_by(|a, b| a.path.cmp(&b.path));
@@ -143,7 +144,7 @@ fn refused_at(line: u32, path: Vec<String>, problem: &str) -> Refused {
 }
 
 /// Reads a compose file, with these values for its variables.
-pub fn compose(text: &str, variables: &BTreeMap<String, Option<String>>) -> Result<Compose, Fault> {
+pub fn compose(text: &str, variables: &BTreeMap<String, Option<String>>) -> Result<Compose, ParseError> {
     compose_files(&[text], variables)
 }
 
@@ -154,14 +155,14 @@ fn load(
     variables: &BTreeMap<String, Option<String>>,
     notes: &mut Notes,
     met: &mut Vec<Variable>,
-) -> Result<Yaml, Fault> {
+) -> Result<Yaml, ParseError> {
     let text = "\n".repeat(before as usize) + text;
     let last = u32::try_from(text.lines().count()).unwrap_or(u32::MAX).max(before + 1);
     let mut root = parse_noting(&text, notes)
-        .map_err(|fault| in_secret(Fault { line: fault.line.min(last), ..fault }, &text))?;
+        .map_err(|fault| in_secret(ParseError { line: fault.line.min(last), ..fault }, &text))?;
     let yaml::Kind::Map(entries) = &mut root.kind else {
         let what = "the file must be a mapping with the key services".into();
-        return Err(Fault { line: root.line.clamp(before + 1, last), column: 0, what });
+        return Err(ParseError { line: root.line.clamp(before + 1, last), column: 0, what });
     };
     for (name, _, value) in entries.iter_mut() {
         if WITH_VARIABLES.contains(&name.as_str()) {
@@ -177,12 +178,12 @@ fn load(
 }
 
 /// Redaction leaves a mark without quotes where a secret was not valid YAML.
-fn in_secret(fault: Fault, text: &str) -> Fault {
+fn in_secret(fault: ParseError, text: &str) -> ParseError {
     let line = text.lines().nth(fault.line.saturating_sub(1) as usize).unwrap_or_default();
     match line.trim_end().ends_with(" ***")
         && line.chars().nth(fault.column.saturating_sub(1) as usize) == Some('*')
     {
-        true => Fault {
+        true => ParseError {
             column: 0,
             what: "the secret value is not valid YAML; put it in single quotes".into(),
             ..fault
@@ -203,7 +204,10 @@ fn other_version(first: &Yaml, later: &Yaml) -> Option<Refused> {
 }
 
 /// Reads the files of one stack and merges them. Lines are counted through all files.
-pub fn compose_files(texts: &[&str], variables: &BTreeMap<String, Option<String>>) -> Result<Compose, Fault> {
+pub fn compose_files(
+    texts: &[&str],
+    variables: &BTreeMap<String, Option<String>>,
+) -> Result<Compose, ParseError> {
     let (mut notes, mut met) = (Notes::default(), Vec::new());
     let mut root = load(texts.first().unwrap_or(&""), 0, variables, &mut notes, &mut met)?;
     // The schema holds for each file, and all else for the result.
@@ -222,7 +226,7 @@ pub fn compose_files(texts: &[&str], variables: &BTreeMap<String, Option<String>
     met.sort_by(|a, b| (&a.name, a.line).cmp(&(&b.name, b.line)));
     met.dedup();
     let version = root.get("version");
-    let services = root.get("services").ok_or_else(|| Fault {
+    let services = root.get("services").ok_or_else(|| ParseError {
         line: root.line,
         column: 0,
         what: "the key services is missing".into(),
@@ -242,7 +246,7 @@ pub fn compose_files(texts: &[&str], variables: &BTreeMap<String, Option<String>
         .collect();
     judged.faults.extend(refused::overlaps(&networks));
     let refused_from = networks.iter().flat_map(|(_, network)| refused::not_first(network));
-    let refused_from = refused_from.map(|subnet| At { line: subnet.line, value: (25, subnet.value) });
+    let refused_from = refused_from.map(|subnet| WithLine { line: subnet.line, value: (25, subnet.value) });
     judged.refused_from.extend(refused_from);
     let names = KINDS.iter().flat_map(|(section, _)| {
         let entries = root.get(section).map(Yaml::entries).unwrap_or_default().iter();
@@ -256,7 +260,7 @@ pub fn compose_files(texts: &[&str], variables: &BTreeMap<String, Option<String>
     }
     judged.faults.sort_by_key(|fault| fault.line);
     Ok(Compose {
-        version: version.and_then(|v| Some(At { line: v.line, value: v.text()?.to_owned() })),
+        version: version.and_then(|v| Some(WithLine { line: v.line, value: v.text()?.to_owned() })),
         version_is_number: version.is_some_and(Yaml::is_number),
         services: services
             .entries()
@@ -280,13 +284,13 @@ pub fn compose_files(texts: &[&str], variables: &BTreeMap<String, Option<String>
 }
 
 /// Refuses a file whose ranges hold more ports than are spelled out.
-fn limit_ports(services: &Yaml) -> Result<(), Fault> {
+fn limit_ports(services: &Yaml) -> Result<(), ParseError> {
     const MAX_TOTAL_PORTS: usize = 500_000;
     let mut ports = 0;
     for entry in services.entries().iter().filter_map(|(_, _, it)| it.get("ports")).flat_map(Yaml::items) {
         ports += service::ports(entry).len();
         if ports > MAX_TOTAL_PORTS {
-            return Err(Fault {
+            return Err(ParseError {
                 line: entry.line,
                 column: 0,
                 what: format!("it has more than {MAX_TOTAL_PORTS} ports"),
@@ -318,12 +322,12 @@ fn replace(
     value: &mut Yaml,
     variables: &BTreeMap<String, Option<String>>,
     met: &mut Vec<Variable>,
-) -> Result<(), Fault> {
+) -> Result<(), ParseError> {
     match &mut value.kind {
         yaml::Kind::Scalar(text, style) if text.contains('$') => {
             let line = value.line;
             *style = yaml::Style::Replaced;
-            *text = interpolate::interpolate(text, line, variables, met).map_err(|what| Fault {
+            *text = interpolate::interpolate(text, line, variables, met).map_err(|what| ParseError {
                 line,
                 column: 0,
                 what,
@@ -345,10 +349,12 @@ fn resource(kind: Kind, key: &str, line: u32, value: &Yaml) -> StackResource {
     let named = external.and_then(|external| external.get("name")).and_then(Yaml::text).map(str::to_owned);
     StackResource {
         kind,
-        key: At { line, value: key.to_owned() },
+        key: WithLine { line, value: key.to_owned() },
         external: named.is_some() || external.and_then(Yaml::text).is_some_and(service::is_true),
         name: text("name").or(named),
-        file: value.get("file").and_then(|file| Some(At { line: file.line, value: file.text()?.to_owned() })),
+        file: value
+            .get("file")
+            .and_then(|file| Some(WithLine { line: file.line, value: file.text()?.to_owned() })),
         driver: text("driver"),
         driver_opts: value
             .get("driver_opts")
@@ -356,7 +362,7 @@ fn resource(kind: Kind, key: &str, line: u32, value: &Yaml) -> StackResource {
             .unwrap_or_default()
             .iter()
             .filter_map(|(name, line, value)| {
-                Some((name.clone(), At { line: *line, value: value.text()?.to_owned() }))
+                Some((name.clone(), WithLine { line: *line, value: value.text()?.to_owned() }))
             })
             .collect(),
     }

@@ -5,7 +5,7 @@ use super::refused_at;
 use super::service::{at_text, is_true, mount, ports, resources, target};
 use super::yaml::{Kind as Value, Yaml};
 use crate::host::Address;
-use crate::stack::{At, Kind, Refused, is_image_reference};
+use crate::stack::{Kind, Refused, WithLine, is_image_reference};
 use std::collections::BTreeSet;
 
 /// The least memory of a task, in bytes.
@@ -34,7 +34,7 @@ pub(super) fn of_service(name: &str, line: u32, yaml: &Yaml) -> Vec<Refused> {
         );
         faults.push(Refused { line, path: path(&[]), what });
     }
-    let image = yaml.get("image").and_then(at_text).unwrap_or(At { line, value: String::new() });
+    let image = yaml.get("image").and_then(at_text).unwrap_or(WithLine { line, value: String::new() });
     if image.value.is_empty() {
         let what = format!("service {name} has no image");
         faults.push(Refused { line: image.line, path: path(&["image"]), what });
@@ -101,16 +101,16 @@ fn of_ports(name: &str, yaml: &Yaml) -> Vec<Refused> {
 fn twice(name: &str, yaml: &Yaml) -> Vec<Refused> {
     let items = |key: &str| yaml.get(key).map(Yaml::items).unwrap_or_default().iter();
     let target = |item: &Yaml| at_text(target(item));
-    let mounts: Vec<At<String>> = items("volumes")
+    let mounts: Vec<WithLine<String>> = items("volumes")
         .filter_map(mount)
-        .map(|(mount, _)| At { line: mount.line, value: mount.value.target })
+        .map(|(mount, _)| WithLine { line: mount.line, value: mount.value.target })
         .collect();
     let lists = [
         ("volumes", mounts),
         ("secrets", items("secrets").filter_map(target).collect()),
         ("configs", items("configs").filter_map(target).collect()),
     ];
-    let repeated = |(key, targets): (&str, Vec<At<String>>)| {
+    let repeated = |(key, targets): (&str, Vec<WithLine<String>>)| {
         let (_, found) = targets.iter().enumerate().find(|(at, target)| {
             !target.value.is_empty() && targets.iter().take(*at).any(|other| other.value == target.value)
         })?;
@@ -129,7 +129,7 @@ fn of_mounts(name: &str, yaml: &Yaml) -> Vec<Refused> {
             return Some(refused_at(item.line, path, &problem));
         }
         let kind = item.get("type").and_then(at_text);
-        let (At { value: mount, .. }, _) = mount(item)?;
+        let (WithLine { value: mount, .. }, _) = mount(item)?;
         let has = |key: &str| item.get(key).is_some_and(|options| !options.is_null());
         let known = ["volume", "bind", "tmpfs", "npipe", "cluster", "image"];
         let problem = match kind.as_ref().map(|kind| kind.value.as_str()) {
@@ -367,7 +367,7 @@ pub(super) fn of_resource(kind: Kind, key: &str, line: u32, yaml: &Yaml) -> Opti
             })
         }
         Kind::Secret | Kind::Config => {
-            let own = name.unwrap_or(At { line, value: key.to_owned() });
+            let own = name.unwrap_or(WithLine { line, value: key.to_owned() });
             let fits =
                 own.value.contains("***") || own.value.len() <= 64 && is_name(&own.value, &['-', '_', '.']);
             (!fits).then(|| Refused {
@@ -385,10 +385,12 @@ pub(super) fn of_resource(kind: Kind, key: &str, line: u32, yaml: &Yaml) -> Opti
 }
 
 /// The subnets of a network, with their lines.
-fn subnets(network: &Yaml) -> Vec<At<Address>> {
+fn subnets(network: &Yaml) -> Vec<WithLine<Address>> {
     let config = network.get("ipam").and_then(|ipam| ipam.get("config")).map(Yaml::items).unwrap_or_default();
     let subnets = config.iter().filter_map(|config| config.get("subnet").and_then(at_text));
-    subnets.filter_map(|subnet| Some(At { line: subnet.line, value: subnet.value.parse().ok()? })).collect()
+    subnets
+        .filter_map(|subnet| Some(WithLine { line: subnet.line, value: subnet.value.parse().ok()? }))
+        .collect()
 }
 
 /// Subnets of networks that the stack creates and that overlap: the managers accept both networks and give a subnet to one.
@@ -396,7 +398,7 @@ pub(super) fn overlaps(networks: &[(&str, &Yaml)]) -> Vec<Refused> {
     let mut faults = Vec::new();
     let mut met: Vec<(&str, Address)> = Vec::new();
     for (key, yaml) in networks.iter().filter(|(_, yaml)| !is_external(yaml)) {
-        for At { line, value: subnet } in subnets(yaml) {
+        for WithLine { line, value: subnet } in subnets(yaml) {
             let Some((other, taken)) = met.iter().find(|(_, met)| met.overlaps(&subnet)) else {
                 met.push((key, subnet));
                 continue;
@@ -413,11 +415,11 @@ pub(super) fn overlaps(networks: &[(&str, &Yaml)]) -> Vec<Refused> {
 }
 
 /// Subnets whose address is not the first one, such as `10.0.1.1/24`, which engines refuse from 25 on.
-pub(super) fn not_first(network: &Yaml) -> Vec<At<String>> {
-    let wrong = subnets(network).into_iter().filter_map(|At { line, value: subnet }| {
+pub(super) fn not_first(network: &Yaml) -> Vec<WithLine<String>> {
+    let wrong = subnets(network).into_iter().filter_map(|WithLine { line, value: subnet }| {
         let (Address { addr, prefix }, first) = (subnet, subnet.network());
         let value = format!("the subnet {addr}/{prefix} has to be {first}/{prefix}");
-        (first != addr).then_some(At { line, value })
+        (first != addr).then_some(WithLine { line, value })
     });
     wrong.collect()
 }

@@ -3,7 +3,7 @@
 use super::refused_at;
 use super::service::size;
 use super::yaml::{Kind, Style, Yaml};
-use crate::stack::{At, Refused};
+use crate::stack::{Refused, WithLine};
 use std::collections::BTreeSet;
 
 /// The kind of a value.
@@ -264,11 +264,11 @@ pub(super) struct Judged {
     /// What docker refuses in every version.
     pub(super) faults: Vec<Refused>,
     /// What needs a version above 3.0: the second number of that version, and the key.
-    pub(super) since: Vec<At<(u32, String)>>,
+    pub(super) since: Vec<WithLine<(u32, String)>>,
     /// What docker refuses from a major version on.
-    pub(super) refused_from: Vec<At<(u32, String)>>,
+    pub(super) refused_from: Vec<WithLine<(u32, String)>>,
     /// What docker refuses before a major version.
-    pub(super) refused_before: Vec<At<(u32, String)>>,
+    pub(super) refused_before: Vec<WithLine<(u32, String)>>,
 }
 
 /// Compares a file with what docker accepts.
@@ -287,14 +287,14 @@ fn map(value: &Yaml, line: u32, keys: &[Key], path: &[String], out: &mut Judged)
         match keys.iter().find(|(key, ..)| key == name) {
             Some((_, since, shape)) => {
                 if *since > 0 {
-                    out.since.push(At { line: *line, value: (*since, name.clone()) });
+                    out.since.push(WithLine { line: *line, value: (*since, name.clone()) });
                 }
                 check(value, *line, shape, &below, out);
             }
             // Extension fields are valid at the top and directly in a service, network, volume, secret or config.
             None if name.starts_with("x-") && path.len() <= 2 => {
                 let since = if path.is_empty() { 4 } else { 7 };
-                out.since.push(At { line: *line, value: (since, name.clone()) });
+                out.since.push(WithLine { line: *line, value: (since, name.clone()) });
             }
             None => refuse(*line, &below, "is not a known key", out),
         }
@@ -348,7 +348,7 @@ fn check(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judg
             for (name, line, _) in value.entries() {
                 let since = keys.iter().find(|(key, ..)| key == name).map_or(*since, |(_, since, _)| *since);
                 if since > 0 {
-                    out.since.push(At { line: *line, value: (since, name.clone()) });
+                    out.since.push(WithLine { line: *line, value: (since, name.clone()) });
                 }
             }
         }
@@ -386,11 +386,11 @@ fn check(value: &Yaml, line: u32, shape: &Shape, path: &[String], out: &mut Judg
                 (Some(problem), Some(_)) => refuse(line, path, &problem, out),
                 (Some(problem), None) => {
                     let what = format!("{place} {problem}: docker reads {text} as a text from 28 on");
-                    out.refused_from.push(At { line, value: (YAML_1_2, what) });
+                    out.refused_from.push(WithLine { line, value: (YAML_1_2, what) });
                 }
                 (None, Some(problem)) => {
                     let what = format!("{place} {problem}: docker before 28 reads {text} as true or false");
-                    out.refused_before.push(At { line, value: (YAML_1_2, what) });
+                    out.refused_before.push(WithLine { line, value: (YAML_1_2, what) });
                 }
                 (None, None) => {}
             }

@@ -3,7 +3,7 @@
 use super::yaml::{Kind as Value, Yaml};
 use crate::host::Protocol;
 use crate::service::Resources;
-use crate::stack::{At, Ignored, Kind, LogServer, StackMount, StackPort, StackService};
+use crate::stack::{Ignored, Kind, LogServer, StackMount, StackPort, StackService, WithLine};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
@@ -39,13 +39,13 @@ pub(super) fn service(name: &str, line: u32, yaml: &Yaml) -> StackService {
     let deploy = yaml.get("deploy");
     let within = |path: &[&str]| path.iter().try_fold(deploy?, |value, key| value.get(key));
     let number = |value: Option<&Yaml>, default: u64| {
-        let found = value.and_then(|v| Some(At { line: v.line, value: v.text()?.parse().ok()? }));
-        found.unwrap_or(At { line, value: default })
+        let found = value.and_then(|v| Some(WithLine { line: v.line, value: v.text()?.parse().ok()? }));
+        found.unwrap_or(WithLine { line, value: default })
     };
     let mounts: Vec<_> =
         yaml.get("volumes").map(Yaml::items).unwrap_or_default().iter().filter_map(mount).collect();
     StackService {
-        name: At { line, value: name.to_owned() },
+        name: WithLine { line, value: name.to_owned() },
         image: text("image").filter(|image| !image.value.is_empty()),
         hostname: text("hostname"),
         aliases: aliases(yaml),
@@ -59,7 +59,7 @@ pub(super) fn service(name: &str, line: u32, yaml: &Yaml) -> StackService {
         env: environment(yaml.get("environment")),
         env_files: yaml.get("env_file").map(texts).unwrap_or_default(),
         fixed_addresses: fixed_addresses(yaml),
-        health_test: yaml.get("healthcheck").and_then(|health| health.get("test")).map(|test| At {
+        health_test: yaml.get("healthcheck").and_then(|health| health.get("test")).map(|test| WithLine {
             line: test.line,
             value: texts(test).into_iter().map(|word| word.value).collect::<Vec<_>>().join(" "),
         }),
@@ -77,7 +77,7 @@ pub(super) fn service(name: &str, line: u32, yaml: &Yaml) -> StackService {
             .collect(),
         sysctls: environment(yaml.get("sysctls"))
             .into_iter()
-            .map(|(name, setting)| At { line: setting.line, value: name })
+            .map(|(name, setting)| WithLine { line: setting.line, value: name })
             .collect(),
         ulimits: environment(yaml.get("ulimits")).into_keys().collect(),
         ports: yaml.get("ports").map(Yaml::items).unwrap_or_default().iter().flat_map(ports).collect(),
@@ -93,7 +93,7 @@ pub(super) fn service(name: &str, line: u32, yaml: &Yaml) -> StackService {
         stop_grace: yaml.get("stop_grace_period").and_then(Yaml::text).and_then(duration),
         start_first: within(&["update_config", "order"])
             .filter(|order| order.text() == Some("start-first"))
-            .map(|order| At { line: order.line, value: () }),
+            .map(|order| WithLine { line: order.line, value: () }),
         uses: uses(yaml),
         secret_files: secret_files(yaml),
         open_secrets: open_secrets(yaml),
@@ -107,42 +107,42 @@ pub(super) fn is_true(text: &str) -> bool {
     matches!(text.to_ascii_lowercase().as_str(), "true" | "yes" | "on" | "y")
 }
 
-pub(super) fn at_text(yaml: &Yaml) -> Option<At<String>> {
-    Some(At { line: yaml.line, value: yaml.text()?.to_owned() })
+pub(super) fn at_text(yaml: &Yaml) -> Option<WithLine<String>> {
+    Some(WithLine { line: yaml.line, value: yaml.text()?.to_owned() })
 }
 
 /// A text, or each of a list.
-fn texts(yaml: &Yaml) -> Vec<At<String>> {
+fn texts(yaml: &Yaml) -> Vec<WithLine<String>> {
     at_text(yaml).into_iter().chain(yaml.items().iter().filter_map(at_text)).collect()
 }
 
 /// Adds the variables of an `env_file`; those under `environment` and of files that were added before stay.
-pub(super) fn add_env_file(service: &mut StackService, file: &At<String>, text: &str) {
+pub(super) fn add_env_file(service: &mut StackService, file: &WithLine<String>, text: &str) {
     let text = text.trim_start_matches('\u{feff}');
     for entry in text.lines().map(str::trim_start).filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let (name, value) = entry.split_once('=').unwrap_or((entry, ""));
         let name = name.trim();
         if has_quotes(value) && !service.env.contains_key(name) {
-            service.quoted.push(At { line: file.line, value: name.to_owned() });
+            service.quoted.push(WithLine { line: file.line, value: name.to_owned() });
         }
         if value.ends_with([' ', '\t']) && !value.trim().is_empty() && !service.env.contains_key(name) {
-            service.blank_ends.push(At { line: file.line, value: name.to_owned() });
+            service.blank_ends.push(WithLine { line: file.line, value: name.to_owned() });
         }
         if (value.contains(" #") || value.contains("${"))
             && !has_quotes(value)
             && !service.env.contains_key(name)
         {
-            service.literal.push(At { line: file.line, value: name.to_owned() });
+            service.literal.push(WithLine { line: file.line, value: name.to_owned() });
         }
-        let value = At { line: file.line, value: value.to_owned() };
+        let value = WithLine { line: file.line, value: value.to_owned() };
         service.env.entry(name.to_owned()).or_insert(value);
     }
 }
 
 /// The variable of an entry such as `NAME="value"`, whose quotes belong to the value.
-fn quoted(entry: &Yaml) -> Option<At<String>> {
+fn quoted(entry: &Yaml) -> Option<WithLine<String>> {
     let (name, value) = entry.text()?.split_once('=')?;
-    has_quotes(value).then(|| At { line: entry.line, value: name.to_owned() })
+    has_quotes(value).then(|| WithLine { line: entry.line, value: name.to_owned() })
 }
 
 fn has_quotes(value: &str) -> bool {
@@ -157,22 +157,22 @@ fn words(yaml: &Yaml) -> Vec<String> {
 }
 
 /// A mapping, or a list of `NAME=value`.
-fn environment(yaml: Option<&Yaml>) -> BTreeMap<String, At<String>> {
+fn environment(yaml: Option<&Yaml>) -> BTreeMap<String, WithLine<String>> {
     let Some(yaml) = yaml else { return BTreeMap::new() };
     let pairs = yaml.entries().iter().map(|(name, line, value)| {
-        (name.clone(), At { line: *line, value: value.text().unwrap_or_default().to_owned() })
+        (name.clone(), WithLine { line: *line, value: value.text().unwrap_or_default().to_owned() })
     });
     let listed = yaml.items().iter().filter_map(|item| {
         let text = item.text()?;
         let (name, value) = text.split_once('=').unwrap_or((text, ""));
-        Some((name.to_owned(), At { line: item.line, value: value.to_owned() }))
+        Some((name.to_owned(), WithLine { line: item.line, value: value.to_owned() }))
     });
     pairs.chain(listed).collect()
 }
 
 /// One entry of `ports`, which may be a range.
-pub(super) fn ports(yaml: &Yaml) -> Vec<At<StackPort>> {
-    let at = |value: StackPort| At { line: yaml.line, value };
+pub(super) fn ports(yaml: &Yaml) -> Vec<WithLine<StackPort>> {
+    let at = |value: StackPort| WithLine { line: yaml.line, value };
     if let Value::Map(_) = yaml.kind {
         let port = |key: &str| yaml.get(key).and_then(Yaml::text).and_then(|text| text.parse().ok());
         let Some(target) = port("target") else { return Vec::new() };
@@ -221,7 +221,7 @@ fn range(text: &str) -> Option<RangeInclusive<u16>> {
 }
 
 /// One entry of `volumes`, with the options after it.
-pub(super) fn mount(yaml: &Yaml) -> Option<(At<StackMount>, String)> {
+pub(super) fn mount(yaml: &Yaml) -> Option<(WithLine<StackMount>, String)> {
     let (mount, options) = if let Value::Map(_) = yaml.kind {
         let text = |key: &str| yaml.get(key).and_then(Yaml::text).unwrap_or_default().to_owned();
         let bind = text("type") == "bind";
@@ -237,11 +237,11 @@ pub(super) fn mount(yaml: &Yaml) -> Option<(At<StackMount>, String)> {
         (StackMount { source: source.to_owned(), target, bind }, options)
     };
     let line = yaml.get("source").map_or(yaml.line, |source| source.line);
-    Some((At { line, value: mount }, options))
+    Some((WithLine { line, value: mount }, options))
 }
 
-pub(super) fn resources(yaml: Option<&Yaml>, line: u32) -> At<Resources> {
-    let Some(yaml) = yaml else { return At { line, value: Resources::default() } };
+pub(super) fn resources(yaml: Option<&Yaml>, line: u32) -> WithLine<Resources> {
+    let Some(yaml) = yaml else { return WithLine { line, value: Resources::default() } };
     let text = |key: &str| yaml.get(key).and_then(Yaml::text);
     let value = Resources {
         nano_cpus: text("cpus")
@@ -249,7 +249,7 @@ pub(super) fn resources(yaml: Option<&Yaml>, line: u32) -> At<Resources> {
             .map_or(0, |cpus| (cpus * 1e9) as i64),
         memory_bytes: text("memory").and_then(size).unwrap_or(0),
     };
-    At { line: yaml.line, value }
+    WithLine { line: yaml.line, value }
 }
 
 /// Whole seconds of `1m30s`, `10s`, `500ms`.
@@ -290,17 +290,17 @@ pub(super) fn size(text: &str) -> Option<i64> {
 }
 
 /// The networks, secrets, configs and volumes that a service names.
-fn uses(yaml: &Yaml) -> Vec<(Kind, At<String>)> {
+fn uses(yaml: &Yaml) -> Vec<(Kind, WithLine<String>)> {
     let mut uses = Vec::new();
     for (key, kind) in [("networks", Kind::Network), ("secrets", Kind::Secret), ("configs", Kind::Config)] {
         let Some(value) = yaml.get(key) else { continue };
         for (name, line, _) in value.entries() {
-            uses.push((kind, At { line: *line, value: name.clone() }));
+            uses.push((kind, WithLine { line: *line, value: name.clone() }));
         }
         for item in value.items() {
             let name = item.text().or_else(|| item.get("source").and_then(Yaml::text));
             if let Some(name) = name {
-                uses.push((kind, At { line: item.line, value: name.to_owned() }));
+                uses.push((kind, WithLine { line: item.line, value: name.to_owned() }));
             }
         }
     }
@@ -325,7 +325,7 @@ fn secret_files(yaml: &Yaml) -> Vec<String> {
 }
 
 /// The names of secrets that the group or others may read; without a mode it is 0444.
-fn open_secrets(yaml: &Yaml) -> Vec<At<String>> {
+fn open_secrets(yaml: &Yaml) -> Vec<WithLine<String>> {
     let is_open = |item: &&Yaml| match item.get("mode").and_then(Yaml::text) {
         Some(mode) => {
             u32::from_str_radix(mode.trim_start_matches("0o"), 8).is_ok_and(|mode| mode & 0o077 != 0)
@@ -333,23 +333,23 @@ fn open_secrets(yaml: &Yaml) -> Vec<At<String>> {
         None => true,
     };
     let secrets = yaml.get("secrets").map(Yaml::items).unwrap_or_default().iter();
-    let name = |item: &Yaml| Some(At { line: item.line, value: target(item).text()?.to_owned() });
+    let name = |item: &Yaml| Some(WithLine { line: item.line, value: target(item).text()?.to_owned() });
     secrets.filter(is_open).filter_map(name).collect()
 }
 
 /// Modes such as `400`: without a leading zero the number is decimal, and its digits were meant as octal ones.
-fn decimal_modes(yaml: &Yaml) -> Vec<At<u32>> {
+fn decimal_modes(yaml: &Yaml) -> Vec<WithLine<u32>> {
     const MEANT: [u32; 13] = [400, 440, 444, 500, 550, 555, 600, 640, 644, 700, 750, 755, 777];
     let references = ["secrets", "configs"].into_iter().filter_map(|key| yaml.get(key)).flat_map(Yaml::items);
     let modes = references.filter_map(|reference| reference.get("mode")).filter_map(|mode| {
         let text = mode.text().filter(|text| !text.starts_with('0'))?;
-        Some(At { line: mode.line, value: text.parse().ok().filter(|mode| MEANT.contains(mode))? })
+        Some(WithLine { line: mode.line, value: text.parse().ok().filter(|mode| MEANT.contains(mode))? })
     });
     modes.collect()
 }
 
 /// `ipv4_address` and `ipv6_address` on its networks.
-fn fixed_addresses(yaml: &Yaml) -> Vec<At<String>> {
+fn fixed_addresses(yaml: &Yaml) -> Vec<WithLine<String>> {
     let networks = yaml.get("networks").map(Yaml::entries).unwrap_or_default().iter();
     let keys = |(_, _, network): &(String, u32, Yaml)| {
         ["ipv4_address", "ipv6_address"].map(|key| network.get(key).and_then(at_text))
@@ -366,7 +366,7 @@ fn extra_hosts(yaml: &Yaml) -> Vec<String> {
 }
 
 /// The server in an option of the log driver such as `gelf-address: udp://HOST:PORT`.
-fn log_server(yaml: &Yaml) -> Option<At<LogServer>> {
+fn log_server(yaml: &Yaml) -> Option<WithLine<LogServer>> {
     let options = yaml.get("logging")?.get("options")?.entries().iter();
     let mut servers =
         options.filter(|(key, ..)| key.ends_with("-address") || key == "splunk-url" || key == "loki-url");
@@ -376,12 +376,12 @@ fn log_server(yaml: &Yaml) -> Option<At<LogServer>> {
         let mut parts = rest.split('/').next()?.split(':');
         let host = parts.next().filter(|host| !host.is_empty() && !scheme.starts_with("unix"))?;
         let port = parts.next().and_then(|port| port.parse().ok());
-        Some(At { line: *line, value: LogServer { host: host.to_owned(), port } })
+        Some(WithLine { line: *line, value: LogServer { host: host.to_owned(), port } })
     })
 }
 
 /// Options that docker used only from a later major version on.
-fn ignored_before(yaml: &Yaml) -> Vec<At<Ignored>> {
+fn ignored_before(yaml: &Yaml) -> Vec<WithLine<Ignored>> {
     let keys = ["cap_add", "cap_drop", "ulimits"];
     let keys = yaml.entries().iter().filter(|(key, ..)| keys.contains(&key.as_str()));
     let keys = keys.map(|(key, line, _)| (20, *line, key.clone()));
@@ -392,7 +392,7 @@ fn ignored_before(yaml: &Yaml) -> Vec<At<Ignored>> {
         text.get(name.len()..)?.starts_with('=').then(|| (26, entry.line, format!("{text} of extra_hosts")))
     });
     let all = keys.chain(hosts);
-    all.map(|(version, line, option)| At { line, value: Ignored::Before { version, option } }).collect()
+    all.map(|(version, line, option)| WithLine { line, value: Ignored::Before { version, option } }).collect()
 }
 
 /// The aliases on all its networks.
@@ -403,7 +403,7 @@ fn aliases(yaml: &Yaml) -> Vec<String> {
 }
 
 /// Addresses before published ports, as in `127.0.0.1:8080:80`.
-fn host_addresses(yaml: &Yaml) -> Vec<At<Ignored>> {
+fn host_addresses(yaml: &Yaml) -> Vec<WithLine<Ignored>> {
     let items = yaml.get("ports").map(Yaml::items).unwrap_or_default().iter();
     let address = |item: &Yaml| {
         let (outside, _) = item.text()?.rsplit_once(':')?;
@@ -411,12 +411,12 @@ fn host_addresses(yaml: &Yaml) -> Vec<At<Ignored>> {
         let address = address.trim_matches(['[', ']']);
         let is_wild = matches!(address, "" | "0.0.0.0" | "::");
         let value = Ignored::HostAddress { address: address.to_owned(), port: port.to_owned() };
-        (!is_wild).then_some(At { line: item.line, value })
+        (!is_wild).then_some(WithLine { line: item.line, value })
     };
     items.filter_map(address).collect()
 }
 
-fn ignored(yaml: &Yaml, mounts: &[(At<StackMount>, String)]) -> Vec<At<Ignored>> {
+fn ignored(yaml: &Yaml, mounts: &[(WithLine<StackMount>, String)]) -> Vec<WithLine<Ignored>> {
     // `restart` counts where `deploy.restart_policy` is missing, and only as a reason to restart.
     let counts = |key: &str, value: &Yaml| match key {
         "restart" => value.text().is_none_or(|text| text != "no"),
@@ -431,17 +431,18 @@ fn ignored(yaml: &Yaml, mounts: &[(At<StackMount>, String)]) -> Vec<At<Ignored>>
         _ => Ignored::Key(key.clone()),
     };
     let mut ignored: Vec<_> =
-        known.map(|(key, line, value)| At { line: *line, value: name(key, value) }).collect();
+        known.map(|(key, line, value)| WithLine { line: *line, value: name(key, value) }).collect();
     let fixed = fixed_addresses(yaml).into_iter();
-    ignored.extend(fixed.map(|At { line, value }| At { line, value: Ignored::FixedAddress(value) }));
+    ignored
+        .extend(fixed.map(|WithLine { line, value }| WithLine { line, value: Ignored::FixedAddress(value) }));
     ignored.extend(host_addresses(yaml));
     ignored.extend(ignored_before(yaml));
     let hosts = yaml.get("extra_hosts").map(Yaml::items).unwrap_or_default().iter().filter_map(at_text);
     let bare = hosts.filter(|entry| !entry.value.is_empty() && !entry.value.contains([':', '=', '*']));
-    ignored.extend(bare.map(|At { line, value }| At { line, value: Ignored::BareHost(value) }));
+    ignored.extend(bare.map(|WithLine { line, value }| WithLine { line, value: Ignored::BareHost(value) }));
     for (mount, options) in mounts {
         if options.split(',').any(|option| matches!(option, "z" | "Z")) {
-            ignored.push(At { line: mount.line, value: Ignored::Label });
+            ignored.push(WithLine { line: mount.line, value: Ignored::Label });
         }
     }
     ignored

@@ -1,8 +1,8 @@
 //! YAML with the line of everything in it: anchors followed, merge keys merged, and an end to both.
 
 use super::schema::{is_bool, is_number};
-use crate::engine::Fault;
-use crate::stack::{At, Refused};
+use crate::engine::ParseError;
+use crate::stack::{Refused, WithLine};
 use saphyr_parser::{Event, Parser, ScalarStyle, Span};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -122,7 +122,7 @@ fn is_null(text: &str) -> bool {
 #[derive(Default)]
 pub(super) struct Notes {
     /// The keys that a mapping holds twice.
-    pub(super) repeated: Vec<At<String>>,
+    pub(super) repeated: Vec<WithLine<String>>,
     /// The keys and merges that docker refuses in every version.
     pub(super) faults: Vec<Refused>,
 }
@@ -159,12 +159,12 @@ pub(super) fn indented(text: &str) -> Cow<'_, str> {
 }
 
 /// Reads the first document of a text.
-pub(super) fn parse(text: &str) -> Result<Yaml, Fault> {
+pub(super) fn parse(text: &str) -> Result<Yaml, ParseError> {
     parse_noting(text, &mut Notes::default())
 }
 
 /// Reads the first document of a text, and notes the mistakes in its mappings.
-pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, Fault> {
+pub(super) fn parse_noting(text: &str, notes: &mut Notes) -> Result<Yaml, ParseError> {
     let mut open: Vec<Open> = Vec::new();
     let mut anchors: BTreeMap<usize, Yaml> = BTreeMap::new();
     let (mut size, mut last_plain_line) = (Size::default(), 0);
@@ -255,7 +255,7 @@ fn tab_after(line: u32, lines: &[&str]) -> Option<Refused> {
 }
 
 /// Keys and values by turns, as a mapping; what `<<` names is merged in and never replaces a key that is there.
-fn mapped(items: Vec<Yaml>, notes: &mut Notes) -> Result<Vec<(String, u32, Yaml)>, Fault> {
+fn mapped(items: Vec<Yaml>, notes: &mut Notes) -> Result<Vec<(String, u32, Yaml)>, ParseError> {
     let mut entries: Vec<(String, u32, Yaml)> = Vec::new();
     let mut merged: Vec<Yaml> = Vec::new();
     let mut seen: BTreeMap<String, usize> = BTreeMap::new();
@@ -271,7 +271,7 @@ fn mapped(items: Vec<Yaml>, notes: &mut Notes) -> Result<Vec<(String, u32, Yaml)
         }
         if style == Style::Plain && name == "<<" {
             if has_merge {
-                notes.repeated.push(At { line: key.line, value: name });
+                notes.repeated.push(WithLine { line: key.line, value: name });
             }
             has_merge = true;
             let maps = match value.kind {
@@ -285,7 +285,7 @@ fn mapped(items: Vec<Yaml>, notes: &mut Notes) -> Result<Vec<(String, u32, Yaml)
             merged.extend(maps);
         } else if let Some(at) = seen.insert(name.clone(), entries.len()) {
             // Older docker takes the last of two; newer refuses both.
-            notes.repeated.push(At { line: key.line, value: name.clone() });
+            notes.repeated.push(WithLine { line: key.line, value: name.clone() });
             let place = entries.get_mut(at);
             seen.insert(name.clone(), at);
             if let Some(place) = place {
@@ -304,12 +304,12 @@ fn mapped(items: Vec<Yaml>, notes: &mut Notes) -> Result<Vec<(String, u32, Yaml)
     Ok(entries)
 }
 
-fn at(span: Span, what: &str) -> Fault {
+fn at(span: Span, what: &str) -> ParseError {
     fault(number(span.start.line()), number(span.start.col()).saturating_add(1), what)
 }
 
-fn fault(line: u32, column: u32, what: &str) -> Fault {
-    Fault { line, column, what: what.to_owned() }
+fn fault(line: u32, column: u32, what: &str) -> ParseError {
+    ParseError { line, column, what: what.to_owned() }
 }
 
 fn number(number: usize) -> u32 {

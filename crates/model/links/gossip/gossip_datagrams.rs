@@ -4,14 +4,14 @@ use super::gossip_members::event;
 use crate::links::extent::{ends, grouped};
 use crate::links::open_port::{Direction, open_port};
 use crate::links::reachability::by_peer;
-use crate::{Confidence, Evidence, Findings, Flow, Remedy, Subject, View};
-use catalogue::{Kind, sign};
+use crate::{CheckContext, Confidence, Evidence, Findings, Flow, Remedy, Subject};
+use catalogue::{Kind, match_signature};
 use facts::gossip_capture::{Gossip, PeerCapture};
 use facts::join_progress::since_gossip_start;
 use facts::link::Outcome;
 use facts::log::{Line, Log};
 use facts::swarm::{GOSSIP_PORT, LocalState};
-use facts::{Host, NodeName, Seen, SignedDuration};
+use facts::{Host, NodeName, SignedDuration, Sourced};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -36,7 +36,7 @@ struct Cut<'a> {
 }
 
 /// Reports the nodes to which TCP passes and UDP does not.
-pub fn report(host: &Host, view: &View<'_>, out: &mut Findings<'_>) {
+pub fn report(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) {
     let (log, capture) = (host.log.get().ok(), host.gossip_capture.get().ok());
     // A node that left the swarm complains while it leaves.
     if host.info.get().is_ok_and(|info| info.swarm.state == LocalState::Inactive) {
@@ -53,16 +53,16 @@ pub fn report(host: &Host, view: &View<'_>, out: &mut Findings<'_>) {
     let members = i64::try_from(logged.max(reaches.len() + 1)).unwrap_or(i64::MAX);
     let recent = MIN_COUNTING_WINDOW.as_secs().max(members.saturating_mul(ROUNDS));
     let mut cuts: BTreeMap<NodeName, Cut<'_>> = BTreeMap::new();
-    for (member, lines) in log.map(|log| complaints(log, view, recent)).unwrap_or_default() {
+    for (member, lines) in log.map(|log| complaints(log, ctx, recent)).unwrap_or_default() {
         let addr = log.and_then(|log| addr_of(log, &member));
         if !addr.is_some_and(is_cleared) {
-            let to = addr.map_or_else(|| member.as_str().into(), |addr| view.name_of(addr));
+            let to = addr.map_or_else(|| member.as_str().into(), |addr| ctx.name_of(addr));
             cuts.entry(to).or_default().lines.extend(lines);
         }
     }
     let captured = capture.iter().flat_map(|capture| &capture.peers).filter_map(|it| verdict(it.addr));
     for heard in captured.filter(|(it, verdict)| !is_cleared(it.addr) && *verdict != Gossip::NoProof) {
-        cuts.entry(view.name_of(heard.0.addr)).or_default().heard = Some(heard);
+        cuts.entry(ctx.name_of(heard.0.addr)).or_default().heard = Some(heard);
     }
     let (once, cuts): (Vec<_>, Vec<_>) =
         cuts.iter().partition(|(_, it)| it.heard.is_none() && it.lines.len() == 1);
@@ -157,8 +157,12 @@ fn members_by_log(log: &Log) -> Option<usize> {
 }
 
 /// memberlist's complaints that TCP passes and UDP does not, by member, where they go on.
-fn complaints<'a>(log: &'a Seen<Log>, view: &View<'_>, recent: i64) -> BTreeMap<String, Vec<&'a Line>> {
-    let now = log.now(view.snapshot.taken).as_second();
+fn complaints<'a>(
+    log: &'a Sourced<Log>,
+    ctx: &CheckContext<'_>,
+    recent: i64,
+) -> BTreeMap<String, Vec<&'a Line>> {
+    let now = log.now(ctx.snapshot.taken).as_second();
     let fresh = |line: &&Line| line.at.is_none_or(|at| now - at.as_second() <= recent);
     let mut complaints: BTreeMap<String, Vec<&Line>> = BTreeMap::new();
     for line in since_gossip_start(log).iter().filter(fresh) {
@@ -186,7 +190,7 @@ fn goes_on(times: &[i64], now: i64) -> bool {
 
 /// The member that is reachable by TCP and not by UDP, if the line says so.
 pub fn member_without_udp(message: &str) -> Option<String> {
-    sign(Kind::WithoutUdp, message)?.value("member").map(str::to_owned)
+    match_signature(Kind::WithoutUdp, message)?.value("member").map(str::to_owned)
 }
 
 /// The address of a member. Gossip names members by 12 hex digits, and logs the address when one joins or leaves.

@@ -1,12 +1,12 @@
 //! The endpoints that the managers expect on a network, and the records of them in NetworkDB of one node.
 
-use crate::{Findings, View};
+use crate::{CheckContext, Findings};
 use catalogue::engine_version::EngineVersion;
 use facts::container::{Container, Netns};
 use facts::network::{EndpointRecord, Network};
 use facts::service::{Service, Task};
 use facts::swarm::{Node, NodeState};
-use facts::{Host, NodeId, Seen, SignedDuration, TaskId, TaskState, Timestamp};
+use facts::{Host, NodeId, SignedDuration, Sourced, TaskId, TaskState, Timestamp};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 
@@ -18,15 +18,15 @@ pub const PROPAGATION_GRACE: SignedDuration = SignedDuration::from_mins(1);
 const MAX_EXAMINATION_SPREAD: SignedDuration = SignedDuration::from_secs(5);
 
 /// Whether a node and the lists of the manager were examined at the same time.
-pub fn taken_at_once(host: &Host, view: &View<'_>) -> bool {
-    let apart = host.taken.as_second() - view.snapshot.taken.as_second();
+pub fn taken_at_once(host: &Host, ctx: &CheckContext<'_>) -> bool {
+    let apart = host.taken.as_second() - ctx.snapshot.taken.as_second();
     apart.abs() <= MAX_EXAMINATION_SPREAD.as_secs()
 }
 
 /// What the managers know.
 pub struct Expected<'a> {
-    pub tasks: &'a Seen<Vec<Task>>,
-    pub services: &'a Seen<Vec<Service>>,
+    pub tasks: &'a Sourced<Vec<Task>>,
+    pub services: &'a Sourced<Vec<Service>>,
     taken: Timestamp,
     /// Where to find an entry, because each of many hosts is compared with all lists.
     services_by_id: HashMap<&'a facts::ServiceId, &'a Service>,
@@ -36,11 +36,11 @@ pub struct Expected<'a> {
 
 /// The containers whose namespace was examined, with their node; the others are unknown.
 pub fn examined_containers<'a>(
-    view: &View<'a>,
+    ctx: &CheckContext<'a>,
     out: &mut Findings<'_>,
-) -> Vec<(&'a Host, &'a Container, &'a Seen<Netns>)> {
+) -> Vec<(&'a Host, &'a Container, &'a Sourced<Netns>)> {
     let mut examined = Vec::new();
-    for host in &view.snapshot.hosts {
+    for host in &ctx.snapshot.hosts {
         let Some(containers) = out.known(host, host.containers.get()) else { continue };
         for container in &containers.value {
             examined
@@ -51,8 +51,8 @@ pub fn examined_containers<'a>(
 }
 
 impl<'a> Expected<'a> {
-    pub fn of(view: &View<'a>) -> Result<Self, facts::Gap> {
-        let snapshot = view.snapshot;
+    pub fn of(ctx: &CheckContext<'a>) -> Result<Self, facts::Gap> {
+        let snapshot = ctx.snapshot;
         let (tasks, services) = (snapshot.tasks.get()?, snapshot.services.get()?);
         let nodes = snapshot.nodes.get()?;
         let ready = nodes.iter().filter(|node| node.state == NodeState::Ready);

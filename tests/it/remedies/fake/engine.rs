@@ -1,20 +1,20 @@
 //! The engine's API.
 
 use super::{CERTIFICATE, NODE, PEM, STATE, State};
-use facts::Why;
+use facts::GapReason;
 use hyper::Method;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
 
 impl State {
-    pub(super) fn read_api(&self, path: &str) -> std::result::Result<Value, Why> {
-        let absent = || Why::Refused { status: 404, what: format!("{path} not found") };
+    pub(super) fn read_api(&self, path: &str) -> std::result::Result<Value, GapReason> {
+        let absent = || GapReason::Refused { status: 404, what: format!("{path} not found") };
         let list = |all: &BTreeMap<String, Value>| Value::from(all.values().cloned().collect::<Vec<_>>());
         let path = path.split('?').next().unwrap_or_default();
         let segments: Vec<&str> = path.split('/').skip(1).collect();
         if self.no_leader && path != "/info" {
-            return Err(Why::Refused { status: 500, what: "the swarm does not have a leader".into() });
+            return Err(GapReason::Refused { status: 500, what: "the swarm does not have a leader".into() });
         }
         match segments.as_slice() {
             ["info"] => {
@@ -56,8 +56,8 @@ impl State {
         method: &Method,
         path: &str,
         body: &Value,
-    ) -> std::result::Result<Value, Why> {
-        let refused = |what: &str| Why::Refused { status: 400, what: what.to_owned() };
+    ) -> std::result::Result<Value, GapReason> {
+        let refused = |what: &str| GapReason::Refused { status: 400, what: what.to_owned() };
         let path = path.split('?').next().unwrap_or_default();
         let segments: Vec<&str> = path.split('/').skip(1).collect();
         match (method.as_str(), segments.as_slice()) {

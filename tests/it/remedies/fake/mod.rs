@@ -5,12 +5,12 @@ mod engine;
 mod prepare;
 mod programs;
 
-use facts::join::{Greeting, RootCa, TlsAnswer};
+use facts::join::{RootCa, TlsAnswer, TlsHandshake};
 use facts::log::Log;
 use facts::swarm::RaftLog;
-use facts::{Timestamp, Why};
+use facts::{GapReason, Timestamp};
 use fix::error::{CommandFailure, FixError, Result};
-use fix::system::{Answer, Identity, NeighbourStatus, ServiceManager, System};
+use fix::system::{Identity, NeighbourStatus, Pending, ServiceManager, System};
 use fix::{Interrupts, Signal};
 use hyper::Method;
 use model::Step;
@@ -474,7 +474,7 @@ impl System for FakeSystem {
         self.act("dockerd", |_| Ok(()))
     }
 
-    fn identity(&self) -> Answer<'_, Identity> {
+    fn identity(&self) -> Pending<'_, Identity> {
         let state = self.state.borrow();
         let node_id = state.engine_runs.then(|| state.node_id());
         let cluster_id =
@@ -487,10 +487,10 @@ impl System for FakeSystem {
         None
     }
 
-    fn api<'a>(&'a self, method: Method, path: &'a str, body: &'a Value) -> Answer<'a, Result<Value>> {
+    fn api<'a>(&'a self, method: Method, path: &'a str, body: &'a Value) -> Pending<'a, Result<Value>> {
         let answer = || {
             if !self.see(|state| state.engine_runs)? {
-                return Err(FixError::NoEngine(Why::Unreachable { what: "connection refused".into() }));
+                return Err(FixError::NoEngine(GapReason::Unreachable { what: "connection refused".into() }));
             }
             let failed = |why| FixError::Api { request: format!("{method} {path}"), why };
             if method == Method::GET {
@@ -501,16 +501,18 @@ impl System for FakeSystem {
         Box::pin(std::future::ready(answer()))
     }
 
-    fn ping(&self) -> Answer<'_, Result<()>> {
+    fn ping(&self) -> Pending<'_, Result<()>> {
         let answer = match self.see(|state| state.engine_runs) {
             Ok(true) => Ok(()),
-            Ok(false) => Err(FixError::NoEngine(Why::Unreachable { what: "connection refused".into() })),
+            Ok(false) => {
+                Err(FixError::NoEngine(GapReason::Unreachable { what: "connection refused".into() }))
+            }
             Err(error) => Err(error),
         };
         Box::pin(std::future::ready(answer))
     }
 
-    fn connect(&self, _addr: SocketAddr, _limit: Duration) -> Answer<'_, io::Result<()>> {
+    fn connect(&self, _addr: SocketAddr, _limit: Duration) -> Pending<'_, io::Result<()>> {
         let kind = if self.neighbours.borrow().is_empty() {
             ErrorKind::TimedOut
         } else {
@@ -519,14 +521,14 @@ impl System for FakeSystem {
         Box::pin(std::future::ready(Err(kind.into())))
     }
 
-    fn greet(&self, _addr: SocketAddr, _limit: Duration) -> Answer<'_, Greeting> {
+    fn greet(&self, _addr: SocketAddr, _limit: Duration) -> Pending<'_, TlsHandshake> {
         let digest = match facts::parse::token(TOKEN) {
             facts::join::Token::Valid { root_ca, .. } => root_ca,
             facts::join::Token::Malformed { .. } => String::new(),
         };
         let root_ca = RootCa::Returned { certificate: None, digest };
         let answer = TlsAnswer { protocol: None, certificate: None, root_ca };
-        Box::pin(std::future::ready(Greeting::Tls(Box::new(answer))))
+        Box::pin(std::future::ready(TlsHandshake::Tls(Box::new(answer))))
     }
 
     fn raft_log(&self, _state: &Path) -> Result<Option<RaftLog>> {
@@ -537,7 +539,7 @@ impl System for FakeSystem {
         self.see(|_| 0)
     }
 
-    fn engine_log(&self) -> Answer<'_, Option<Log>> {
+    fn engine_log(&self) -> Pending<'_, Option<Log>> {
         Box::pin(std::future::ready(None))
     }
 
@@ -549,7 +551,7 @@ impl System for FakeSystem {
         self.clock.get()
     }
 
-    fn sleep(&self, time: Duration) -> Answer<'_, ()> {
+    fn sleep(&self, time: Duration) -> Pending<'_, ()> {
         self.clock.set(self.clock.get() + time);
         Box::pin(std::future::ready(()))
     }

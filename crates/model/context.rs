@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 /// What a check sees.
-pub struct View<'a> {
+pub struct CheckContext<'a> {
     /// All the facts.
     pub snapshot: &'a Snapshot,
     /// From where on something is said.
@@ -31,9 +31,9 @@ pub struct View<'a> {
     pub index: Index,
 }
 
-impl<'a> View<'a> {
+impl<'a> CheckContext<'a> {
     /// A view of a snapshot.
-    pub fn of(snapshot: &'a Snapshot) -> Self {
+    pub fn new(snapshot: &'a Snapshot) -> Self {
         let (thresholds, errors) = (Thresholds::default(), KnownErrors::BUILT_IN);
         Self {
             snapshot,

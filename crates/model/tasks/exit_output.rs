@@ -3,16 +3,19 @@
 mod command;
 
 use crate::links::local_addresses::is_public;
-use crate::{Evidence, View};
+use crate::{CheckContext, Evidence};
 use catalogue::claim::{Claim, Writer};
-use catalogue::{Found, Kind, KnownErrors, Place, When, shows};
-use facts::Seen;
+use catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors, When, shows};
+use facts::Sourced;
 use facts::app::{Apps, Exited};
 use facts::service::Task;
 
 /// The container of a task that exited, where its node was examined.
-pub fn exited<'a>(view: &View<'a>, is_of: impl Fn(&Exited) -> bool) -> Option<(&'a Seen<Apps>, &'a Exited)> {
-    let apps = view.snapshot.hosts.iter().filter_map(|host| host.apps.get().ok());
+pub fn exited<'a>(
+    ctx: &CheckContext<'a>,
+    is_of: impl Fn(&Exited) -> bool,
+) -> Option<(&'a Sourced<Apps>, &'a Exited)> {
+    let apps = ctx.snapshot.hosts.iter().filter_map(|host| host.apps.get().ok());
     apps.filter_map(|apps| Some((apps, apps.exited.iter().find(|exited| is_of(exited))?))).next()
 }
 
@@ -27,7 +30,10 @@ pub fn is_killed(task: &Task) -> bool {
 }
 
 /// Whether the OOM killer ended it, the line that names the cause, and the other last lines that it wrote.
-pub fn last_lines(container: Option<(&Seen<Apps>, &Exited)>, cause: Option<&Explained<'_>>) -> Vec<Evidence> {
+pub fn last_lines(
+    container: Option<(&Sourced<Apps>, &Exited)>,
+    cause: Option<&Explained<'_>>,
+) -> Vec<Evidence> {
     let Some((apps, exited)) = container else { return Vec::new() };
     let cause = cause.map(|cause| cause.line);
     let memory =
@@ -40,7 +46,7 @@ pub fn last_lines(container: Option<(&Seen<Apps>, &Exited)>, cause: Option<&Expl
 
 /// A cause, with the line that shows it.
 pub struct Explained<'a> {
-    pub error: Found,
+    pub error: ErrorMatch,
     pub line: &'a str,
     pub writer: Writer,
 }
@@ -62,8 +68,9 @@ pub fn explained(lines: &[String], writer: Writer, errors: KnownErrors) -> Optio
     let lines = lines.iter().map(|line| line.trim());
     let lines: Vec<&str> = lines.filter(|line| !line.is_empty() && !is_of_object(line)).collect();
     let (earlier, last) = lines.split_at(lines.len().saturating_sub(LAST));
-    let of_last = last.iter().rev().map(|line| (Place::Program, *line));
-    let before = earlier.iter().rev().filter(|line| !is_mild(line)).map(|line| (Place::ProgramExit, *line));
+    let of_last = last.iter().rev().map(|line| (ErrorSource::Program, *line));
+    let before =
+        earlier.iter().rev().filter(|line| !is_mild(line)).map(|line| (ErrorSource::ProgramExit, *line));
     let known = |(place, line)| {
         let error = errors.find(place, line)?;
         // Packets to a public address pass no overlay.
@@ -80,14 +87,17 @@ pub fn explained(lines: &[String], writer: Writer, errors: KnownErrors) -> Optio
         [Kind::ReadOnly, Kind::NoSpace, Kind::OwnMount].into_iter().any(|kind| it.error.is(kind))
     };
     let earlier = lines.iter().filter(|_| found.error.is(Kind::MissingFile)).filter(|line| !is_mild(line));
-    earlier.filter_map(|line| known((Place::Program, *line))).find(is_write).or(Some(found))
+    earlier.filter_map(|line| known((ErrorSource::Program, *line))).find(is_write).or(Some(found))
 }
 
 /// Whether a line of a program reports that this host does not resolve.
 pub fn is_unresolved_in(line: &str, host: &str) -> bool {
-    let row =
-        KnownErrors::BUILT_IN.matching(Place::Program, line).find(|row| row.kind == Some(Kind::Unresolved));
-    row.is_some_and(|row| Found::of(row, line.trim()).claim("name").map(Claim::unconfirmed) == Some(host))
+    let row = KnownErrors::BUILT_IN
+        .matching(ErrorSource::Program, line)
+        .find(|row| row.kind == Some(Kind::Unresolved));
+    row.is_some_and(|row| {
+        ErrorMatch::of(row, line.trim()).claim("name").map(Claim::unconfirmed) == Some(host)
+    })
 }
 
 /// The most characters of a line that are quoted.
@@ -99,7 +109,7 @@ pub fn last_error(lines: &[String]) -> Option<String> {
 }
 
 /// What a program that exited for no known cause wrote at its end, as it follows the exit code.
-pub fn last_words(exited: &Exited) -> String {
+pub fn exit_output(exited: &Exited) -> String {
     let last = exited.lines.iter().rev().map(|line| line.trim()).find(|line| !line.is_empty());
     match (last_error(&exited.lines), last) {
         (Some(error), _) => format!("; its last error: {error}"),

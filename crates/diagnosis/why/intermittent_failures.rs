@@ -1,6 +1,6 @@
 //! A site that fails only some requests. The one that the doctor sent may have been lucky, and the access log shows the others.
 
-use super::{Asking, State};
+use super::{AnswerBuilder, State};
 use checks::service::serving::servers;
 use facts::SignedDuration;
 use facts::connection::access::{Requests, route};
@@ -9,9 +9,9 @@ use facts::connection::request::Url;
 /// The age up to which a failure shows the present.
 const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_secs(20);
 
-impl Asking<'_, '_> {
+impl AnswerBuilder<'_, '_> {
     /// Adds an unknown hop if other requests on the route of the URL keep failing between those that succeed.
-    pub(super) fn lapses(&mut self, url: &Url, server: &str) {
+    pub(super) fn intermittent_failures(&mut self, url: &Url, server: &str) {
         let Some(proxy) = self.caller(server) else { return };
         let Some((logged, _)) = proxy.read else { return };
         let route = route(&url.path);
@@ -21,15 +21,15 @@ impl Asking<'_, '_> {
                 && requests.failed >= 2
                 && requests.failed * 10 >= requests.total
                 && requests.lapsed.is_some()
-                && self.view.age_of(requests.lapsed) <= MAX_FAILURE_AGE
+                && self.ctx.age_of(requests.lapsed) <= MAX_FAILURE_AGE
         };
         let Some(Requests { failed, total, .. }) = logged.requests.iter().find(is_unsteady) else { return };
         let detail = format!("{failed} of the last {total} for {route} failed, says the log of {server}");
         self.hop(State::Unknown, "other requests succeed", detail);
         self.suspect(server);
-        let tasks = servers(proxy, self.view).into_iter().flat_map(|behind| behind.instances);
+        let tasks = servers(proxy, self.ctx).into_iter().flat_map(|behind| behind.instances);
         self.answer
             .elsewhere
-            .extend(tasks.filter_map(|task| task.node).filter(|node| !self.view.is_examined(node)));
+            .extend(tasks.filter_map(|task| task.node).filter(|node| !self.ctx.is_examined(node)));
     }
 }

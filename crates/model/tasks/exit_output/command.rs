@@ -10,7 +10,7 @@ use crate::data_root::root;
 use crate::phrase::join_names;
 use crate::service_edit::edit_config;
 use crate::tasks::mounted_files::{Extent, chown, is_own_data, make_private, neighbours};
-use crate::{Effect, Remedy, Step, Target, View, shell_quote};
+use crate::{CheckContext, Effect, Remedy, Step, Target, shell_quote};
 use catalogue::Kind;
 use catalogue::claim::{Claim, Writer};
 use catalogue::quote::field;
@@ -25,9 +25,9 @@ impl Explained<'_> {
         name: &str,
         service: Option<&Service>,
         node: Target,
-        view: &View<'_>,
+        ctx: &CheckContext<'_>,
     ) -> Remedy {
-        if let Some(cure) = service.and_then(|service| self.cure(&title, service, &node, view)) {
+        if let Some(cure) = service.and_then(|service| self.cure(&title, service, &node, ctx)) {
             return cure;
         }
         let mut error = self.error.clone().with("service", name);
@@ -49,15 +49,15 @@ impl Explained<'_> {
     }
 
     /// The remedy for which the specification has all that it takes.
-    fn cure(&self, title: &str, service: &Service, node: &Target, view: &View<'_>) -> Option<Remedy> {
+    fn cure(&self, title: &str, service: &Service, node: &Target, ctx: &CheckContext<'_>) -> Option<Remedy> {
         let restarting = remedy!("shared/with-task-restart", Target::AnyManager, title);
         if let (Some(line), [config]) = (&self.error.row.config_line, &service.configs[..]) {
             let commands = edit_config(&service.name, config, &format!("1i {line}"));
             let step = Step::manual(Target::AnyManager, Effect::RestartsTasks, self.error.remedy(), commands);
             return Some(restarting.then([step]));
         }
-        let data_roots: Vec<String> = view.snapshot.hosts.iter().map(root).collect();
-        let all = view.snapshot.services.items();
+        let data_roots: Vec<String> = ctx.snapshot.hosts.iter().map(root).collect();
+        let all = ctx.snapshot.services.items();
         let has_exited = self.writer == Writer::Exited;
         let steps = match self.error.row.kind? {
             Kind::EarlierImage if has_exited => vec![self.earlier_image(service)?],

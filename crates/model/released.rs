@@ -1,0 +1,18 @@
+//! What only programs that were written against earlier releases use.
+
+use crate::{CheckContext, Findings, Meta};
+use facts::Snapshot;
+
+impl<'a> CheckContext<'a> {
+    #[doc(hidden)]
+    pub fn of(snapshot: &'a Snapshot) -> Self {
+        Self::new(snapshot)
+    }
+}
+
+impl<'a> Findings<'a> {
+    #[doc(hidden)]
+    pub fn of(meta: &'a Meta) -> Self {
+        Self::new(meta)
+    }
+}
