@@ -1,8 +1,8 @@
 //! A fix or an undo that ended between two of its operations. Its receipt is in no bundle, so only a run on that node finds it.
 
-use facts::{FactGroup, NodeName, Source};
-use model::{Evidence, Findings, Meta, Role, Severity, Subject};
 use std::borrow::Cow;
+use swarm_facts::{FactGroup, NodeName, Source};
+use swarm_model::{Evidence, Findings, Meta, Role, Severity, Subject};
 
 /// What is known of the check before it runs.
 pub static META: Meta = Meta {

@@ -1,7 +1,7 @@
-//! What can be wrong with a swarm: one pure check a file, over the facts in [`facts::Snapshot`].
+//! What can be wrong with a swarm: one pure check a file, over the facts in [`swarm_facts::Snapshot`].
 
 #[macro_use(check, edit, remedy, step)]
-extern crate model;
+extern crate swarm_model;
 
 pub mod apps;
 pub mod dns;
@@ -19,11 +19,11 @@ pub mod swarm;
 pub mod what_if;
 
 // The types of a finding, under the names that earlier releases gave them.
-pub use model::{
+pub use renamed::{RENAMED, renamed};
+pub use swarm_model::{
     BuiltIn, Check, CheckContext, Confidence, Evidence, Finding, Findings, Meta, Remedy, Risk, Severity,
     Step, Str, Subject, Target, Thresholds,
 };
-pub use renamed::{RENAMED, renamed};
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]
@@ -50,5 +50,5 @@ pub fn built_in() -> impl Iterator<Item = &'static BuiltIn> {
 
 /// The checks from whose findings those of this check may follow directly.
 pub fn possible_causes(check: &Meta) -> Vec<&str> {
-    model::conditions::possible_causes(check, built_in().map(|other| &other.meta))
+    swarm_model::conditions::possible_causes(check, built_in().map(|other| &other.meta))
 }

@@ -1,7 +1,7 @@
 //! The finding of `why URL` for a request that fails.
 
-use model::{Meta, Role, Severity};
 use std::borrow::Cow;
+use swarm_model::{Meta, Role, Severity};
 
 /// The finding for a request that fails although no check has found why.
 pub static META: Meta = Meta {

@@ -3,9 +3,9 @@
 //! Events carry names, addresses, times and outcomes. They must not carry a setting, the path of a URL or the output of a
 //! program, because redaction only knows secrets by their shape.
 
-use redaction::redact_output;
 use std::io::{self, Write};
-use terminal::Printable;
+use swarm_redaction::redact_output;
+use swarm_terminal::Printable;
 use tracing::Level;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::{self, time};

@@ -14,9 +14,12 @@ pub mod watch;
 pub mod what_if;
 pub mod why;
 
-pub use diagnosis::{demo, diff, explain, judge, matrix, policy, timeline};
-pub use examine::{fleet, request};
-pub use os::watchdog;
-pub use rules::check_id;
-pub use terminal::{error, exit};
-pub use {bundle, collect, examine, fix, rules, terminal};
+pub use swarm_diagnosis::{demo, diff, explain, judge, matrix, policy, timeline};
+pub use swarm_examine::{fleet, request};
+pub use swarm_os::watchdog;
+pub use swarm_rules::check_id;
+pub use swarm_terminal::{error, exit};
+pub use {
+    swarm_bundle as bundle, swarm_collect as collect, swarm_examine as examine, swarm_fix as fix,
+    swarm_rules as rules, swarm_terminal as terminal,
+};

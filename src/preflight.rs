@@ -1,23 +1,23 @@
 //! Preflight: what would fail when a node joins or a stack is deployed, and otherwise the command to run.
 
 use crate::cli::{self, Preflight};
-use collect::{Secret, StackFile, Target};
-use diagnosis::judge::{Diagnosis, Member};
-use diagnosis::judged;
-use diagnosis::policy::Policy;
-use examine::request::{self, ExtraFacts};
-use examine::{live, offline};
-use facts::join::Resolution;
-use facts::swarm::LocalState;
-use facts::{FactGroup, GapReason, Host, Snapshot};
-use model::step;
-use model::{Severity, Step, shell_quote};
-use os::input;
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
-use terminal::error::ExpectedError;
+use swarm_collect::{Secret, StackFile, Target};
+use swarm_diagnosis::judge::{Diagnosis, Member};
+use swarm_diagnosis::judged;
+use swarm_diagnosis::policy::Policy;
+use swarm_examine::request::{self, ExtraFacts};
+use swarm_examine::{live, offline};
+use swarm_facts::join::Resolution;
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{FactGroup, GapReason, Host, Snapshot};
+use swarm_model::step;
+use swarm_model::{Severity, Step, shell_quote};
+use swarm_os::input;
+use swarm_terminal::error::ExpectedError;
 
 /// What is printed in place of a token.
 const MASKED: &str = "SWMTKN-1-***";
@@ -91,7 +91,7 @@ async fn files_alone(
 ) -> Result<Member, ExpectedError> {
     let bundle = request::collect(&preflight.source, policy, asked).await?;
     if let Some(path) = &preflight.save {
-        bundle::write(&bundle, path)?;
+        swarm_bundle::write(&bundle, path)?;
     }
     Ok(Member::collected(bundle))
 }
@@ -172,7 +172,7 @@ fn deploying(stack: &StackFile) -> Step {
     let name = stack.name.as_deref().map_or_else(|| "NAME".to_owned(), shell_quote);
     let files = stack.all().map(|(path, _)| format!("-c {}", shell_quote(&path.to_string_lossy())));
     let files = files.collect::<Vec<_>>().join(" ");
-    step!("stack/deploy", model::Target::AnyManager)
+    step!("stack/deploy", swarm_model::Target::AnyManager)
         .running([format!("docker stack deploy --with-registry-auth {files} {name}")])
 }
 
@@ -200,9 +200,9 @@ fn next(snapshot: &Snapshot, token: &str) -> Vec<Step> {
 fn joining(host: &Host, command: String, token: bool) -> Vec<Step> {
     let mut steps = Vec::new();
     if !token {
-        steps.push(step!("join/print-token-for-role", model::Target::AnyManager));
+        steps.push(step!("join/print-token-for-role", swarm_model::Target::AnyManager));
     }
-    steps.push(step!("join/try-token", model::Target::from(&host.name)).running([command]));
+    steps.push(step!("join/try-token", swarm_model::Target::from(&host.name)).running([command]));
     steps
 }
 
@@ -212,6 +212,6 @@ fn inviting(host: &Host) -> Vec<Step> {
     let Some(addr) = info.swarm.node_addr.filter(|_| info.swarm.control_available) else { return Vec::new() };
     vec![
         step!("join/print-tokens", host),
-        step!("join/check-with-token", model::Target::Described("the joining host"), addr),
+        step!("join/check-with-token", swarm_model::Target::Described("the joining host"), addr),
     ]
 }

@@ -2,15 +2,15 @@
 //!
 //! The names that are defined here are those of release a9f26d8, on top of their successors.
 
-use diagnosis::judge::Diagnosis;
-use fix::Plan;
 use std::ffi::OsStr;
 use std::ops::Deref;
-use terminal::{Console, Stream, When};
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_fix::Plan;
+use swarm_terminal::{Console, Stream, When};
 
-pub use ::report::*;
-pub use terminal::spelling::nearest;
-pub use terminal::{MessageKind as Tone, ascii_wanted, width};
+pub use swarm_report::*;
+pub use swarm_terminal::spelling::nearest;
+pub use swarm_terminal::{MessageKind as Tone, ascii_wanted, width};
 
 /// A [`Console`].
 pub struct Voice(Console);
@@ -28,7 +28,7 @@ impl Voice {
 
     /// Writes a plan with its number, and the lines of its difference.
     pub fn plan(&self, plan: &Plan, number: usize, difference: &[String]) {
-        fix::show::plan(self, plan, number, &[], difference);
+        swarm_fix::show::plan(self, plan, number, &[], difference);
     }
 }
 
@@ -45,5 +45,5 @@ pub fn color_wanted(when: When, is_terminal: bool, no_color: Option<&OsStr>) -> 
     let value = |name: &str| {
         no_color.filter(|_| name == "NO_COLOR").unwrap_or_default().to_string_lossy().into_owned()
     };
-    terminal::color_wanted(when, is_terminal, &value)
+    swarm_terminal::color_wanted(when, is_terminal, &value)
 }

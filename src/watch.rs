@@ -1,13 +1,13 @@
 //! Running more than once: until a run passes, or until it is interrupted.
 
-use diagnosis::judge::{Diagnosis, Sighting};
-use diagnosis::policy::Policy;
-use model::{Finding, Severity};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
-use terminal::{Console, MessageKind};
+use swarm_diagnosis::judge::{Diagnosis, Sighting};
+use swarm_diagnosis::policy::Policy;
+use swarm_model::{Finding, Severity};
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
+use swarm_terminal::{Console, MessageKind};
 use tokio::time::sleep;
 
 /// The pause between two runs of `--wait`.

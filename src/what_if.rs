@@ -1,12 +1,12 @@
 //! `preflight --drain`, `--reboot` and `--upgrade`: what the change would break, or its steps.
 
 use crate::cli::{self, Preflight};
-use diagnosis::Examination;
-use diagnosis::judge::{Diagnosis, Member};
-use diagnosis::policy::Policy;
-use examine::request::ExtraFacts;
-use examine::{live, members};
-use terminal::error::ExpectedError;
+use swarm_diagnosis::Examination;
+use swarm_diagnosis::judge::{Diagnosis, Member};
+use swarm_diagnosis::policy::Policy;
+use swarm_examine::request::ExtraFacts;
+use swarm_examine::{live, members};
+use swarm_terminal::error::ExpectedError;
 
 /// Examines this host or the bundles, and predicts.
 pub(crate) async fn what_if(preflight: &Preflight, policy: &Policy) -> Result<Diagnosis, ExpectedError> {
@@ -30,5 +30,5 @@ pub fn predict(
     policy: &Policy,
 ) -> Result<Diagnosis, ExpectedError> {
     // A finding that a gate ignores still keeps an engine from starting.
-    diagnosis::what_if::predict(asked, &Examination::of(members)?, policy)
+    swarm_diagnosis::what_if::predict(asked, &Examination::of(members)?, policy)
 }

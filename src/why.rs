@@ -1,20 +1,20 @@
 //! `why`: collects the facts that a question needs.
 
-use diagnosis::why::{Deployment, Question, State};
-use examine::asking;
-use options::WhyArgs;
 use std::time::{Duration, Instant};
-use terminal::error::ExpectedError;
-use terminal::{Console, MessageKind};
+use swarm_diagnosis::why::{Deployment, Question, State};
+use swarm_examine::asking;
+use swarm_options::WhyArgs;
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::{Console, MessageKind};
 
-pub use diagnosis::why::{Explanation, explain};
+pub use swarm_diagnosis::why::{Explanation, explain};
 
 /// Examines what the options name, and answers.
 pub(crate) async fn why(why: &WhyArgs, subject: &str) -> Result<Explanation, ExpectedError> {
     let question = Question::of(subject, why.target.as_deref()).map_err(ExpectedError::usage)?;
     let mut scope = asking(&why.scope, question);
     scope.source.request.take_if(|_| why.no_request);
-    let seen = examine::examination(&scope, why.save.as_deref()).await?;
+    let seen = swarm_examine::examination(&scope, why.save.as_deref()).await?;
     explain(subject, why.target.as_deref(), &seen.snapshot, &seen.diagnosis)
 }
 
@@ -25,7 +25,7 @@ pub(crate) async fn deployed(
     limit: Duration,
     console: &Console,
 ) -> Result<Explanation, ExpectedError> {
-    let (began, mut seen) = (Instant::now(), examine::examination(&why.scope, None).await?);
+    let (began, mut seen) = (Instant::now(), swarm_examine::examination(&why.scope, None).await?);
     let (deployment, mut printed) = (Deployment::find(name, &seen)?, Vec::new());
     loop {
         let mut verdict = deployment.verdict(&seen);
@@ -41,6 +41,6 @@ pub(crate) async fn deployed(
         }
         printed = verdict.hops;
         tokio::time::sleep(Duration::from_secs(1)).await;
-        seen = examine::examination(&why.scope, None).await?;
+        seen = swarm_examine::examination(&why.scope, None).await?;
     }
 }

@@ -1,10 +1,10 @@
-use facts::app::{Endpoint, HostSetting};
-use model::apps::app_member::{Member, first_per_service, members};
-use model::apps::host_scope::{HostScope, scope_inside};
-use model::remedies::app_naming::own_name;
-use model::{CheckContext, CheckResult, Confidence, Findings};
 use std::iter;
 use std::net::IpAddr;
+use swarm_facts::app::{Endpoint, HostSetting};
+use swarm_model::apps::app_member::{Member, first_per_service, members};
+use swarm_model::apps::host_scope::{HostScope, scope_inside};
+use swarm_model::remedies::app_naming::own_name;
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
     /// A clustered application advertises an address that leads to another task, or to none.

@@ -1,9 +1,9 @@
-use facts::app::{Endpoint, HostSetting};
-use model::apps::app_member::{Member, first_per_service, members};
-use model::apps::host_scope::{HostScope, advertised_with, listed_with};
-use model::remedies::app_naming::own_name;
-use model::{CheckContext, CheckResult, Findings};
 use std::iter;
+use swarm_facts::app::{Endpoint, HostSetting};
+use swarm_model::apps::app_member::{Member, first_per_service, members};
+use swarm_model::apps::host_scope::{HostScope, advertised_with, listed_with};
+use swarm_model::remedies::app_naming::own_name;
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A clustered application advertises `localhost`.

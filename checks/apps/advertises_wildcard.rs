@@ -1,8 +1,8 @@
-use model::apps::app_member::{first_per_service, members};
-use model::apps::host_scope::{HostScope, advertised_with, listed_with};
-use model::remedies::app_naming::{own_name, own_number};
-use model::{CheckContext, CheckResult, Findings};
 use std::iter;
+use swarm_model::apps::app_member::{first_per_service, members};
+use swarm_model::apps::host_scope::{HostScope, advertised_with, listed_with};
+use swarm_model::remedies::app_naming::{own_name, own_number};
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A clustered application advertises `0.0.0.0`.

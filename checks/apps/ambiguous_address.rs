@@ -1,10 +1,10 @@
-use facts::app::{Requirement, Setting};
-use facts::service::Service;
-use model::apps::app_member::{Member, members};
-use model::remedies::app_address::configure;
-use model::remedy::shell_quote;
-use model::service_edit::edit_command;
-use model::{CheckContext, CheckResult, Confidence, Findings, Severity, Step};
+use swarm_facts::app::{Requirement, Setting};
+use swarm_facts::service::Service;
+use swarm_model::apps::app_member::{Member, members};
+use swarm_model::remedies::app_address::configure;
+use swarm_model::remedy::shell_quote;
+use swarm_model::service_edit::edit_command;
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Severity, Step};
 
 check! {
     /// A clustered application picks the address that it advertises from several networks.

@@ -1,8 +1,8 @@
-use facts::app::Requirement;
-use model::apps::app_member::members;
-use model::phrase::joined;
-use model::remedies::app_address::configure;
-use model::{CheckContext, CheckResult, Findings};
+use swarm_facts::app::Requirement;
+use swarm_model::apps::app_member::members;
+use swarm_model::phrase::joined;
+use swarm_model::remedies::app_address::configure;
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// Redis replicas connect to their primary through a VIP, so that Sentinel learns the balancer's address.

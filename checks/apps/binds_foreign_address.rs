@@ -1,10 +1,10 @@
-use catalogue::{Kind, shows};
-use facts::app::{Endpoint, HostSetting};
-use model::apps::app_member::{Member, first_per_service, members};
-use model::apps::host_scope::{HostScope, scope_inside};
-use model::remedies::app_naming::{number, own_name, own_number};
-use model::{CheckContext, CheckResult, Findings};
 use std::iter;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::app::{Endpoint, HostSetting};
+use swarm_model::apps::app_member::{Member, first_per_service, members};
+use swarm_model::apps::host_scope::{HostScope, scope_inside};
+use swarm_model::remedies::app_naming::{number, own_name, own_number};
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A clustered application is configured to listen at an address that its container does not hold.

@@ -1,12 +1,12 @@
-use facts::app::{Endpoint, HostSetting};
-use facts::container::{Container, Netns};
-use facts::host::Listener;
-use facts::{Gap, Sourced};
-use model::apps::app_member::{Member, first_per_service, members};
-use model::apps::host_scope::{HostScope, scope_of_literal};
-use model::remedies::app_naming::own_name;
-use model::{CheckContext, CheckResult, Evidence, Findings};
 use std::iter;
+use swarm_facts::app::{Endpoint, HostSetting};
+use swarm_facts::container::{Container, Netns};
+use swarm_facts::host::Listener;
+use swarm_facts::{Gap, Sourced};
+use swarm_model::apps::app_member::{Member, first_per_service, members};
+use swarm_model::apps::host_scope::{HostScope, scope_of_literal};
+use swarm_model::remedies::app_naming::own_name;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// A clustered application listens on loopback only.

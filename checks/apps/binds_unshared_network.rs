@@ -1,11 +1,11 @@
-use facts::app::{App, Endpoint};
-use facts::container::Container;
-use facts::{Gap, Host};
-use model::apps::app_member::{Member, members};
-use model::networks::gateway_bridge::gateway_subnet_of;
-use model::remedies::app_address::configure;
-use model::{CheckContext, CheckResult, Evidence, Findings};
 use std::net::IpAddr;
+use swarm_facts::app::{App, Endpoint};
+use swarm_facts::container::Container;
+use swarm_facts::{Gap, Host};
+use swarm_model::apps::app_member::{Member, members};
+use swarm_model::networks::gateway_bridge::gateway_subnet_of;
+use swarm_model::remedies::app_address::configure;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// A clustered application listens only at its address on `docker_gwbridge` or on the ingress network.

@@ -1,7 +1,7 @@
-use facts::app::Requirement;
-use model::apps::app_member::members;
-use model::remedies::app_naming;
-use model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Step, Target};
+use swarm_facts::app::Requirement;
+use swarm_model::apps::app_member::members;
+use swarm_model::remedies::app_naming;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Step, Target};
 
 check! {
     /// An application stores its data under its hostname, and its hostname changes with every task.

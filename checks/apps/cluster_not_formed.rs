@@ -1,9 +1,9 @@
-use catalogue::{ErrorMatch, ErrorSource, KnownErrors, Row};
-use facts::SignedDuration;
-use facts::app::App;
-use model::apps::app_member::members;
-use model::remedies::app_address::configure;
-use model::{CheckContext, CheckResult, Confidence, Findings};
+use swarm_catalogue::{ErrorMatch, ErrorSource, KnownErrors, Row};
+use swarm_facts::SignedDuration;
+use swarm_facts::app::App;
+use swarm_model::apps::app_member::members;
+use swarm_model::remedies::app_address::configure;
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
     /// A member of an application's cluster runs, and its own log says that it has no cluster.

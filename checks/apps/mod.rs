@@ -21,7 +21,7 @@ mod shared_identity;
 mod short_hostname;
 mod unshared_peer_address;
 
-use model::BuiltIn;
+use swarm_model::BuiltIn;
 
 /// A host with its port, where that is known.
 fn at(host: &str, port: Option<u16>) -> String {

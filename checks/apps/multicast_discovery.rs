@@ -1,7 +1,7 @@
-use facts::app::Requirement;
-use model::apps::app_member::members;
-use model::remedies::app_address::configure;
-use model::{CheckContext, CheckResult, Confidence, Findings};
+use swarm_facts::app::Requirement;
+use swarm_model::apps::app_member::members;
+use swarm_model::remedies::app_address::configure;
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
     /// A clustered application looks for its peers by multicast, which overlay networks do not carry.

@@ -1,10 +1,10 @@
-use catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors};
-use facts::SignedDuration;
-use facts::app::App;
-use model::KnownRemedy as _;
-use model::apps::app_member::{Member, members};
-use model::phrase::because;
-use model::{CheckContext, CheckResult, Findings, Remedy, Severity, Target};
+use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors};
+use swarm_facts::SignedDuration;
+use swarm_facts::app::App;
+use swarm_model::KnownRemedy as _;
+use swarm_model::apps::app_member::{Member, members};
+use swarm_model::phrase::because;
+use swarm_model::{CheckContext, CheckResult, Findings, Remedy, Severity, Target};
 
 check! {
     /// A NiFi node is not connected to its cluster, or lists nodes that are not.

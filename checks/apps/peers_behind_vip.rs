@@ -1,8 +1,8 @@
-use facts::app::{Origin, Requirement, Setting};
-use model::apps::app_member::{Member, members};
-use model::phrase::joined;
-use model::remedies::app_naming::{self, replace_host};
-use model::{CheckContext, CheckResult, Confidence, Findings, ServiceChange, Step, Target};
+use swarm_facts::app::{Origin, Requirement, Setting};
+use swarm_model::apps::app_member::{Member, members};
+use swarm_model::phrase::joined;
+use swarm_model::remedies::app_naming::{self, replace_host};
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings, ServiceChange, Step, Target};
 
 check! {
     /// A clustered application lists its members by a name that resolves to a VIP.

@@ -1,11 +1,11 @@
-use facts::container::{Container, Netns};
-use facts::host::Protocol;
-use facts::service::PublishedPort;
-use facts::{Gap, Sourced};
-use model::apps::app_member::{Member, members};
-use model::remedies::host_mode::publish_in_host_mode;
-use model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Step, Target};
 use std::net::{IpAddr, Ipv4Addr};
+use swarm_facts::container::{Container, Netns};
+use swarm_facts::host::Protocol;
+use swarm_facts::service::PublishedPort;
+use swarm_facts::{Gap, Sourced};
+use swarm_model::apps::app_member::{Member, members};
+use swarm_model::remedies::host_mode::publish_in_host_mode;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Step, Target};
 
 check! {
     /// A clustered application does not listen on the port that its service publishes.

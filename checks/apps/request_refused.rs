@@ -1,7 +1,7 @@
-use catalogue::{ErrorMatch, Kind, first_sign};
-use facts::app::{HttpProbe, Reply};
-use model::apps::app_member::{Member, first_per_service, members};
-use model::{CheckContext, CheckResult, Findings, ServiceChange, Step, Target};
+use swarm_catalogue::{ErrorMatch, Kind, first_sign};
+use swarm_facts::app::{HttpProbe, Reply};
+use swarm_model::apps::app_member::{Member, first_per_service, members};
+use swarm_model::{CheckContext, CheckResult, Findings, ServiceChange, Step, Target};
 
 check! {
     /// NiFi refuses requests for the name or port with which it is called.

@@ -1,9 +1,9 @@
-use facts::Host;
-use facts::app::WEB_SERVER;
-use model::apps::app_member::members;
-use model::apps::workload::base_name;
-use model::remedies::host_mode::publish_in_host_mode;
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_facts::Host;
+use swarm_facts::app::WEB_SERVER;
+use swarm_model::apps::app_member::members;
+use swarm_model::apps::workload::base_name;
+use swarm_model::remedies::host_mode::publish_in_host_mode;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// The nodes of a NiFi cluster that needs a login are published as one service through the routing mesh.

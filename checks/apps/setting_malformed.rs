@@ -1,7 +1,7 @@
-use facts::app::Origin;
-use model::apps::app_member::{Member, members};
-use model::remedies::app_address::{edit_mounted, restart};
-use model::{CheckContext, CheckResult, Findings, ServiceChange, Step, Target};
+use swarm_facts::app::Origin;
+use swarm_model::apps::app_member::{Member, members};
+use swarm_model::remedies::app_address::{edit_mounted, restart};
+use swarm_model::{CheckContext, CheckResult, Findings, ServiceChange, Step, Target};
 
 check! {
     /// A setting of a clustered application has an invalid value.

@@ -1,8 +1,8 @@
-use facts::app::{Origin, Setting};
-use model::apps::app_member::{Member, members};
-use model::apps::host_scope::{HostScope, scope_of_literal};
-use model::remedies::app_naming;
-use model::{CheckContext, CheckResult, Findings, Remedy, ServiceChange, Step, Target};
+use swarm_facts::app::{Origin, Setting};
+use swarm_model::apps::app_member::{Member, members};
+use swarm_model::apps::host_scope::{HostScope, scope_of_literal};
+use swarm_model::remedies::app_naming;
+use swarm_model::{CheckContext, CheckResult, Findings, Remedy, ServiceChange, Step, Target};
 
 check! {
     /// Two members of an application's cluster have the same identity.

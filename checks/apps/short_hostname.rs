@@ -1,7 +1,7 @@
-use facts::app::Requirement;
-use model::apps::app_member::{Member, members};
-use model::remedies::app_naming;
-use model::{CheckContext, CheckResult, Findings, ServiceChange, Step, Target};
+use swarm_facts::app::Requirement;
+use swarm_model::apps::app_member::{Member, members};
+use swarm_model::remedies::app_naming;
+use swarm_model::{CheckContext, CheckResult, Findings, ServiceChange, Step, Target};
 
 check! {
     /// RabbitMQ's node name does not fit the name by which its peers look for it.

@@ -1,13 +1,13 @@
-use catalogue::{Kind, shows};
-use facts::app::App;
-use facts::network::Network;
-use facts::service::Task;
-use facts::{Gap, Sourced, TaskState};
-use model::apps::app_member::{Member, members};
-use model::networks::gateway_bridge::gateway_subnet_of;
-use model::remedies::app_address::configure;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 use std::net::IpAddr;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::app::App;
+use swarm_facts::network::Network;
+use swarm_facts::service::Task;
+use swarm_facts::{Gap, Sourced, TaskState};
+use swarm_model::apps::app_member::{Member, members};
+use swarm_model::networks::gateway_bridge::gateway_subnet_of;
+use swarm_model::remedies::app_address::configure;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 check! {
     /// A clustered application connects to a peer at an address of a network that tasks do not share.

@@ -1,8 +1,8 @@
-use facts::container::{Container, DnsAnswer, Netns};
-use facts::link::Outcome;
-use facts::{Gap, GapReason, Host, SignedDuration, TaskState};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 use std::collections::BTreeSet;
+use swarm_facts::container::{Container, DnsAnswer, Netns};
+use swarm_facts::link::Outcome;
+use swarm_facts::{Gap, GapReason, Host, SignedDuration, TaskState};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// The embedded DNS server of the engine does not answer a container.

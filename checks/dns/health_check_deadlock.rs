@@ -1,15 +1,15 @@
-use facts::app::Apps;
-use facts::connection::Error;
-use facts::service::{Service, Task};
-use facts::{SignedDuration, Sourced, TaskState};
-use model::apps::configured_hosts::{configured_hosts, contains_host, has_host_entry};
-use model::paths::ClientService;
-use model::phrase::join_names;
-use model::remedy::shell_quote;
-use model::tasks::exit_output::{exited, is_unresolved_in, unhealthy};
-use model::tasks::health_output::Cause;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 use std::collections::BTreeSet;
+use swarm_facts::app::Apps;
+use swarm_facts::connection::Error;
+use swarm_facts::service::{Service, Task};
+use swarm_facts::{SignedDuration, Sourced, TaskState};
+use swarm_model::apps::configured_hosts::{configured_hosts, contains_host, has_host_entry};
+use swarm_model::paths::ClientService;
+use swarm_model::phrase::join_names;
+use swarm_model::remedy::shell_quote;
+use swarm_model::tasks::exit_output::{exited, is_unresolved_in, unhealthy};
+use swarm_model::tasks::health_output::Cause;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 
 check! {
     /// Services wait for each other's names, and no name exists until a health check succeeds.

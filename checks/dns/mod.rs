@@ -12,10 +12,10 @@ mod stale_record;
 mod upstream_unreachable;
 mod vip_pinned_in_hosts;
 
-use facts::NetworkId;
-use facts::container::Container;
-use facts::network::Network;
-use model::BuiltIn;
+use swarm_facts::NetworkId;
+use swarm_facts::container::Container;
+use swarm_facts::network::Network;
+use swarm_model::BuiltIn;
 
 /// Whether the embedded DNS server knows services for this container: it is on an overlay other than ingress.
 fn resolves_services(container: &Container, networks: &[Network]) -> bool {

@@ -1,12 +1,14 @@
-use facts::Sourced;
-use facts::connection::{Dependency, Origin};
-use facts::service::Service;
-use model::apps::configured_hosts::{configured_hosts, has_host_entry};
-use model::conditions::Role;
-use model::networks::network_names::network_name;
-use model::paths::{ClientService, Trace, readdress};
-use model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target};
 use std::collections::BTreeSet;
+use swarm_facts::Sourced;
+use swarm_facts::connection::{Dependency, Origin};
+use swarm_facts::service::Service;
+use swarm_model::apps::configured_hosts::{configured_hosts, has_host_entry};
+use swarm_model::conditions::Role;
+use swarm_model::networks::network_names::network_name;
+use swarm_model::paths::{ClientService, Trace, readdress};
+use swarm_model::{
+    CheckContext, CheckResult, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target,
+};
 
 check! {
     /// Two unrelated services have the same name or alias on one network.
@@ -108,7 +110,7 @@ fn unrelated<'a>(owners: &[&'a Service]) -> Option<(&'a Service, &'a Service)> {
 
 /// The image without its tag and digest.
 fn repository(service: &Service) -> &str {
-    facts::service::name_and_tag(&service.image).0
+    swarm_facts::service::name_and_tag(&service.image).0
 }
 
 fn report(

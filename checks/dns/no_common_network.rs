@@ -1,8 +1,10 @@
-use facts::service::Service;
-use model::apps::configured_hosts::{configured_hosts, has_host_entry};
-use model::networks::network_names::{network_name, network_names};
-use model::remedy::shell_quote;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, ServiceChange, Step, Target};
+use swarm_facts::service::Service;
+use swarm_model::apps::configured_hosts::{configured_hosts, has_host_entry};
+use swarm_model::networks::network_names::{network_name, network_names};
+use swarm_model::remedy::shell_quote;
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, ServiceChange, Step, Target,
+};
 
 check! {
     /// A service is configured with the name of another service, and they share no network.

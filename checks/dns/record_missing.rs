@@ -1,10 +1,10 @@
-use facts::container::{Container, DnsAnswer, Netns};
-use facts::service::{Service, Task};
-use facts::{Host, NetworkId, Sourced};
-use model::links::gossip::service_discovery::{Expected, examined_containers};
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use swarm_facts::container::{Container, DnsAnswer, Netns};
+use swarm_facts::service::{Service, Task};
+use swarm_facts::{Host, NetworkId, Sourced};
+use swarm_model::links::gossip::service_discovery::{Expected, examined_containers};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// The embedded DNS server does not return running tasks of a service.

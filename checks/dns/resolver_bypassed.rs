@@ -1,8 +1,8 @@
-use facts::Host;
-use facts::container::{Container, ResolvConf};
-use model::remedy::shell_quote;
-use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
 use std::collections::BTreeSet;
+use swarm_facts::Host;
+use swarm_facts::container::{Container, ResolvConf};
+use swarm_model::remedy::shell_quote;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
 
 check! {
     /// A container on an overlay does not use the embedded DNS server of the engine.
@@ -104,7 +104,7 @@ fn remove_file(container: &Container, conf: &ResolvConf, ctx: &CheckContext<'_>)
 #[cfg(test)]
 mod tests {
     use super::refused_ndots;
-    use facts::container::ResolvConf;
+    use swarm_facts::container::ResolvConf;
 
     #[test]
     fn ndots_needs_a_number_behind_the_colon() {

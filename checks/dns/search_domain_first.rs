@@ -1,6 +1,6 @@
-use facts::Host;
-use facts::container::ResolvConf;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_facts::container::ResolvConf;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// Containers look for service names in the search domain of the node first.

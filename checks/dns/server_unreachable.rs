@@ -1,7 +1,7 @@
-use facts::Host;
-use model::remedy::shell_quote;
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject, Target};
 use std::collections::BTreeSet;
+use swarm_facts::Host;
+use swarm_model::remedy::shell_quote;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject, Target};
 
 check! {
     /// A DNS server configured with `dns:` does not answer from inside a container.

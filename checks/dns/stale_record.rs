@@ -1,11 +1,11 @@
-use facts::container::{Container, Netns};
-use facts::service::{Service, Task};
-use facts::{Host, Sourced, TaskState};
-use model::links::gossip::service_discovery::{Expected, examined_containers, is_live};
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Evidence, Findings};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use swarm_facts::container::{Container, Netns};
+use swarm_facts::service::{Service, Task};
+use swarm_facts::{Host, Sourced, TaskState};
+use swarm_model::links::gossip::service_discovery::{Expected, examined_containers, is_live};
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The embedded DNS server returns the address of a task that does not exist any more.

@@ -1,14 +1,14 @@
-use catalogue::{ErrorMatch, Kind, match_signature};
-use facts::container::{Container, NameServer, Netns};
-use facts::log::{Line, Log, Program};
-use facts::network::Network;
-use facts::{Host, SignedDuration, Sourced, Timestamp};
-use model::freshness;
-use model::phrase::joined;
-use model::remedy::shell_quote;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
+use swarm_catalogue::{ErrorMatch, Kind, match_signature};
+use swarm_facts::container::{Container, NameServer, Netns};
+use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::network::Network;
+use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
+use swarm_model::freshness;
+use swarm_model::phrase::joined;
+use swarm_model::remedy::shell_quote;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Target};
 
 check! {
     /// An upstream DNS server of the node does not answer questions that containers ask.

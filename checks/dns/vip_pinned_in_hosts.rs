@@ -1,14 +1,14 @@
-use facts::container::{Container, DnsAnswer, HostsFile, HostsLine};
-use facts::service::Service;
-use facts::{Host, Sourced};
-use model::apps::configured_hosts::contains_host;
-use model::phrase::joined;
-use model::remedies::host_entry::remove_entry;
-use model::{
+use std::net::IpAddr;
+use swarm_facts::container::{Container, DnsAnswer, HostsFile, HostsLine};
+use swarm_facts::service::Service;
+use swarm_facts::{Host, Sourced};
+use swarm_model::apps::configured_hosts::contains_host;
+use swarm_model::phrase::joined;
+use swarm_model::remedies::host_entry::remove_entry;
+use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, ServiceChange, Severity, Step,
     Subject, Target,
 };
-use std::net::IpAddr;
 
 check! {
     /// /etc/hosts of a container overrides a service name with another address than DNS returns.

@@ -1,8 +1,8 @@
-use facts::engine::Process;
-use facts::host::{Listener, Owner, Protocol};
-use facts::{Gap, GapReason, Host};
-use model::{CheckContext, CheckResult, Evidence, Findings};
 use std::net::SocketAddr;
+use swarm_facts::engine::Process;
+use swarm_facts::host::{Listener, Owner, Protocol};
+use swarm_facts::{Gap, GapReason, Host};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The engine exposes its API over TCP without authentication.

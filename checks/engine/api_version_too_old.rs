@@ -1,9 +1,9 @@
-use catalogue::engine_version::EngineVersion;
-use catalogue::programs::{ApiClient, PROGRAMS};
-use facts::service::Service;
-use facts::{GapReason, Host, Sourced};
-use model::remedy::shell_quote;
-use model::{CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Remedy, Step, Target};
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_catalogue::programs::{ApiClient, PROGRAMS};
+use swarm_facts::service::Service;
+use swarm_facts::{GapReason, Host, Sourced};
+use swarm_model::remedy::shell_quote;
+use swarm_model::{CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Remedy, Step, Target};
 
 check! {
     /// A service uses the Docker API in a version that the engine no longer accepts.

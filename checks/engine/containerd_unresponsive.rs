@@ -1,11 +1,11 @@
 use super::exit_cause::containerd_cause;
 use super::exit_reason::containerd_exit;
-use catalogue::{Kind, shows};
-use facts::log::{Line, Log, Program};
-use facts::{GapReason, Host, SignedDuration};
-use model::KnownRemedy as _;
-use model::freshness;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step, Subject};
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::{GapReason, Host, SignedDuration};
+use swarm_model::KnownRemedy as _;
+use swarm_model::freshness;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step, Subject};
 
 /// The age up to which a log line counts: an engine that starts its containerd cannot reach it for a moment.
 const MAX_LINE_AGE: SignedDuration = freshness::PERIODIC;
@@ -65,7 +65,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let unreachable = |message: &str| shows(Kind::ContainerdUnreached, message);
     let recent =
         |line: &&Line| line.at.is_some_and(|at| ctx.snapshot.taken.duration_since(at) < MAX_LINE_AGE);
-    let line = facts::join_progress::since_start(log)
+    let line = swarm_facts::join_progress::since_start(log)
         .iter()
         .rev()
         .filter(recent)

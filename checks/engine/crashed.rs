@@ -2,16 +2,16 @@ use super::exit_cause::exit_cause;
 use super::exit_reason::{exit_reason, is_oom_kill, is_panic};
 use super::panic::{frames, package};
 use crate::host::out_of_memory::raise_unit_limit;
-use catalogue::engine_version::EngineVersion;
-use catalogue::{Kind, shows};
-use facts::log::{Line, Program};
-use facts::{Host, SignedDuration};
-use model::KnownRemedy as _;
-use model::engine::copied_log::is_copy;
-use model::engine::regressions::fixed_panic;
-use model::freshness;
-use model::members::state_files::is_exhaustion;
-use model::{CheckContext, CheckResult, Condition, Confidence, Evidence, Findings};
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::log::{Line, Program};
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::KnownRemedy as _;
+use swarm_model::engine::copied_log::is_copy;
+use swarm_model::engine::regressions::fixed_panic;
+use swarm_model::freshness;
+use swarm_model::members::state_files::is_exhaustion;
+use swarm_model::{CheckContext, CheckResult, Condition, Confidence, Evidence, Findings};
 
 check! {
     /// dockerd crashed or was killed, and was started again.
@@ -70,7 +70,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         .date_of(last)
         .map(|at| at.strftime(", last at %Y-%m-%d %H:%M:%S UTC").to_string())
         .unwrap_or_default();
-    let times = model::phrase::times(exits.len());
+    let times = swarm_model::phrase::times(exits.len());
     let version = EngineVersion::of_log(log);
     let package = package(&log.lines, reason);
     let at_limit = log.lines.iter().filter(beside).find_map(|line| raise_unit_limit(line, host));

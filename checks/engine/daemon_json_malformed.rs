@@ -1,6 +1,6 @@
-use facts::engine::DaemonJson;
-use facts::{GapReason, Host};
-use model::{CheckContext, CheckResult, Evidence, Findings, Step};
+use swarm_facts::engine::DaemonJson;
+use swarm_facts::{GapReason, Host};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// `daemon.json` is not valid JSON.
@@ -59,7 +59,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
 /// The repair, if only one is possible; otherwise a person has to decide.
 fn repair(host: &Host, file: &DaemonJson, place: &str) -> Step {
-    match facts::repair_json(&file.text.0) {
+    match swarm_facts::repair_json(&file.text.0) {
         Some((_, repairs)) => {
             Step::RepairJson { node: host.name.clone().into(), file: file.path.clone(), repairs }
         }

@@ -1,11 +1,11 @@
 use super::directives::{DIRECTIVES, closest, directive, equally_close, flattened, known};
 use super::exit_reason::{exit_message, is_outdated};
-use catalogue::engine_version::EngineVersion;
-use catalogue::{Kind, match_signature, shows};
-use facts::engine::{DaemonJson, Process};
-use facts::log::Line;
-use facts::{Host, Sourced};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step};
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_catalogue::{Kind, match_signature, shows};
+use swarm_facts::engine::{DaemonJson, Process};
+use swarm_facts::log::Line;
+use swarm_facts::{Host, Sourced};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step};
 
 check! {
     /// `daemon.json` is valid JSON and contains options that dockerd rejects.
@@ -298,7 +298,7 @@ fn remedy(host: &Host, file: &DaemonJson, advice: &str, mut edits: Vec<Step>, al
 #[cfg(test)]
 mod tests {
     use super::flag_of;
-    use facts::engine::Process;
+    use swarm_facts::engine::Process;
 
     #[test]
     fn finds_a_flag_in_each_of_its_forms() {

@@ -1,11 +1,11 @@
 //! The options of daemon.json, from `catalogue/daemon-json.toml`.
 
-use catalogue::embedded;
-use catalogue::engine_version::EngineVersion;
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
+use swarm_catalogue::embedded;
+use swarm_catalogue::engine_version::EngineVersion;
 
 #[derive(Deserialize)]
 pub(super) struct Directives {

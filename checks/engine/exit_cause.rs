@@ -1,10 +1,10 @@
 //! Why dockerd or its containerd exits at startup, by the last log lines.
 
 use super::panic::{is_of_database, package};
-use catalogue::{ErrorMatch, ErrorSource, Kind};
-use facts::Host;
-use facts::log::{Line, Program};
-use model::CheckContext;
+use swarm_catalogue::{ErrorMatch, ErrorSource, Kind};
+use swarm_facts::Host;
+use swarm_facts::log::{Line, Program};
+use swarm_model::CheckContext;
 
 /// The cause that the last log lines of a program name, if it is known.
 pub(super) fn exit_cause(

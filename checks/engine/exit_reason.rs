@@ -1,9 +1,9 @@
 //! How a dockerd that does not run ended, from the log of the engine, of systemd and of the kernel.
 
-use catalogue::{Kind, shows};
-use facts::Host;
-use facts::log::{Level, Line, Log, Program};
-use model::members::state_files::is_exhaustion;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::Host;
+use swarm_facts::log::{Level, Line, Log, Program};
+use swarm_model::members::state_files::is_exhaustion;
 
 /// How dockerd ended.
 #[derive(Clone, Copy, Debug, PartialEq)]

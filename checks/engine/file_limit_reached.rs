@@ -1,9 +1,9 @@
-use facts::engine::{EngineProcess, Process};
-use facts::join_progress::since_start;
-use facts::log::{Line, Program};
-use facts::{Host, Sourced};
-use model::freshness;
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
+use swarm_facts::engine::{EngineProcess, Process};
+use swarm_facts::join_progress::since_start;
+use swarm_facts::log::{Line, Program};
+use swarm_facts::{Host, Sourced};
+use swarm_model::freshness;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 check! {
     /// dockerd reached its limit of open files or processes, or is close to it.

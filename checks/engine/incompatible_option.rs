@@ -1,9 +1,9 @@
 //! What the checks of options that swarm mode refuses have in common.
 
-use facts::engine::DaemonJson;
-use facts::swarm::LocalState;
-use facts::{Gap, Host, Sourced};
-use model::{Evidence, Remedy, Step};
+use swarm_facts::engine::DaemonJson;
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{Gap, Host, Sourced};
+use swarm_model::{Evidence, Remedy, Step};
 
 /// The line of daemon.json that sets an option to this value.
 pub(super) fn quote(

@@ -1,9 +1,9 @@
 //! Error lines of dockerd that need no separate finding: those of healthy engines, and those that another check
 //! judges.
 
-use catalogue::{ErrorSource, Kind, KnownErrors};
-use facts::log::Line;
-use model::tasks::missing_image::is_missing_image;
+use swarm_catalogue::{ErrorSource, Kind, KnownErrors};
+use swarm_facts::log::Line;
+use swarm_model::tasks::missing_image::is_missing_image;
 
 /// What is known about an error line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
-use facts::{Host, Snapshot};
-use model::engine::regression_scope::{Concern, report_concerns};
-use model::engine::regressions::{Condition, REGRESSIONS};
-use model::{CheckContext, CheckResult, Finding, Findings, Subject};
+use swarm_facts::{Host, Snapshot};
+use swarm_model::engine::regression_scope::{Concern, report_concerns};
+use swarm_model::engine::regressions::{Condition, REGRESSIONS};
+use swarm_model::{CheckContext, CheckResult, Finding, Findings, Subject};
 
 check! {
     /// This version of the engine has a known regression that breaks this swarm.

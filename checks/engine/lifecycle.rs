@@ -1,9 +1,9 @@
 //! Whether a dockerd that does not answer is still starting or already stopping.
 
-use facts::engine::{EngineProcess, Process, ServiceManager};
-use facts::log::{Line, Log, Program};
-use facts::{SignedDuration, Sourced, Timestamp};
-use model::engine_history::idle_since_boot;
+use swarm_facts::engine::{EngineProcess, Process, ServiceManager};
+use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::{SignedDuration, Sourced, Timestamp};
+use swarm_model::engine_history::idle_since_boot;
 
 /// How long a start may take without a line in the log, before the engine counts as hung.
 const SILENT_START: SignedDuration = SignedDuration::from_secs(60);
@@ -98,8 +98,8 @@ pub(super) fn unfinished_start<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use facts::log::Level;
-    use facts::{FactGroup, Source};
+    use swarm_facts::log::Level;
+    use swarm_facts::{FactGroup, Source};
 
     fn log(lines: &[(&str, &str)]) -> Sourced<Log> {
         let line = |(at, message): &(&str, &str)| Line {

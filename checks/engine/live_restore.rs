@@ -1,9 +1,9 @@
 use super::exit_reason::is_outdated;
 use super::incompatible_option::{change, loaded, member, quote};
-use catalogue::engine_version::EngineVersion;
-use facts::log::{Line, Log};
-use facts::{Gap, Host};
-use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step};
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_facts::log::{Line, Log};
+use swarm_facts::{Gap, Host};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step};
 
 check! {
     /// Live restore is on, and this engine is in a swarm.

@@ -1,6 +1,6 @@
-use facts::Host;
-use model::phrase::minute;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_model::phrase::minute;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// dockerd uses a large part of the memory of the node.

@@ -28,7 +28,7 @@ mod unjudged_lines;
 mod unreachable;
 mod version_skew;
 
-use model::BuiltIn;
+use swarm_model::BuiltIn;
 
 pub use directives::known as is_daemon_option;
 pub use known_errors::{Known, known_line};

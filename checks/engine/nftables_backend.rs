@@ -1,10 +1,10 @@
 use super::exit_reason::exit_message;
 use super::incompatible_option::{change, loaded, member, quote};
-use catalogue::engine_version::EngineVersion;
-use facts::engine::Process;
-use facts::swarm::LocalState;
-use facts::{Gap, Host};
-use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step};
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_facts::engine::Process;
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{Gap, Host};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step};
 
 check! {
     /// The engine uses the firewall backend nftables, and this engine is in a swarm.

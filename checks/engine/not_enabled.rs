@@ -1,7 +1,7 @@
-use facts::Host;
-use model::engine_history::idle_since_boot;
-use model::phrase::minute;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Role, Severity, Step};
+use swarm_facts::Host;
+use swarm_model::engine_history::idle_since_boot;
+use swarm_model::phrase::minute;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Role, Severity, Step};
 
 check! {
     /// The systemd unit of the engine is not enabled on a member of a swarm.

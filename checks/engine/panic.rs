@@ -1,7 +1,7 @@
 //! Where in dockerd or containerd a Go panic happened.
 
-use catalogue::{Kind, shows};
-use facts::log::Line;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::log::Line;
 
 /// The most lines after a panic in which its goroutine is looked for.
 const MAX_TRACE_LINES: usize = 40;

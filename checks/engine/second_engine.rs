@@ -1,8 +1,8 @@
-use facts::engine::{EngineProcess, Process};
-use facts::log::{Line, Log, Program};
-use facts::{Host, SignedDuration, Sourced, Timestamp};
-use model::freshness;
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
+use swarm_facts::engine::{EngineProcess, Process};
+use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
+use swarm_model::freshness;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 check! {
     /// Two engines run on this host, or a second one tries to start.

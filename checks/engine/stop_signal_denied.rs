@@ -1,9 +1,9 @@
-use catalogue::{Kind, match_signature, shows};
-use facts::Host;
-use facts::log::{Line, Program};
-use model::freshness;
-use model::phrase::counted;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_catalogue::{Kind, match_signature, shows};
+use swarm_facts::Host;
+use swarm_facts::log::{Line, Program};
+use swarm_model::freshness;
+use swarm_model::phrase::counted;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// AppArmor does not let the engine send signals to containers.

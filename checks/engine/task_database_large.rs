@@ -1,7 +1,7 @@
-use facts::Host;
-use facts::host::Disk;
-use facts::swarm::LocalState;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity};
+use swarm_facts::Host;
+use swarm_facts::host::Disk;
+use swarm_facts::swarm::LocalState;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity};
 
 check! {
     /// The file in which the node stores its tasks, `swarm/worker/tasks.db`, has grown to hundreds of MiB.

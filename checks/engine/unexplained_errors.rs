@@ -1,15 +1,15 @@
 use super::exit_reason::is_exit_message;
 use super::known_errors::{Known, known};
-use catalogue::{Kind, shows};
-use facts::link::{Attempt, Outcome, Probe};
-use facts::log::{Level, Line, Log, Program};
-use facts::{FactGroup, Host, SignedDuration, Sourced, Timestamp};
-use model::conditions::Layer;
-use model::freshness;
-use model::phrase::{counted, second};
-use model::{CheckContext, CheckResult, Condition, Evidence, Finding, Findings, Severity, Subject};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::link::{Attempt, Outcome, Probe};
+use swarm_facts::log::{Level, Line, Log, Program};
+use swarm_facts::{FactGroup, Host, SignedDuration, Sourced, Timestamp};
+use swarm_model::conditions::Layer;
+use swarm_model::freshness;
+use swarm_model::phrase::{counted, second};
+use swarm_model::{CheckContext, CheckResult, Condition, Evidence, Finding, Findings, Severity, Subject};
 
 check! {
     /// dockerd logged errors that no check explains.

@@ -1,6 +1,6 @@
-use facts::Host;
-use facts::engine::{UnitMistake, UnitMistakeKind};
-use model::{CheckContext, CheckResult, Evidence, Findings, Step};
+use swarm_facts::Host;
+use swarm_facts::engine::{UnitMistake, UnitMistakeKind};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// systemd refuses the unit of the engine, because it does not have exactly one `ExecStart=` command.

@@ -3,12 +3,12 @@
 
 use super::{Known, known_line};
 use crate::built_in;
-use catalogue::KnownErrors;
-use facts::log::{Level, Log, Program};
-use facts::{FactGroup, Host, Sourced};
-use model::freshness;
-use model::{Confidence, Evidence, Finding, Findings, Severity, Target};
 use std::collections::BTreeMap;
+use swarm_catalogue::KnownErrors;
+use swarm_facts::log::{Level, Log, Program};
+use swarm_facts::{FactGroup, Host, Sourced};
+use swarm_model::freshness;
+use swarm_model::{Confidence, Evidence, Finding, Findings, Severity, Target};
 
 /// Reports the last line for each such check.
 pub(super) fn report(host: &Host, log: &Sourced<Log>, found: &[Finding], out: &mut Findings<'_>) {

@@ -5,11 +5,11 @@ mod not_running;
 
 use super::lifecycle::{Phase, phase, unfinished_start, waits_for_boot};
 use denied::{BAD_CERTIFICATE, certificate_rejected, denied};
-use facts::{Gap, GapReason, Host};
 use hung::{hung, no_endpoint, stuck_start};
-use model::engine::copied_log::is_copy;
-use model::{CheckContext, CheckResult, Evidence, Findings};
 use not_running::{ended, last_start_failed, not_installed, not_running};
+use swarm_facts::{Gap, GapReason, Host};
+use swarm_model::engine::copied_log::is_copy;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The engine of this node does not answer its API.

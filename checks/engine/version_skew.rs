@@ -1,8 +1,8 @@
-use catalogue::engine_version::EngineVersion;
-use catalogue::programs::PROGRAMS;
-use facts::Sourced;
-use facts::swarm::Node;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject, Target};
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_catalogue::programs::PROGRAMS;
+use swarm_facts::Sourced;
+use swarm_facts::swarm::Node;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject, Target};
 
 check! {
     /// The engine versions of the nodes are far apart.

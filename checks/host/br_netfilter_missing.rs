@@ -1,8 +1,8 @@
 use super::kernel_log::contains;
-use facts::Host;
-use facts::join_progress::since_start;
-use facts::swarm::LocalState;
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Step};
+use swarm_facts::Host;
+use swarm_facts::join_progress::since_start;
+use swarm_facts::swarm::LocalState;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Step};
 
 check! {
     /// Bridged packets do not pass the iptables rules: `br_netfilter` is not loaded, or `bridge-nf-call-iptables` is 0.

@@ -1,9 +1,9 @@
-use facts::Host;
-use facts::host::Address;
-use facts::swarm::LocalState;
-use model::networks::gateway_bridge::GATEWAY;
-use model::remedies::unmanage::unmanage;
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Step};
+use swarm_facts::Host;
+use swarm_facts::host::Address;
+use swarm_facts::swarm::LocalState;
+use swarm_model::networks::gateway_bridge::GATEWAY;
+use swarm_model::remedies::unmanage::unmanage;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Step};
 
 check! {
     /// A bridge of the engine has lost its gateway address, or systemd-networkd manages it.

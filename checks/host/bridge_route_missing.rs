@@ -1,6 +1,6 @@
-use facts::Host;
-use model::networks::gateway_bridge::{GATEWAY, ensure_set_up, working};
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_model::networks::gateway_bridge::{GATEWAY, ensure_set_up, working};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The node has no route to the subnet of docker_gwbridge.

@@ -1,6 +1,6 @@
 use super::packages::PackageManager;
-use facts::Host;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The system clock of this node is not synchronised.

@@ -1,7 +1,7 @@
 use super::kernel_log::recent_kernel;
-use facts::{Gap, Host};
-use model::freshness;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::{Gap, Host};
+use swarm_model::freshness;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The connection tracking table of the kernel (conntrack) is full, and packets of new connections are dropped.

@@ -1,5 +1,5 @@
-use facts::Host;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The file system of the engine's data root has no `d_type` support.

@@ -1,6 +1,6 @@
-use facts::Host;
-use facts::swarm::LocalState;
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
+use swarm_facts::Host;
+use swarm_facts::swarm::LocalState;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 check! {
     /// The data root of the engine is on a network file system or in memory.

@@ -1,7 +1,7 @@
-use facts::Host;
-use facts::host::Route;
-use model::remedies::unmanage::unmanage;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_facts::host::Route;
+use swarm_model::remedies::unmanage::unmanage;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// The default route of the node leads into the veth interface of a container.

@@ -1,10 +1,10 @@
 use super::kernel_log::recent_kernel;
-use catalogue::{Kind, shows};
-use facts::Host;
-use facts::log::Line;
-use model::freshness;
-use model::phrase::counted;
-use model::{CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Remedy, Severity};
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::Host;
+use swarm_facts::log::Line;
+use swarm_model::freshness;
+use swarm_model::phrase::counted;
+use swarm_model::{CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Remedy, Severity};
 
 check! {
     /// The kernel reports disk errors, or processes that wait for a disk for minutes.

@@ -1,11 +1,13 @@
-use catalogue::{Kind, shows};
-use facts::host::{Bulk, ContainerLog, Disk};
-use facts::log::{Level, Line, Log, Program};
-use facts::{Gap, Host};
-use model::freshness;
-use model::remedy::shell_quote;
-use model::{CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, Severity, Target, Thresholds};
 use std::collections::BTreeSet;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::host::{Bulk, ContainerLog, Disk};
+use swarm_facts::log::{Level, Line, Log, Program};
+use swarm_facts::{Gap, Host};
+use swarm_model::freshness;
+use swarm_model::remedy::shell_quote;
+use swarm_model::{
+    CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, Severity, Target, Thresholds,
+};
 
 check! {
     /// The file system of the engine's data root has no free space, no free inodes, or is read-only. The file systems of

@@ -1,11 +1,11 @@
 use super::firewall::engine_rules::{RuleBackend, has_chain, jumps, rule_backend};
 use super::firewall::rule_owner::RuleOwner;
 use super::firewall::source_nat::without_nat;
-use facts::Host;
-use facts::host::Address;
-use facts::swarm::LocalState;
-use model::networks::gateway_bridge::GATEWAY;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_facts::host::Address;
+use swarm_facts::swarm::LocalState;
+use swarm_model::networks::gateway_bridge::GATEWAY;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The iptables rules of the engine are missing.

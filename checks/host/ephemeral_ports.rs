@@ -1,7 +1,7 @@
 //! The ports from which the kernel takes the source port of an outgoing connection.
 
-use facts::host::Sysctls;
 use std::ops::RangeInclusive;
+use swarm_facts::host::Sysctls;
 
 pub(super) const RANGE: &str = "net.ipv4.ip_local_port_range";
 pub(super) const RESERVED: &str = "net.ipv4.ip_local_reserved_ports";

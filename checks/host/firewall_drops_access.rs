@@ -1,9 +1,9 @@
 use super::firewall::blocked::report_blocked;
 use super::firewall::required_flow::inbound_flows;
-use facts::host::{Listener, Protocol};
-use facts::swarm::LocalState;
-use facts::{Gap, Host};
-use model::{CheckContext, CheckResult, Findings, Severity};
+use swarm_facts::host::{Listener, Protocol};
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{Gap, Host};
+use swarm_model::{CheckContext, CheckResult, Findings, Severity};
 
 check! {
     /// This node listens for remote Docker clients or SSH, and its own firewall blocks the other nodes.

@@ -2,9 +2,9 @@ use super::firewall::arp::report_dropped_arp;
 use super::firewall::blocked::report_blocked;
 use super::firewall::logged::report_logged;
 use super::firewall::required_flow::{joining_flows, required_flows};
-use facts::Host;
-use facts::swarm::LocalState;
-use model::{CheckContext, CheckResult, Confidence, Findings, Severity, Subject};
+use swarm_facts::Host;
+use swarm_facts::swarm::LocalState;
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Severity, Subject};
 
 check! {
     /// The firewall of this node drops, rejects or redirects traffic that the nodes of the swarm exchange.

@@ -2,17 +2,17 @@ use super::firewall::forwarding::{Forwarding, on_bridge};
 use super::firewall::published::{Block, Published, published_ports};
 use super::firewall::remedy::{iptables_delete, iptables_insert, nft_chain, nft_insert};
 use super::firewall::rule_owner::{BanProgram, RuleOwner, render};
-use facts::firewall::{Direction, Flow, Location, Outcome, Ruleset, evaluate, evaluate_on_bridge};
-use facts::host::Protocol;
-use facts::{Host, Sourced};
-use model::networks::gateway_bridge::{GATEWAY, working};
-use model::phrase::joined;
-use model::remedy::shell_quote;
-use model::{
+use std::collections::BTreeSet;
+use swarm_facts::firewall::{Direction, Flow, Location, Outcome, Ruleset, evaluate, evaluate_on_bridge};
+use swarm_facts::host::Protocol;
+use swarm_facts::{Host, Sourced};
+use swarm_model::networks::gateway_bridge::{GATEWAY, working};
+use swarm_model::phrase::joined;
+use swarm_model::remedy::shell_quote;
+use swarm_model::{
     CheckContext, CheckResult, Effect, Evidence, Findings, FirewallChange, Remedy, Severity, Step, Subject,
     Target,
 };
-use std::collections::BTreeSet;
 
 check! {
     /// The firewall of this node does not forward outgoing traffic of containers on overlay networks, or the replies.

@@ -1,15 +1,15 @@
 use super::firewall::engine_rules::{RuleBackend, has_chain, jumps, rule_backend, tables};
 use super::firewall::forwarding::{Forwarding, published};
 use super::firewall::rule_owner::render;
-use facts::Host;
-use facts::balancer::Sandbox;
-use facts::firewall::{Expr, Field, Outcome, Rule, Ruleset, Table, Verdict, conditions, evaluate};
-use facts::host::Protocol;
-use facts::swarm::LocalState;
-use model::engine::ipvs_family::unknown_family;
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Remedy, Step};
 use std::collections::BTreeSet;
+use swarm_facts::Host;
+use swarm_facts::balancer::Sandbox;
+use swarm_facts::firewall::{Expr, Field, Outcome, Rule, Ruleset, Table, Verdict, conditions, evaluate};
+use swarm_facts::host::Protocol;
+use swarm_facts::swarm::LocalState;
+use swarm_model::engine::ipvs_family::unknown_family;
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Remedy, Step};
 
 check! {
     /// The firewall rules of the ingress routing mesh (DOCKER-INGRESS) are missing on this node, or another rule comes first.

@@ -1,7 +1,7 @@
-use facts::host::{Interface, Sysctls};
-use facts::swarm::LocalState;
-use facts::{Gap, GapReason, Host};
-use model::{CheckContext, CheckResult, Evidence, Findings, Step};
+use swarm_facts::host::{Interface, Sysctls};
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{Gap, GapReason, Host};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// IPv4 forwarding is disabled in the kernel.
@@ -63,7 +63,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 
 /// Whether dockerd does not run, or is so young that it may still wait for containerd.
 fn has_yet_to_start(host: &Host, ctx: &CheckContext<'_>) -> bool {
-    let is_young = |started| ctx.snapshot.taken.duration_since(started) < model::freshness::RETRIED;
+    let is_young = |started| ctx.snapshot.taken.duration_since(started) < swarm_model::freshness::RETRIED;
     host.engine
         .peek()
         .is_some_and(|engine| engine.running().is_none_or(|dockerd| dockerd.started.is_some_and(is_young)))

@@ -1,10 +1,10 @@
 use super::kernel_log::{contains, says};
 use super::packages::missing_module_steps;
-use catalogue::{Kind, shows};
-use facts::Host;
-use facts::join_progress::since_start;
-use facts::log::{Level, Line};
-use model::{CheckContext, CheckResult, Evidence, Findings, Step};
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::Host;
+use swarm_facts::join_progress::since_start;
+use swarm_facts::log::{Level, Line};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// The kernel has no IPsec support, or iptables cannot match VXLAN packets, so encrypted overlay networks do not work.

@@ -1,7 +1,7 @@
-use facts::Host;
-use facts::firewall::{Chain, Family, Table};
-use facts::swarm::LocalState;
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
+use swarm_facts::Host;
+use swarm_facts::firewall::{Chain, Family, Table};
+use swarm_facts::swarm::LocalState;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 check! {
     /// The rules of Docker are in both iptables backends, legacy and nft.

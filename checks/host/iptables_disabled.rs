@@ -1,9 +1,9 @@
 use super::firewall::engine_rules::{RuleBackend, rule_backend};
-use facts::Host;
-use facts::firewall::{Expr, Ruleset};
-use facts::swarm::LocalState;
-use model::networks::gateway_bridge::GATEWAY;
-use model::{CheckContext, CheckResult, Evidence, Findings, Step};
+use swarm_facts::Host;
+use swarm_facts::firewall::{Expr, Ruleset};
+use swarm_facts::swarm::LocalState;
+use swarm_model::networks::gateway_bridge::GATEWAY;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// The engine of a swarm node is configured not to manage firewall rules (`"iptables": false`).

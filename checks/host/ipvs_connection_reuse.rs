@@ -1,7 +1,7 @@
-use facts::Host;
-use facts::swarm::LocalState;
-use model::remedy::shell_quote;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_facts::swarm::LocalState;
+use swarm_model::remedy::shell_quote;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// New connections through VIPs and published ports may wait for one second: IPVS checks connections whose source port is

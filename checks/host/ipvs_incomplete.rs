@@ -1,11 +1,11 @@
 use super::kernel_log::contains;
 use super::packages::missing_module_steps;
-use catalogue::{Kind, shows};
-use facts::Host;
-use facts::join_progress::since_start;
-use facts::log::{Level, Line};
-use model::engine::ipvs_family::unknown_family;
-use model::{CheckContext, CheckResult, Evidence, Findings, Step};
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::Host;
+use swarm_facts::join_progress::since_start;
+use swarm_facts::log::{Level, Line};
+use swarm_model::engine::ipvs_family::unknown_family;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// The kernel has IPVS but not all parts of it that the engine needs.

@@ -1,8 +1,8 @@
 use super::packages::missing_module_steps;
-use facts::host::{Module, ModuleState, Modules};
-use facts::{Gap, GapReason, Host, Sourced};
-use model::engine::ipvs_family::unknown_family;
-use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step};
+use swarm_facts::host::{Module, ModuleState, Modules};
+use swarm_facts::{Gap, GapReason, Host, Sourced};
+use swarm_model::engine::ipvs_family::unknown_family;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step};
 
 check! {
     /// The kernel has no IPVS (module `ip_vs`).

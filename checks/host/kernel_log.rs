@@ -1,9 +1,9 @@
 //! Recent lines of the kernel and the engine.
 
-use catalogue::{Kind, shows};
-use facts::SignedDuration;
-use facts::log::{Line, Log, Program, has_part};
-use model::CheckContext;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::SignedDuration;
+use swarm_facts::log::{Line, Log, Program, has_part};
+use swarm_model::CheckContext;
 
 /// The lines of the kernel in the last minutes of the log, the newest first.
 pub(super) fn recent_kernel<'a>(

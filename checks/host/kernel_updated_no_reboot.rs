@@ -1,10 +1,10 @@
 use super::kernel_log::says;
-use catalogue::Kind;
-use facts::Host;
-use facts::host::ModuleState;
-use facts::join_progress::since_start;
-use facts::swarm::LocalState;
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Target};
+use swarm_catalogue::Kind;
+use swarm_facts::Host;
+use swarm_facts::host::ModuleState;
+use swarm_facts::join_progress::since_start;
+use swarm_facts::swarm::LocalState;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Target};
 
 check! {
     /// The kernel package was updated and the host was not rebooted: the modules of the running kernel are gone.
@@ -50,7 +50,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     }
     let summary = format!(
         "{} cannot be loaded until the host reboots because modules for the running kernel {} are no longer installed",
-        model::phrase::join_names(&gone),
+        swarm_model::phrase::join_names(&gone),
         os.kernel
     );
     let first = Evidence::value(os, format!("/lib/modules/{} does not exist", os.kernel));

@@ -1,5 +1,5 @@
-use facts::Host;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The loopback interface of the node is down.

@@ -1,7 +1,7 @@
-use facts::Host;
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Evidence, Findings, Step, Subject};
 use std::collections::BTreeMap;
+use swarm_facts::Host;
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step, Subject};
 
 check! {
     /// `vm.max_map_count` is too low for Elasticsearch or OpenSearch on this node.

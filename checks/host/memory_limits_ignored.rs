@@ -1,7 +1,7 @@
-use facts::TaskState;
-use facts::service::{Service, Task};
-use model::phrase::join_names;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::TaskState;
+use swarm_facts::service::{Service, Task};
+use swarm_model::phrase::join_names;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// A node runs tasks without the memory limits of their services, because its kernel cannot enforce them.

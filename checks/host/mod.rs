@@ -45,7 +45,7 @@ mod unregister_netdevice;
 mod unsupported_environment;
 mod vxlan_missing;
 
-use model::BuiltIn;
+use swarm_model::BuiltIn;
 
 /// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[

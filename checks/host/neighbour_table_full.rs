@@ -1,7 +1,7 @@
 use super::kernel_log::{contains, recent_kernel};
-use catalogue::{Kind, shows};
-use facts::{Host, SignedDuration};
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Step};
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Step};
 
 check! {
     /// The neighbour (ARP) table of the kernel is full.

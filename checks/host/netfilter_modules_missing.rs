@@ -1,9 +1,9 @@
 use super::kernel_log::{contains, says};
 use super::packages::missing_module_steps;
-use catalogue::Kind;
-use facts::Host;
-use facts::log::{Line, Program};
-use model::{CheckContext, CheckResult, Evidence, Findings, Step};
+use swarm_catalogue::Kind;
+use swarm_facts::Host;
+use swarm_facts::log::{Line, Program};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// dockerd cannot create its firewall rules because the kernel lacks a netfilter module.

@@ -1,8 +1,8 @@
 use super::kernel_log::recent_kernel;
-use facts::log::Line;
-use facts::{Host, SignedDuration};
-use model::{CheckContext, CheckResult, Evidence, Findings};
 use std::collections::BTreeMap;
+use swarm_facts::log::Line;
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// An NFS server whose shares this node has mounted does not answer.

@@ -1,10 +1,10 @@
 use super::kernel_log::recent_kernel;
-use facts::Host;
-use facts::log::Line;
-use model::freshness;
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity};
 use std::collections::BTreeMap;
+use swarm_facts::Host;
+use swarm_facts::log::Line;
+use swarm_model::freshness;
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity};
 
 check! {
     /// The out-of-memory (OOM) killer of the kernel killed dockerd, containerd or another process on this node.

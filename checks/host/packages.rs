@@ -1,9 +1,9 @@
 //! Package commands that fit the distribution of a node.
 
-use facts::Host;
-use facts::host::OsRelease;
-use model::Step;
-use model::remedy::shell_quote;
+use swarm_facts::Host;
+use swarm_facts::host::OsRelease;
+use swarm_model::Step;
+use swarm_model::remedy::shell_quote;
 
 /// The package manager of a distribution family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 use super::firewall::required_flow::{FlowKind, RequiredFlow, required_flows};
-use facts::Host;
-use facts::host::{PolicyRule, Protocol};
-use model::{CheckContext, CheckResult, Evidence, Findings, Flow};
+use swarm_facts::Host;
+use swarm_facts::host::{PolicyRule, Protocol};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Flow};
 
 check! {
     /// A policy routing rule (`ip rule`) rejects the packets to a port of the swarm.

@@ -1,9 +1,9 @@
 use super::ephemeral_ports::{DEFAULT_START, EphemeralPorts, RANGE, RESERVED};
-use facts::Host;
-use facts::swarm::LocalState;
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Step};
 use std::collections::BTreeMap;
+use swarm_facts::Host;
+use swarm_facts::swarm::LocalState;
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Step};
 
 check! {
     /// The ephemeral port range of the host was extended into the ports that swarm publishes.

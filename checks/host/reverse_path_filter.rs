@@ -1,9 +1,9 @@
-use facts::host::Route;
-use facts::swarm::LocalState;
-use facts::{Host, peers_of};
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step};
 use std::collections::BTreeSet;
+use swarm_facts::host::Route;
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{Host, peers_of};
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step};
 
 check! {
     /// The strict reverse path filter drops packets from other nodes on a host with several interfaces.

@@ -1,12 +1,12 @@
 use super::kernel_log::contains;
 use super::packages::missing_module_steps;
-use catalogue::{Kind, first_sign, shows};
-use facts::join_progress::since_start;
-use facts::log::{Line, Program};
-use facts::{Host, SignedDuration};
-use model::freshness;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step};
 use std::collections::BTreeMap;
+use swarm_catalogue::{Kind, first_sign, shows};
+use swarm_facts::join_progress::since_start;
+use swarm_facts::log::{Line, Program};
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::freshness;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step};
 
 check! {
     /// iptables refuses a rule that dockerd adds for a service.
@@ -142,7 +142,7 @@ fn remedy(host: &Host, refused: &Refused) -> Remedy {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use facts::parse::log::{Reading, read};
+    use swarm_facts::parse::log::{Reading, read};
 
     /// The effect and the reason by the line of an engine.
     fn of(message: &str) -> Option<(Effect, Kind)> {

@@ -1,9 +1,9 @@
 use super::kernel_log::recent_kernel;
-use catalogue::{Kind, shows};
-use facts::Host;
-use facts::log::Line;
-use model::freshness;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::Host;
+use swarm_facts::log::Line;
+use swarm_model::freshness;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// Processors of this node stand still for many seconds at a time.
@@ -39,7 +39,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let longest = lines.iter().filter_map(|line| seconds(&line.message)).max().unwrap_or(20);
     let summary = format!(
         "CPUs on {node} stalled {} in the last hour, for up to {longest} s (soft lockup)",
-        model::phrase::times(lines.len())
+        swarm_model::phrase::times(lines.len())
     );
     let finding = out.report(host, summary, Evidence::log(log, last)).counts_lines("");
     finding.with_all(others.iter().take(2).map(|line| Evidence::log(log, line)));

@@ -1,10 +1,10 @@
 use super::ephemeral_ports::{EphemeralPorts, RANGE, RESERVED};
-use facts::Host;
-use facts::errno::EADDRNOTAVAIL;
-use facts::link::Outcome;
-use facts::swarm::GOSSIP_PORT;
-use model::links::reachability::{Reach, by_peer, note_untested};
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_facts::errno::EADDRNOTAVAIL;
+use swarm_facts::link::Outcome;
+use swarm_facts::swarm::GOSSIP_PORT;
+use swarm_model::links::reachability::{Reach, by_peer, note_untested};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The kernel has no free source port for a connection to another node.

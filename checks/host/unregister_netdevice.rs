@@ -1,8 +1,8 @@
 use super::kernel_log::recent_kernel;
-use facts::log::Line;
-use facts::{Host, SignedDuration};
-use model::freshness;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::log::Line;
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::freshness;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The kernel cannot remove the network interface of an ended container, and lets the engine wait.

@@ -1,7 +1,7 @@
-use facts::Host;
-use facts::link::{Attempt, Outcome, Probe};
-use facts::swarm::{LocalState, Node};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
+use swarm_facts::Host;
+use swarm_facts::link::{Attempt, Outcome, Probe};
+use swarm_facts::swarm::{LocalState, Node};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 
 check! {
     /// The engine of this swarm node runs in an environment that does not support overlay networks, or only in part.

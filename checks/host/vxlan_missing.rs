@@ -1,10 +1,10 @@
 use super::kernel_log::contains;
 use super::packages::missing_module_steps;
-use facts::host::ModuleState;
-use facts::join_progress::since_start;
-use facts::swarm::LocalState;
-use facts::{Gap, GapReason, Host};
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
+use swarm_facts::host::ModuleState;
+use swarm_facts::join_progress::since_start;
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{Gap, GapReason, Host};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 check! {
     /// The kernel has no VXLAN support (module `vxlan`).

@@ -1,8 +1,8 @@
-use facts::Host;
-use facts::swarm::LocalState;
-use model::phrase::joined;
-use model::remedies::leave_swarm::leave_first;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_facts::swarm::LocalState;
+use swarm_model::phrase::joined;
+use swarm_model::remedies::leave_swarm::leave_first;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// This host is already in a swarm, or is joining one.

@@ -1,8 +1,8 @@
-use facts::join::RootCa;
-use facts::swarm::Certificate;
-use facts::{Host, Timestamp};
-use model::phrase::minute;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_facts::join::RootCa;
+use swarm_facts::swarm::Certificate;
+use swarm_facts::{Host, Timestamp};
+use swarm_model::phrase::minute;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// The certificates of the manager are not valid by the clock of this host.

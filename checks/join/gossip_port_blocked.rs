@@ -1,8 +1,8 @@
-use facts::Host;
-use facts::link::Outcome;
-use facts::swarm::GOSSIP_PORT;
-use model::links::reachability::{describe_outcome, tested};
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_facts::link::Outcome;
+use swarm_facts::swarm::GOSSIP_PORT;
+use swarm_model::links::reachability::{describe_outcome, tested};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The manager accepts the join, and its gossip port is not reachable.

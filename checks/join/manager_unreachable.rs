@@ -1,12 +1,12 @@
-use facts::Host;
-use facts::join::{Manager, Resolution};
-use facts::link::Outcome;
-use facts::swarm::MANAGER_PORT;
-use model::links::reachability::{describe_outcome, tested};
-use model::members::join_failure::desktop_manager;
-use model::remedies::join_token::name_a_manager;
-use model::remedies::retry_join::retry_join;
-use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Target};
+use swarm_facts::Host;
+use swarm_facts::join::{Manager, Resolution};
+use swarm_facts::link::Outcome;
+use swarm_facts::swarm::MANAGER_PORT;
+use swarm_model::links::reachability::{describe_outcome, tested};
+use swarm_model::members::join_failure::desktop_manager;
+use swarm_model::remedies::join_token::name_a_manager;
+use swarm_model::remedies::retry_join::retry_join;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Target};
 
 check! {
     /// The manager to join is not reachable.

@@ -11,11 +11,11 @@ mod root_ca_unavailable;
 mod token_malformed;
 mod token_of_another_swarm;
 
-use facts::join::{Join, Manager, Resolution, TlsAnswer, TlsHandshake};
-use facts::link::Outcome;
-use facts::{Gap, Host, NodeName, Sourced};
-use model::links::open_port::{Direction, open_port};
-use model::{BuiltIn, Remedy, Subject};
+use swarm_facts::join::{Join, Manager, Resolution, TlsAnswer, TlsHandshake};
+use swarm_facts::link::Outcome;
+use swarm_facts::{Gap, Host, NodeName, Sourced};
+use swarm_model::links::open_port::{Direction, open_port};
+use swarm_model::{BuiltIn, Remedy, Subject};
 
 /// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[
@@ -63,7 +63,7 @@ fn link(host: &Host, join: &Join) -> Subject {
 fn open(host: &Host, manager: &Manager, outcome: &Outcome, port: u16) -> Remedy {
     let local = matches!(outcome, Outcome::NotSent { .. });
     let there = || NodeName(manager.addr.ip().to_string());
-    let port = model::Flow::tcp(port);
+    let port = swarm_model::Flow::tcp(port);
     if local {
         open_port(host.name.clone(), port, Direction::Out, host)
     } else {

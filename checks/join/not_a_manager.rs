@@ -1,9 +1,9 @@
-use facts::Host;
-use facts::join::TlsHandshake;
-use facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
-use model::remedies::join_token::name_a_manager;
-use model::{CheckContext, CheckResult, Evidence, Findings, Remedy};
 use std::net::{IpAddr, SocketAddr};
+use swarm_facts::Host;
+use swarm_facts::join::TlsHandshake;
+use swarm_facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
+use swarm_model::remedies::join_token::name_a_manager;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy};
 
 check! {
     /// The program that listens on the given port is not a swarm manager.

@@ -1,5 +1,5 @@
-use facts::Host;
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_facts::Host;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 /// The first engine version that requires TLS ALPN of a manager.
 const REQUIRES_ALPN: u32 = 28;

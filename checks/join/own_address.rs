@@ -1,5 +1,5 @@
-use facts::Host;
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_facts::Host;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// The address of the manager to join is an address of this host.

@@ -1,6 +1,6 @@
-use facts::Host;
-use facts::join::RootCa;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Target};
+use swarm_facts::Host;
+use swarm_facts::join::RootCa;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Target};
 
 check! {
     /// The manager does not return the root CA of its swarm.

@@ -1,7 +1,7 @@
-use facts::Host;
-use facts::join::{RootCa, Token};
-use model::remedies::join_token::print_token;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_facts::join::{RootCa, Token};
+use swarm_model::remedies::join_token::print_token;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The join token belongs to another swarm than the manager, or is older than the present root CA.

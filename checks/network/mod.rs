@@ -7,7 +7,7 @@ mod overlay;
 mod subnets;
 mod underlay;
 
-use model::BuiltIn;
+use swarm_model::BuiltIn;
 
 /// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[
@@ -75,4 +75,4 @@ pub const CHECKS: &[&BuiltIn] = &[
 ];
 
 /// The check whose finding `why` shows for a connection to the outside.
-pub static GATEWAY_MTU: &model::Meta = &containers::gwbridge_mtu::CHECK.meta;
+pub static GATEWAY_MTU: &swarm_model::Meta = &containers::gwbridge_mtu::CHECK.meta;

@@ -1,4 +1,4 @@
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// daemon.json sets `default-address-pools`, and the swarm has the default pool.

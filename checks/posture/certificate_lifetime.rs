@@ -1,4 +1,4 @@
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// Node certificates are valid for less than a day or more than a year.

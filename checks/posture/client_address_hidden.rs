@@ -1,6 +1,6 @@
-use model::apps::workload::base_name;
-use model::remedies::host_mode::publish_in_host_mode;
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_model::apps::workload::base_name;
+use swarm_model::remedies::host_mode::publish_in_host_mode;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// A reverse proxy publishes its port through the routing mesh.
@@ -50,7 +50,7 @@ fn is_proxy(image: &str) -> bool {
     proxies.contains(&base_name(image))
 }
 
-fn ports(service: &facts::service::Service) -> String {
+fn ports(service: &swarm_facts::service::Service) -> String {
     let ports: Vec<String> =
         service.ports.iter().filter(|port| port.ingress).map(|port| port.published.to_string()).collect();
     ports.join(", ")

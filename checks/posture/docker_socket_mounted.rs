@@ -1,4 +1,4 @@
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// A service mounts the socket of the engine.
@@ -36,7 +36,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 /// The path of the socket that the service mounts.
-fn socket(service: &facts::service::Service) -> Option<&str> {
+fn socket(service: &swarm_facts::service::Service) -> Option<&str> {
     let mount =
         service.mounts.iter().find(|mount| mount.kind == "bind" && mount.source.ends_with("/docker.sock"))?;
     Some(&mount.source)

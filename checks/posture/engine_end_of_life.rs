@@ -1,6 +1,6 @@
-use catalogue::engine_version::EngineVersion;
-use facts::Timestamp;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_facts::Timestamp;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// Nodes run an engine release that is not maintained any more.

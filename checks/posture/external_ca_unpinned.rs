@@ -1,4 +1,4 @@
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The swarm asks an external CA for node certificates, by plain HTTP or without the root certificate of its server.

@@ -1,4 +1,4 @@
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// The image of a service has no digest.

@@ -1,6 +1,6 @@
-use facts::Host;
-use model::engine::regression_scope::report_concerns;
-use model::{CheckContext, CheckResult, Findings};
+use swarm_facts::Host;
+use swarm_model::engine::regression_scope::report_concerns;
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// This version of the engine or of the kernel has a known regression that can hit this swarm.

@@ -1,6 +1,6 @@
-use facts::Host;
-use facts::swarm::LocalState;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_facts::swarm::LocalState;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The log driver is json-file without `max-size`.

@@ -1,7 +1,7 @@
-use facts::TaskState;
-use facts::service::Service;
-use model::placement::has_to_run;
-use model::{CheckContext, CheckResult, Evidence, Findings, Target, shell_quote};
+use swarm_facts::TaskState;
+use swarm_facts::service::Service;
+use swarm_model::placement::has_to_run;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target, shell_quote};
 
 check! {
     /// Managers run tasks of replicated services although there are workers.
@@ -55,7 +55,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let summary = format!(
             "manager {} runs tasks of {}{what}",
             node.name,
-            model::phrase::counted(run.len(), "service")
+            swarm_model::phrase::counted(run.len(), "service")
         );
         out.report(node, summary, Evidence::value(tasks, names.join(", "))).remedy(
             remedy!("posture/move-tasks-to-workers", Target::AnyManager)

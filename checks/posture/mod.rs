@@ -27,7 +27,7 @@ mod stop_grace_short;
 mod task_history_long;
 mod unencrypted_overlay;
 
-use model::BuiltIn;
+use swarm_model::BuiltIn;
 
 /// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[

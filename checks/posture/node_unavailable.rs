@@ -1,6 +1,6 @@
-use facts::Availability;
-use facts::swarm::NodeState;
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_facts::Availability;
+use swarm_facts::swarm::NodeState;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// A worker is Ready, and its availability is drain or pause.
@@ -23,7 +23,7 @@ check! {
 
 fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let nodes = ctx.snapshot.nodes.get()?;
-    let left = |node: &&facts::swarm::Node| {
+    let left = |node: &&swarm_facts::swarm::Node| {
         node.state == NodeState::Ready && node.availability != Availability::Active && node.manager.is_none()
     };
     for node in nodes.iter().filter(left) {

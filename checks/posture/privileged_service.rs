@@ -1,4 +1,4 @@
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// A service has all capabilities, or SYS_ADMIN, or mounts the root directory of the node.
@@ -33,7 +33,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 /// What gives the service rights over the node.
-fn right(service: &facts::service::Service) -> Option<String> {
+fn right(service: &swarm_facts::service::Service) -> Option<String> {
     let wide = |name: &&String| matches!(name.trim_start_matches("CAP_"), "ALL" | "SYS_ADMIN");
     let capability = service.capabilities.iter().find(wide).map(|name| format!("the capability {name}"));
     let root = || service.mounts.iter().find(|mount| mount.kind == "bind" && mount.source == "/");

@@ -1,5 +1,5 @@
-use model::links::local_addresses::is_public;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
+use swarm_model::links::local_addresses::is_public;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// Nodes advertise addresses of the Internet.

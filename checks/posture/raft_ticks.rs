@@ -1,4 +1,4 @@
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The election or heartbeat tick of raft is not the default.

@@ -1,4 +1,4 @@
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// A variable of a service has the name of a secret and a value.
@@ -35,7 +35,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 /// A variable with the name of a secret and a value that is not a path.
-fn variable(service: &facts::service::Service) -> Option<&str> {
+fn variable(service: &swarm_facts::service::Service) -> Option<&str> {
     let secret = |name: &str| {
         let name = name.to_ascii_uppercase();
         let words = ["PASSWORD", "PASSWD", "SECRET", "TOKEN", "API_KEY", "PRIVATE_KEY", "ACCESS_KEY"];

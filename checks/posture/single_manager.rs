@@ -1,4 +1,4 @@
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target, shell_quote};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target, shell_quote};
 
 check! {
     /// The swarm has several nodes and one manager.

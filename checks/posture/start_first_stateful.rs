@@ -1,5 +1,5 @@
-use model::apps::workload::is_stateful;
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_model::apps::workload::is_stateful;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// A service with a volume starts the new task of an update before the old one stops.
@@ -41,6 +41,6 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
 }
 
 /// The first volume of the service.
-fn volume(service: &facts::service::Service) -> &str {
+fn volume(service: &swarm_facts::service::Service) -> &str {
     service.mounts.first().map_or("", |mount| mount.source.as_str())
 }

@@ -1,5 +1,5 @@
-use model::apps::workload::is_stateful;
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_model::apps::workload::is_stateful;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// A program that keeps data is killed when it does not stop within 10 seconds.

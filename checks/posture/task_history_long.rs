@@ -1,4 +1,4 @@
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The managers store more than 20 old tasks for each slot.

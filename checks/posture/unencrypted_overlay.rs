@@ -1,7 +1,7 @@
-use facts::network::Network;
-use model::links::local_addresses::is_public;
-use model::remedies::remove_network::create_again_in_use;
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_facts::network::Network;
+use swarm_model::links::local_addresses::is_public;
+use swarm_model::remedies::remove_network::create_again_in_use;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// An overlay network is not encrypted while the nodes have public addresses.
@@ -30,7 +30,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let networks = host.networks.get()?;
         let Some(public) = public else { continue };
         for network in networks.iter().filter(|it| it.driver == "overlay" && !it.ingress && !it.encrypted) {
-            let used = |service: &&facts::service::Service| {
+            let used = |service: &&swarm_facts::service::Service| {
                 service.networks.iter().any(|one| *one == network.id.as_str() || *one == network.name)
             };
             let users: Vec<&str> = services.iter().filter(used).take(8).map(|it| it.name.as_str()).collect();

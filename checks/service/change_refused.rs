@@ -1,11 +1,11 @@
-use catalogue::ErrorSource;
-use facts::Host;
-use facts::log::{Program, split_at_part};
-use model::KnownRemedy as _;
-use model::freshness;
-use model::members::refused_requests::{is_no_older, refused_requests};
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 use std::collections::BTreeSet;
+use swarm_catalogue::ErrorSource;
+use swarm_facts::Host;
+use swarm_facts::log::{Program, split_at_part};
+use swarm_model::KnownRemedy as _;
+use swarm_model::freshness;
+use swarm_model::members::refused_requests::{is_no_older, refused_requests};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The managers refused to create or change a service, secret or config because of what was asked.

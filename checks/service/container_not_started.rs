@@ -1,14 +1,14 @@
 use super::start_error::start_step;
-use catalogue::{ErrorMatch, ErrorSource, Kind, first_sign};
-use facts::log::Line;
-use facts::service::Service;
-use facts::{Host, SignedDuration};
-use model::freshness;
-use model::phrase::because;
-use model::tasks::missing_image::is_missing_image;
-use model::tasks::present::got_to_its_image;
-use model::{CheckContext, CheckResult, Effect, Evidence, Findings, Step, Subject, Target};
 use std::collections::{BTreeMap, BTreeSet};
+use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, first_sign};
+use swarm_facts::log::Line;
+use swarm_facts::service::Service;
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::freshness;
+use swarm_model::phrase::because;
+use swarm_model::tasks::missing_image::is_missing_image;
+use swarm_model::tasks::present::got_to_its_image;
+use swarm_model::{CheckContext, CheckResult, Effect, Evidence, Findings, Step, Subject, Target};
 
 check! {
     /// The engine of a node fails again and again to start containers of tasks.
@@ -121,7 +121,7 @@ fn failure(line: &Line, host: &Host, ctx: &CheckContext<'_>) -> Option<Failure> 
     let node = || Target::from(&host.name);
     match line.message.as_str() {
         // The agent cancels a start when the task is updated or removed, or the engine stops. Engine 29 logs that as a failure.
-        "fatal task error" if catalogue::shows(catalogue::Kind::StartCancelled, error) => None,
+        "fatal task error" if swarm_catalogue::shows(swarm_catalogue::Kind::StartCancelled, error) => None,
         "pulling image failed" => {
             let known = ctx.errors.find(ErrorSource::Pull, error);
             let (why, text) = match &known {

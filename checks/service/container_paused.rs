@@ -1,6 +1,6 @@
-use facts::Host;
-use model::remedy::shell_quote;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
+use swarm_facts::Host;
+use swarm_model::remedy::shell_quote;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// The container of a task is paused, or a signal has stopped its program.

@@ -1,15 +1,15 @@
 use super::exit::{Exit, container};
-use catalogue::{Kind, shows};
-use facts::service::{Changed, RestartCondition, Service, Task};
-use facts::{SignedDuration, TaskState};
-use model::phrase::{because, join_names};
-use model::remedies::restart_policy::without_limit;
-use model::remedies::roll_back::or_roll_back;
-use model::tasks::ending::{EndedBy, ended_by};
-use model::tasks::exit_output::{Explained, is_killed, unhealthy};
-use model::tasks::health_output::{Cause, health_output};
-use model::tasks::task_slots::{Slot, never_started, nodes_of, seconds_since, slots};
-use model::{
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::service::{Changed, RestartCondition, Service, Task};
+use swarm_facts::{SignedDuration, TaskState};
+use swarm_model::phrase::{because, join_names};
+use swarm_model::remedies::restart_policy::without_limit;
+use swarm_model::remedies::roll_back::or_roll_back;
+use swarm_model::tasks::ending::{EndedBy, ended_by};
+use swarm_model::tasks::exit_output::{Explained, is_killed, unhealthy};
+use swarm_model::tasks::health_output::{Cause, health_output};
+use swarm_model::tasks::task_slots::{Slot, never_started, nodes_of, seconds_since, slots};
+use swarm_model::{
     CheckContext, CheckResult, Condition, Confidence, Evidence, Findings, Remedy, ServiceChange, Severity,
     Step, Subject, Target,
 };
@@ -63,7 +63,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let span = seconds_since(first.created, ctx) - seconds_since(last.since, ctx);
         let times = match worst.len() {
             1 => "once".to_owned(),
-            many => format!("{} in {span} s", model::phrase::times(many)),
+            many => format!("{} in {span} s", swarm_model::phrase::times(many)),
         };
         let slots = match looping.len() {
             1 => String::new(),
@@ -252,7 +252,7 @@ fn is_interactive(service: &Service) -> bool {
     const PROGRAMS: &[&str] = &["sh", "bash", "ash", "python", "python3", "node"];
     const IMAGES: &[&str] = &["alpine", "busybox", "centos", "debian", "fedora", "ubuntu", "python", "node"];
     match service.command.iter().chain(&service.args).collect::<Vec<_>>()[..] {
-        [] => IMAGES.contains(&facts::service::base_name(&service.image)),
+        [] => IMAGES.contains(&swarm_facts::service::base_name(&service.image)),
         [program] => program.rsplit('/').next().is_some_and(|name| PROGRAMS.contains(&name)),
         _ => false,
     }

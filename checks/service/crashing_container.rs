@@ -1,14 +1,16 @@
-use catalogue::claim::Writer;
-use catalogue::{Kind, shows};
-use facts::log::Line;
-use facts::{Host, SignedDuration};
-use model::KnownRemedy as _;
-use model::engine_history::engine_starts;
-use model::freshness;
-use model::phrase::because;
-use model::tasks::exit_output::{exit_output, exited, explained, last_lines};
-use model::{CheckContext, CheckResult, Condition, Confidence, Evidence, Finding, Findings, Subject, Target};
 use std::collections::BTreeMap;
+use swarm_catalogue::claim::Writer;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::log::Line;
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::KnownRemedy as _;
+use swarm_model::engine_history::engine_starts;
+use swarm_model::freshness;
+use swarm_model::phrase::because;
+use swarm_model::tasks::exit_output::{exit_output, exited, explained, last_lines};
+use swarm_model::{
+    CheckContext, CheckResult, Condition, Confidence, Evidence, Finding, Findings, Subject, Target,
+};
 
 check! {
     /// The containers of a service exit again and again on a node.
@@ -99,7 +101,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
 }
 
 /// Drops what the log of a worker says about services that the managers no longer have. A worker alone cannot know.
-pub fn drop_removed_services(found: &mut Vec<Finding>, snapshot: &facts::Snapshot) {
+pub fn drop_removed_services(found: &mut Vec<Finding>, snapshot: &swarm_facts::Snapshot) {
     let Ok(services) = snapshot.services.get() else { return };
     let is_removed = |place: &Subject| matches!(place, Subject::Service(name) if services.iter().all(|service| service.name != *name));
     found.retain(|finding| {

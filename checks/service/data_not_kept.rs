@@ -1,6 +1,6 @@
-use facts::Host;
-use facts::connection::AnonymousVolume;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
+use swarm_facts::Host;
+use swarm_facts::connection::AnonymousVolume;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// A task writes its data to an anonymous volume, although its service asks for a mount.

@@ -1,5 +1,5 @@
-use model::apps::single_server::is_single_server;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
+use swarm_model::apps::single_server::is_single_server;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// A database has several tasks that share nothing.

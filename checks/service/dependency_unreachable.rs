@@ -1,11 +1,11 @@
-use facts::SignedDuration;
-use facts::app::Program;
-use facts::connection::{Origin, Proxy, sockets};
-use facts::service::Service;
-use model::paths::listening::ListenerMismatch;
-use model::paths::{PathFailure, Trace, callers, is_internal, report};
-use model::{CheckContext, CheckResult, Findings, Severity, Subject};
 use std::collections::BTreeMap;
+use swarm_facts::SignedDuration;
+use swarm_facts::app::Program;
+use swarm_facts::connection::{Origin, Proxy, sockets};
+use swarm_facts::service::Service;
+use swarm_model::paths::listening::ListenerMismatch;
+use swarm_model::paths::{PathFailure, Trace, callers, is_internal, report};
+use swarm_model::{CheckContext, CheckResult, Findings, Severity, Subject};
 
 check! {
     /// A service or container cannot reach what it connects to.

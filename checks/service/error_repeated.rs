@@ -1,13 +1,13 @@
 use super::reasons::{reason, refusing, with_reason};
-use catalogue::Kind;
-use catalogue::claim::Writer;
-use facts::SignedDuration;
-use facts::connection::{Client, Failure};
-use model::apps::workload::is_stateful;
-use model::paths::listening::sockets;
-use model::paths::{ClientService, Trace, callers};
-use model::tasks::exit_output::{Explained, explained, last_error};
-use model::{CheckContext, CheckResult, Confidence, Findings, Severity, Subject, Target};
+use swarm_catalogue::Kind;
+use swarm_catalogue::claim::Writer;
+use swarm_facts::SignedDuration;
+use swarm_facts::connection::{Client, Failure};
+use swarm_model::apps::workload::is_stateful;
+use swarm_model::paths::listening::sockets;
+use swarm_model::paths::{ClientService, Trace, callers};
+use swarm_model::tasks::exit_output::{Explained, explained, last_error};
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Severity, Subject, Target};
 
 check! {
     /// A task runs, and writes the same known error again and again.
@@ -64,7 +64,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let is_explained = found.is_some() && cause.error.is(Kind::RefusedLogin);
         let has_reason = found.is_some();
         let why = with_reason(&cause, found.as_ref().map(|it| it.clause.as_str()));
-        let summary = format!("{name} {state}{}", model::phrase::because(&why));
+        let summary = format!("{name} {state}{}", swarm_model::phrase::because(&why));
         let finding = out.report(Subject::Service(name.to_owned()), summary, caller.evidence(shown));
         let own = || {
             cause.remedy(format!("Fix the error that {name} logs"), name, caller.service, caller.node(), ctx)

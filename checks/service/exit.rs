@@ -1,14 +1,14 @@
 //! Why the program of a task exited, and what to do about it: by its last lines, and by the specifications.
 
 use super::reasons::{Needed, Reason, correct_file, needed, reason, refusing, with_reason};
-use catalogue::claim::Writer;
-use facts::Sourced;
-use facts::app::{Apps, Exited};
-use facts::service::{Changed, Service, Task};
-use model::remedies::roll_back::roll_back;
-use model::tasks::exit_output::{Explained, exit_output, exited, explained, is_killed, last_lines};
-use model::tasks::last_update::{SuspectUpdate, changes};
-use model::{CheckContext, Finding, Remedy, Target};
+use swarm_catalogue::claim::Writer;
+use swarm_facts::Sourced;
+use swarm_facts::app::{Apps, Exited};
+use swarm_facts::service::{Changed, Service, Task};
+use swarm_model::remedies::roll_back::roll_back;
+use swarm_model::tasks::exit_output::{Explained, exit_output, exited, explained, is_killed, last_lines};
+use swarm_model::tasks::last_update::{SuspectUpdate, changes};
+use swarm_model::{CheckContext, Finding, Remedy, Target};
 
 /// The end of a task. Without its container, which is on a node that was not examined, no cause is known.
 pub(super) struct Exit<'a> {

@@ -1,17 +1,17 @@
-use facts::connection::{Error, has_failure, host_and_port};
-use facts::host::Listener;
-use facts::service::Service;
-use facts::{Host, TaskState};
-use model::conditions::{Condition, Role};
-use model::paths::listening::{self, ListenerMismatch, deaf};
-use model::tasks::exit_output::{is_error, unhealthy};
-use model::tasks::health_output::{Cause, command_line};
-use model::{
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use swarm_facts::connection::{Error, has_failure, host_and_port};
+use swarm_facts::host::Listener;
+use swarm_facts::service::Service;
+use swarm_facts::{Host, TaskState};
+use swarm_model::conditions::{Condition, Role};
+use swarm_model::paths::listening::{self, ListenerMismatch, deaf};
+use swarm_model::tasks::exit_output::{is_error, unhealthy};
+use swarm_model::tasks::health_output::{Cause, command_line};
+use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, ServiceChange, Severity,
     Step, Subject, Target,
 };
-use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 check! {
     /// The health check of a service fails.

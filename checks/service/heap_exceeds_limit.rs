@@ -1,5 +1,5 @@
-use model::apps::workload::java_heap;
-use model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Step, Subject, Target};
+use swarm_model::apps::workload::java_heap;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Step, Subject, Target};
 
 check! {
     /// The Java heap of a service is as large as its memory limit.

@@ -1,13 +1,13 @@
-use catalogue::{ErrorMatch, ErrorSource, When};
-use facts::service::{Service, Task, name_and_tag};
-use facts::swarm::Node;
-use facts::{NodeName, TaskState};
-use model::freshness;
-use model::phrase::{because, join_names};
-use model::remedies::roll_back::reverts;
-use model::remedy::shell_quote;
-use model::tasks::task_slots::{lacks_image, nodes_of, slots};
-use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Subject, Target};
+use swarm_catalogue::{ErrorMatch, ErrorSource, When};
+use swarm_facts::service::{Service, Task, name_and_tag};
+use swarm_facts::swarm::Node;
+use swarm_facts::{NodeName, TaskState};
+use swarm_model::freshness;
+use swarm_model::phrase::{because, join_names};
+use swarm_model::remedies::roll_back::reverts;
+use swarm_model::remedy::shell_quote;
+use swarm_model::tasks::task_slots::{lacks_image, nodes_of, slots};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Subject, Target};
 
 check! {
     /// Nodes do not have the image of a service and cannot pull it.
@@ -205,7 +205,7 @@ fn running_elsewhere(service: &Service, ctx: &CheckContext<'_>) -> Vec<NodeName>
 
 /// The port at which each node reaches a registry that runs in the swarm.
 fn own_registry(services: &[Service]) -> Option<u16> {
-    let registries = services.iter().filter(|it| facts::service::base_name(&it.image) == "registry");
+    let registries = services.iter().filter(|it| swarm_facts::service::base_name(&it.image) == "registry");
     let mut ports =
         registries.flat_map(|it| it.ports.iter().filter(|port| port.ingress || it.replicas.is_none()));
     ports.next().map(|port| port.published)

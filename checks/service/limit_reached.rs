@@ -1,8 +1,8 @@
 use super::serving::{describe_gauge, raise, state};
-use facts::usage::Resource;
-use facts::{Gap, Host};
-use model::{CheckContext, CheckResult, Evidence, Findings, Role, Severity, Subject};
 use std::collections::BTreeSet;
+use swarm_facts::usage::Resource;
+use swarm_facts::{Gap, Host};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Role, Severity, Subject};
 
 check! {
     /// A running task is at its limit of processes, open files or CPU time, or has filled /dev/shm or another tmpfs.

@@ -1,8 +1,8 @@
-use facts::log::Line;
-use facts::{Host, SignedDuration};
-use model::freshness;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 use std::collections::BTreeMap;
+use swarm_facts::log::Line;
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::freshness;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// A log driver cannot deliver the messages of containers.

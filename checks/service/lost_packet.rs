@@ -2,16 +2,18 @@
 
 use super::serving::{Hypothesis, blocking_limit, overload};
 use crate::host::firewall::rule_owner::{removal, render};
-use facts::Host;
-use facts::container::Container;
-use facts::firewall::{Direction, Flow, Link, Outcome, Packet, Ruleset, evaluate, evaluate_before_routing};
-use facts::host::Protocol;
-use facts::loss::{Loss, Namespace, Obstacle};
-use model::links::local_addresses::OUTSIDE;
-use model::paths::listening::ListenerMismatch;
-use model::paths::{PathFailure, Trace};
-use model::{CheckContext, Evidence, Finding, Target, shell_quote};
 use std::net::SocketAddr;
+use swarm_facts::Host;
+use swarm_facts::container::Container;
+use swarm_facts::firewall::{
+    Direction, Flow, Link, Outcome, Packet, Ruleset, evaluate, evaluate_before_routing,
+};
+use swarm_facts::host::Protocol;
+use swarm_facts::loss::{Loss, Namespace, Obstacle};
+use swarm_model::links::local_addresses::OUTSIDE;
+use swarm_model::paths::listening::ListenerMismatch;
+use swarm_model::paths::{PathFailure, Trace};
+use swarm_model::{CheckContext, Evidence, Finding, Target, shell_quote};
 
 /// The losses on all examined nodes.
 pub fn losses<'a>(ctx: &CheckContext<'a>) -> impl Iterator<Item = (&'a Host, &'a Loss)> + use<'a> {

@@ -47,7 +47,7 @@ mod update_stalled;
 mod value_lost;
 mod volume_left_behind;
 
-use model::BuiltIn;
+use swarm_model::BuiltIn;
 
 /// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[
@@ -89,4 +89,4 @@ pub const CHECKS: &[&BuiltIn] = &[
 pub use crashing_container::drop_removed_services;
 
 /// The check under whose id `why` reports files that a new task lacks.
-pub static DATA_NOT_KEPT: &model::Meta = &data_not_kept::CHECK.meta;
+pub static DATA_NOT_KEPT: &swarm_model::Meta = &data_not_kept::CHECK.meta;

@@ -1,11 +1,11 @@
 //! A published port of NiFi. NiFi advertises the host that it binds, so 0.0.0.0 would take it out of its cluster.
 
-use facts::app::Origin;
-use facts::container::{Container, Netns};
-use model::apps::app_member::members;
-use model::remedies::app_address::restart;
-use model::service_edit::edit_config;
-use model::{CheckContext, Effect, Findings, Meta, Remedy, Step, Target, shell_quote};
+use swarm_facts::app::Origin;
+use swarm_facts::container::{Container, Netns};
+use swarm_model::apps::app_member::members;
+use swarm_model::remedies::app_address::restart;
+use swarm_model::service_edit::edit_config;
+use swarm_model::{CheckContext, Effect, Findings, Meta, Remedy, Step, Target, shell_quote};
 
 /// Makes the web server listen on each interface by name; `None` for another program or port.
 pub(super) fn listen_by_interface(

@@ -1,11 +1,11 @@
 use super::reasons::{correct_file, reason, refusing, with_reason};
-use catalogue::claim::Writer;
-use facts::connection::Client;
-use model::paths::{ClientService, callers};
-use model::remedies::roll_back::or_roll_back;
-use model::tasks::exit_output::{explained, last_error};
-use model::tasks::task_slots::seconds_since;
-use model::{CheckContext, CheckResult, Confidence, Findings, Subject, Target};
+use swarm_catalogue::claim::Writer;
+use swarm_facts::connection::Client;
+use swarm_model::paths::{ClientService, callers};
+use swarm_model::remedies::roll_back::or_roll_back;
+use swarm_model::tasks::exit_output::{explained, last_error};
+use swarm_model::tasks::task_slots::seconds_since;
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Subject, Target};
 
 check! {
     /// The program of a running task wrote an error, opened no port, and has been silent since.

@@ -1,10 +1,10 @@
-use facts::service::{RestartCondition, Service, Task};
-use facts::{SignedDuration, TaskState};
-use model::placement::has_to_run;
-use model::remedies::restart_policy::without_limit;
-use model::tasks::ending::{EndedBy, ended_by};
-use model::tasks::task_slots::{nodes_of, not_replaced, seconds_since, slots};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
+use swarm_facts::service::{RestartCondition, Service, Task};
+use swarm_facts::{SignedDuration, TaskState};
+use swarm_model::placement::has_to_run;
+use swarm_model::remedies::restart_policy::without_limit;
+use swarm_model::tasks::ending::{EndedBy, ended_by};
+use swarm_model::tasks::task_slots::{nodes_of, not_replaced, seconds_since, slots};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 
 check! {
     /// A task ended without an error, and the restart policy of its service starts no other.

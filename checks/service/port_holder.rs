@@ -1,10 +1,10 @@
 //! The program of a node that listens on a port which a task needs.
 
-use facts::host::{Listener, Owner};
-use facts::service::Service;
-use facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
-use facts::{NodeName, Sourced};
-use model::{CheckContext, Evidence, Remedy, Target, port_option};
+use swarm_facts::host::{Listener, Owner};
+use swarm_facts::service::Service;
+use swarm_facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
+use swarm_facts::{NodeName, Sourced};
+use swarm_model::{CheckContext, Evidence, Remedy, Target, port_option};
 
 /// Servers whose systemd unit has the name of their process.
 const UNITS: &[&str] = &["apache2", "caddy", "haproxy", "httpd", "lighttpd", "nginx", "dnsmasq"];

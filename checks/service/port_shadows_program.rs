@@ -1,10 +1,10 @@
-use facts::host::{Listener, Owner, Protocol};
-use facts::join_progress::since_start;
-use facts::network::{MeshPort, Network};
-use facts::{Gap, Host};
-use model::port_option::{added_at, free_port, in_mesh, replace};
-use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Subject, Target};
 use std::collections::BTreeMap;
+use swarm_facts::host::{Listener, Owner, Protocol};
+use swarm_facts::join_progress::since_start;
+use swarm_facts::network::{MeshPort, Network};
+use swarm_facts::{Gap, Host};
+use swarm_model::port_option::{added_at, free_port, in_mesh, replace};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Subject, Target};
 
 check! {
     /// A published port hides a program that listens on the same port of the node.

@@ -1,16 +1,16 @@
 use super::exit::Exit;
 use super::unallocated::Unallocated;
-use facts::TaskState;
-use facts::service::{RestartCondition, Service, Task};
-use model::phrase::join_names;
-use model::placement::has_to_run;
-use model::remedies::restart_policy::without_limit;
-use model::settling::Settling;
-use model::tasks::task_slots::{Slot, is_on_down_node, nodes_of, seconds_since, slots};
-use model::{
+use std::time::Duration;
+use swarm_facts::TaskState;
+use swarm_facts::service::{RestartCondition, Service, Task};
+use swarm_model::phrase::join_names;
+use swarm_model::placement::has_to_run;
+use swarm_model::remedies::restart_policy::without_limit;
+use swarm_model::settling::Settling;
+use swarm_model::tasks::task_slots::{Slot, is_on_down_node, nodes_of, seconds_since, slots};
+use swarm_model::{
     CheckContext, CheckResult, Condition, Evidence, Findings, Remedy, ServiceChange, Step, Subject, Target,
 };
-use std::time::Duration;
 
 check! {
     /// Fewer tasks of a service run than it wants.
@@ -202,7 +202,7 @@ fn standing(
     }
 }
 
-fn remedy(service: &Service, task: &Task, node: Option<facts::NodeName>) -> Remedy {
+fn remedy(service: &Service, task: &Task, node: Option<swarm_facts::NodeName>) -> Remedy {
     let (node, name) = (Target::manager(node), &service.name);
     // A single task without a port may be meant to run once.
     let is_server = !service.job && (service.replicas != Some(1) || !service.ports.is_empty());

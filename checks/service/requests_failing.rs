@@ -1,10 +1,10 @@
 use super::serving::{Symptom, chain, lead, servers};
-use facts::SignedDuration;
-use facts::connection::access::Requests;
-use model::paths::{ClientService, Server, callers};
-use model::tasks::task_slots::seconds_since;
-use model::{CheckContext, CheckResult, Findings, Severity, Subject};
 use std::collections::BTreeSet;
+use swarm_facts::SignedDuration;
+use swarm_facts::connection::access::Requests;
+use swarm_model::paths::{ClientService, Server, callers};
+use swarm_model::tasks::task_slots::seconds_since;
+use swarm_model::{CheckContext, CheckResult, Findings, Severity, Subject};
 
 check! {
     /// Most recent requests on a route fail or are slow, by the access log of a service.

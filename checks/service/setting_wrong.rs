@@ -1,6 +1,6 @@
-use model::networks::network_names::names_are_known;
-use model::workloads::{RULES, Workload};
-use model::{CheckContext, CheckResult, Evidence, Finding, Findings, Step, Subject, Target};
+use swarm_model::networks::network_names::names_are_known;
+use swarm_model::workloads::{RULES, Workload};
+use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings, Step, Subject, Target};
 
 check! {
     /// A running service has a setting that cannot work.

@@ -1,16 +1,16 @@
 //! The remedy for a known error of a task, with the values of its service.
 
-use catalogue::claim::{Logged, Mounted, ValueOrigin};
-use catalogue::quote::{field, quote_word};
-use catalogue::{ErrorMatch, Kind, has_placeholder};
-use facts::service::{Mount, Service};
-use model::KnownRemedy as _;
-use model::remedy::shell_quote;
-use model::service_change::update_command;
-use model::service_value::split_unprinted;
-use model::tasks::mounted_files::make_executable;
-use model::{Step, Target, port_option};
 use std::path::Path;
+use swarm_catalogue::claim::{Logged, Mounted, ValueOrigin};
+use swarm_catalogue::quote::{field, quote_word};
+use swarm_catalogue::{ErrorMatch, Kind, has_placeholder};
+use swarm_facts::service::{Mount, Service};
+use swarm_model::KnownRemedy as _;
+use swarm_model::remedy::shell_quote;
+use swarm_model::service_change::update_command;
+use swarm_model::service_value::split_unprinted;
+use swarm_model::tasks::mounted_files::make_executable;
+use swarm_model::{Step, Target, port_option};
 
 /// What to do about an error on this node. A command that names a network or a published port is repeated for each.
 pub(super) fn start_step(error: &ErrorMatch, service: &Service, node: Target) -> Step {

@@ -1,15 +1,15 @@
-use facts::connection::Client;
-use facts::container::{Attachment, Container, Netns};
-use facts::host::Protocol;
-use facts::service::PublishedPort;
-use facts::{Host, SignedDuration, Sourced};
-use model::paths::listening::{ListenerMismatch, deaf, listen_everywhere, owner, shown, sockets};
-use model::port_option::{in_mesh, ports_of};
-use model::{
-    CheckContext, CheckResult, Confidence, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target,
-};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
+use swarm_facts::connection::Client;
+use swarm_facts::container::{Attachment, Container, Netns};
+use swarm_facts::host::Protocol;
+use swarm_facts::service::PublishedPort;
+use swarm_facts::{Host, SignedDuration, Sourced};
+use swarm_model::paths::listening::{ListenerMismatch, deaf, listen_everywhere, owner, shown, sockets};
+use swarm_model::port_option::{in_mesh, ports_of};
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target,
+};
 
 check! {
     /// A published port leads to a port on which the task does not listen.

@@ -1,11 +1,11 @@
-use facts::container::Container;
-use facts::service::{Service, Task};
-use facts::{Host, SignedDuration, Sourced, TaskState};
-use model::links::gossip::service_discovery::taken_at_once;
-use model::placement::is_open;
-use model::tasks::exit_output::unhealthy;
-use model::tasks::task_slots::{nodes_of, seconds_since};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
+use swarm_facts::container::Container;
+use swarm_facts::service::{Service, Task};
+use swarm_facts::{Host, SignedDuration, Sourced, TaskState};
+use swarm_model::links::gossip::service_discovery::taken_at_once;
+use swarm_model::placement::is_open;
+use swarm_model::tasks::exit_output::unhealthy;
+use swarm_model::tasks::task_slots::{nodes_of, seconds_since};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 
 check! {
     /// A container still runs for a task that the managers stopped, replaced or do not know.

@@ -1,5 +1,5 @@
-use facts::Host;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
+use swarm_facts::Host;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// A task still has an image or a mounted file that was replaced on its node.

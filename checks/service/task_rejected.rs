@@ -1,13 +1,13 @@
 use super::port_holder::Holder;
 use super::start_error::start_step;
-use catalogue::{ErrorMatch, ErrorSource, Kind, When};
-use facts::service::{Service, Task};
-use facts::{NodeName, Sourced, TaskState};
-use model::phrase::{because, join_names};
-use model::remedies::roll_back::or_roll_back;
-use model::tasks::task_slots::{is_superseded, lacks_image, nodes_of, slots};
-use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
 use std::collections::BTreeMap;
+use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, When};
+use swarm_facts::service::{Service, Task};
+use swarm_facts::{NodeName, Sourced, TaskState};
+use swarm_model::phrase::{because, join_names};
+use swarm_model::remedies::roll_back::or_roll_back;
+use swarm_model::tasks::task_slots::{is_superseded, lacks_image, nodes_of, slots};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
 
 check! {
     /// Nodes cannot start a container for the service.

@@ -1,15 +1,17 @@
 use super::traefik_proxy::Traefik;
-use facts::Sourced;
-use facts::connection::Origin;
-use facts::service::Service;
-use model::apps::traefik::is_routed;
-use model::apps::workload::base_name;
-use model::networks::network_names::{names_are_known, network_name};
-use model::paths::{ClientService, Server};
-use model::phrase::join_names;
-use model::placement::constrain;
-use model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target};
 use std::collections::BTreeSet;
+use swarm_facts::Sourced;
+use swarm_facts::connection::Origin;
+use swarm_facts::service::Service;
+use swarm_model::apps::traefik::is_routed;
+use swarm_model::apps::workload::base_name;
+use swarm_model::networks::network_names::{names_are_known, network_name};
+use swarm_model::paths::{ClientService, Server};
+use swarm_model::phrase::join_names;
+use swarm_model::placement::constrain;
+use swarm_model::{
+    CheckContext, CheckResult, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target,
+};
 
 check! {
     /// A proxy or a collector of metrics does not see the tasks of a service.

@@ -1,9 +1,9 @@
 //! A running Traefik, with the options that it really has.
 
-use facts::service::{Service, base_name};
-use model::CheckContext;
-use model::apps::traefik::{Provider, WrongOption, provider, settings, wrong_option};
-use model::paths::ClientService;
+use swarm_facts::service::{Service, base_name};
+use swarm_model::CheckContext;
+use swarm_model::apps::traefik::{Provider, WrongOption, provider, settings, wrong_option};
+use swarm_model::paths::ClientService;
 
 /// A service that runs Traefik.
 pub(super) struct Traefik<'a> {

@@ -2,12 +2,12 @@
 
 use super::traefik_proxy::Traefik;
 use super::traefik_remedy::set_labels;
-use facts::Sourced;
-use facts::service::Service;
-use model::apps::traefik::is_routed;
-use model::phrase::join_names;
-use model::{Evidence, Findings, ServiceChange, Subject, Target};
 use std::collections::BTreeSet;
+use swarm_facts::Sourced;
+use swarm_facts::service::Service;
+use swarm_model::apps::traefik::is_routed;
+use swarm_model::phrase::join_names;
+use swarm_model::{Evidence, Findings, ServiceChange, Subject, Target};
 
 /// What the proxies of a swarm and the labels of its services define.
 pub(super) struct Defined {

@@ -1,12 +1,12 @@
 //! The change of a service, or of Traefik, after which a route is served.
 
 use super::traefik_proxy::Traefik;
-use facts::service::{PublishedPort, Service};
-use model::apps::traefik::{Flaw, flaw, network_label};
-use model::apps::traefik_provider::with_swarm_provider;
-use model::paths::Server;
-use model::service_change::update_command;
-use model::{CheckContext, Effect, Remedy, ServiceChange, Step, Target, port_option};
+use swarm_facts::service::{PublishedPort, Service};
+use swarm_model::apps::traefik::{Flaw, flaw, network_label};
+use swarm_model::apps::traefik_provider::with_swarm_provider;
+use swarm_model::paths::Server;
+use swarm_model::service_change::update_command;
+use swarm_model::{CheckContext, Effect, Remedy, ServiceChange, Step, Target, port_option};
 
 /// Changes labels of a service, which restarts no task.
 pub(super) fn set_labels(name: &str, text: &str, changes: Vec<ServiceChange>) -> Remedy {

@@ -2,14 +2,16 @@ use super::traefik_proxy::Traefik;
 use super::traefik_references::Defined;
 use super::traefik_remedy::remedy;
 use super::traefik_tasks::{closed_port, on_worker};
-use catalogue::quote::quote_word;
-use facts::Sourced;
-use facts::host::{Listener, Owner, Protocol};
-use facts::service::Service;
-use model::apps::traefik::{Flaw, Proxy, WrongOption, flaw, flaw_without_swarm, network_flaw, proxy_flaw};
-use model::networks::network_names::{names_are_known, network_name};
-use model::service_value::ServiceValue;
-use model::{CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Step, Subject, Target};
+use swarm_catalogue::quote::quote_word;
+use swarm_facts::Sourced;
+use swarm_facts::host::{Listener, Owner, Protocol};
+use swarm_facts::service::Service;
+use swarm_model::apps::traefik::{
+    Flaw, Proxy, WrongOption, flaw, flaw_without_swarm, network_flaw, proxy_flaw,
+};
+use swarm_model::networks::network_names::{names_are_known, network_name};
+use swarm_model::service_value::ServiceValue;
+use swarm_model::{CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Step, Subject, Target};
 
 check! {
     /// A service asks Traefik for a route, and Traefik cannot serve it.

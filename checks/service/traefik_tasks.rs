@@ -1,15 +1,15 @@
 //! Problems of Traefik's routes that only running tasks show.
 
 use super::traefik_remedy::set_labels;
-use facts::host::Protocol;
-use facts::service::Service;
-use facts::{SignedDuration, TaskState};
-use model::phrase::join_names;
-use model::placement::constrain;
-use model::{
+use std::collections::BTreeSet;
+use swarm_facts::host::Protocol;
+use swarm_facts::service::Service;
+use swarm_facts::{SignedDuration, TaskState};
+use swarm_model::phrase::join_names;
+use swarm_model::placement::constrain;
+use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, ServiceChange, Step, Subject, Target,
 };
-use std::collections::BTreeSet;
 
 /// How long a program may take to open all its ports.
 const START_GRACE: SignedDuration = SignedDuration::from_secs(30);

@@ -1,10 +1,10 @@
 //! Why the managers do not allocate a service, so that its tasks stay New.
 
-use catalogue::{Kind, shows};
-use facts::Sourced;
-use facts::log::{Line, Log};
-use facts::service::{PublishedPort, Service, Task};
-use model::{CheckContext, Evidence, Finding, Remedy, Subject, Target, port_option};
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::Sourced;
+use swarm_facts::log::{Line, Log};
+use swarm_facts::service::{PublishedPort, Service, Task};
+use swarm_model::{CheckContext, Evidence, Finding, Remedy, Subject, Target, port_option};
 
 /// The error of the leader where a published port is in use.
 const PORT_IN_USE: &str = "requested bit is already allocated";

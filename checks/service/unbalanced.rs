@@ -1,8 +1,8 @@
-use facts::service::{Service, Task};
-use facts::swarm::Node;
-use facts::{SignedDuration, TaskState};
-use model::placement::{is_open, satisfies};
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
+use swarm_facts::service::{Service, Task};
+use swarm_facts::swarm::Node;
+use swarm_facts::{SignedDuration, TaskState};
+use swarm_model::placement::{is_open, satisfies};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// All tasks of a service run on one node, while another node that could run them has none.

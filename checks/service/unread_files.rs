@@ -1,8 +1,8 @@
 //! Leaves a check open for the services whose files could not be read.
 
-use facts::connection::Client;
-use facts::{Gap, GapReason, Sourced};
-use model::{CheckContext, Findings, Subject};
+use swarm_facts::connection::Client;
+use swarm_facts::{Gap, GapReason, Sourced};
+use swarm_model::{CheckContext, Findings, Subject};
 
 /// For all tasks of one node.
 pub(super) fn of_node(clients: &Sourced<Vec<Client>>, out: &mut Findings<'_>) {

@@ -1,12 +1,12 @@
 mod diagnosis;
 
 use diagnosis::Scheduling;
-use facts::service::{Service, Task};
-use facts::swarm::Node;
-use facts::{SignedDuration, Sourced, TaskState};
-use model::placement::{is_open, satisfies};
-use model::tasks::task_slots::{seconds_since, slots};
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject, Target};
+use swarm_facts::service::{Service, Task};
+use swarm_facts::swarm::Node;
+use swarm_facts::{SignedDuration, Sourced, TaskState};
+use swarm_model::placement::{is_open, satisfies};
+use swarm_model::tasks::task_slots::{seconds_since, slots};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject, Target};
 
 check! {
     /// No node can run a task of the service.

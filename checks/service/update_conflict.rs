@@ -1,9 +1,9 @@
-use facts::Host;
-use facts::log::Line;
-use model::freshness;
-use model::members::refused_requests::{is_no_older, refused_requests};
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 use std::collections::BTreeMap;
+use swarm_facts::Host;
+use swarm_facts::log::Line;
+use swarm_model::freshness;
+use swarm_model::members::refused_requests::{is_no_older, refused_requests};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The managers refused an update because the object had changed since it was read.

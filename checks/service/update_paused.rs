@@ -1,13 +1,15 @@
 use super::start_error::start_step;
-use catalogue::claim::Writer;
-use catalogue::{ErrorSource, Kind, shows};
-use facts::TaskState;
-use facts::service::{Service, Task};
-use model::freshness;
-use model::remedies::roll_back::{has_way_back, reverts};
-use model::tasks::exit_output::{exited, explained, is_killed, last_lines};
-use model::tasks::task_slots::{lacks_image, never_started, nodes_of, slots};
-use model::{CheckContext, CheckResult, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target};
+use swarm_catalogue::claim::Writer;
+use swarm_catalogue::{ErrorSource, Kind, shows};
+use swarm_facts::TaskState;
+use swarm_facts::service::{Service, Task};
+use swarm_model::freshness;
+use swarm_model::remedies::roll_back::{has_way_back, reverts};
+use swarm_model::tasks::exit_output::{exited, explained, is_killed, last_lines};
+use swarm_model::tasks::task_slots::{lacks_image, never_started, nodes_of, slots};
+use swarm_model::{
+    CheckContext, CheckResult, Evidence, Findings, ServiceChange, Severity, Step, Subject, Target,
+};
 
 check! {
     /// An update of the service is paused or was rolled back.
@@ -141,7 +143,7 @@ fn is_complete(service: &Service, ctx: &CheckContext<'_>) -> bool {
 fn failed_since<'a>(
     service: &Service,
     tasks: &'a [Task],
-    began: Option<facts::Timestamp>,
+    began: Option<swarm_facts::Timestamp>,
 ) -> Option<&'a Task> {
     let failed = tasks.iter().filter(|task| {
         task.service == service.id
@@ -154,14 +156,14 @@ fn failed_since<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use facts::service::Mount;
+    use swarm_facts::service::Mount;
 
     #[test]
     fn the_order_matters_only_where_two_tasks_share_a_volume() {
         let task = |state: &str, error: &str, second: i64| Task {
             state: state.to_owned().into(),
             error: error.into(),
-            created: facts::Timestamp::from_second(second).ok(),
+            created: swarm_facts::Timestamp::from_second(second).ok(),
             ..Task::default()
         };
         let failed = task("failed", "task: non-zero exit (1)", 2);

@@ -1,8 +1,8 @@
-use facts::service::{Service, Task};
-use facts::{SignedDuration, TaskState};
-use model::phrase::join_names;
-use model::tasks::task_slots::{is_on_down_node, nodes_of, seconds_since, slots};
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject, Target};
+use swarm_facts::service::{Service, Task};
+use swarm_facts::{SignedDuration, TaskState};
+use swarm_model::phrase::join_names;
+use swarm_model::tasks::task_slots::{is_on_down_node, nodes_of, seconds_since, slots};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject, Target};
 
 check! {
     /// An update of a service makes no progress.

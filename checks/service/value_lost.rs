@@ -1,14 +1,14 @@
 mod defect;
 
-use catalogue::{Kind, shows};
 use defect::{Defect, WrongValue, wrong_values};
-use facts::Sourced;
-use facts::hidden::is_password;
-use facts::service::Service;
-use model::paths::{ClientService, callers};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Step, Target};
 use std::cell::LazyCell;
 use std::cmp::Reverse;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::Sourced;
+use swarm_facts::hidden::is_password;
+use swarm_facts::service::Service;
+use swarm_model::paths::{ClientService, callers};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Step, Target};
 
 check! {
     /// A value of a running service is not the one that was meant.

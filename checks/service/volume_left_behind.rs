@@ -1,8 +1,8 @@
-use facts::service::{Mount, Service, Task};
-use model::apps::workload::is_stateful;
-use model::placement::constrain;
-use model::tasks::task_slots::{nodes_of, slots};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step, Subject};
+use swarm_facts::service::{Mount, Service, Task};
+use swarm_model::apps::workload::is_stateful;
+use swarm_model::placement::constrain;
+use swarm_model::tasks::task_slots::{nodes_of, slots};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step, Subject};
 
 check! {
     /// A database runs on another node than before, and its data stayed in a local volume.

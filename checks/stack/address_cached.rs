@@ -1,9 +1,9 @@
 use super::{compose, subject};
-use catalogue::programs::{CachingProxy, PROGRAMS, has};
-use facts::stack::{Compose, StackService};
-use model::apps::stack_app::mounted;
-use model::apps::workload::base_name;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_catalogue::programs::{CachingProxy, PROGRAMS, has};
+use swarm_facts::stack::{Compose, StackService};
+use swarm_model::apps::stack_app::mounted;
+use swarm_model::apps::workload::base_name;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// A proxy connects to the addresses that tasks had when it started.

@@ -1,10 +1,10 @@
 use super::requirement::{proposed_hostname, unmet};
 use super::{compose, file_and_line, line, members, subject};
-use facts::app::{Addressing, HostSetting, Malformed, Setting, version};
-use facts::stack::Compose;
-use model::apps::stack_app::Member;
-use model::remedies::app_naming::{replace_host, with_host, with_wildcard};
-use model::{CheckContext, CheckResult, Confidence, Findings, Severity};
+use swarm_facts::app::{Addressing, HostSetting, Malformed, Setting, version};
+use swarm_facts::stack::Compose;
+use swarm_model::apps::stack_app::Member;
+use swarm_model::remedies::app_naming::{replace_host, with_host, with_wildcard};
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Severity};
 
 check! {
     /// A clustered program is configured with an address at which its peers do not reach it.

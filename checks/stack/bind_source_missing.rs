@@ -1,7 +1,7 @@
 use super::{compose, file_and_line, line, subject, surroundings};
-use facts::Host;
-use model::placement::{is_open, satisfies};
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_model::placement::{is_open, satisfies};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// A path that a service mounts does not exist on this node.
@@ -32,7 +32,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let here = ctx.node_of(host)?;
     for service in &compose.services {
         let constraints: Vec<String> = service.constraints.iter().map(|c| c.value.clone()).collect();
-        let may = |node: &facts::swarm::Node| is_open(node) && satisfies(&constraints, node);
+        let may = |node: &swarm_facts::swarm::Node| is_open(node) && satisfies(&constraints, node);
         let binds: Vec<_> = service.mounts.iter().filter(|mount| mount.value.bind).collect();
         if binds.is_empty() {
             continue;

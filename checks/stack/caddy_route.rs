@@ -1,5 +1,5 @@
-use model::workloads::caddy;
-use model::{CheckContext, CheckResult, Findings};
+use swarm_model::workloads::caddy;
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A service asks Caddy for a route, and shares no network with it.

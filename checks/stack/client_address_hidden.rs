@@ -1,7 +1,7 @@
 use super::{compose, file_and_line, line, subject};
-use model::apps::stack_app::mounted;
-use model::apps::workload::base_name;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_model::apps::stack_app::mounted;
+use swarm_model::apps::workload::base_name;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// nginx allows only some clients, and the routing mesh hides their addresses.

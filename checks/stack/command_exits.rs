@@ -1,9 +1,9 @@
 use super::{compose, files, line, subject};
-use catalogue::programs::{PROGRAMS, RemovedOption};
-use facts::app::version;
-use facts::stack::StackService;
-use model::apps::workload::base_name;
-use model::{CheckContext, CheckResult, Confidence, Findings};
+use swarm_catalogue::programs::{PROGRAMS, RemovedOption};
+use swarm_facts::app::version;
+use swarm_facts::stack::StackService;
+use swarm_model::apps::workload::base_name;
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
     /// The command of a service exits at once, so swarm starts it again and again.

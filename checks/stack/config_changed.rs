@@ -1,6 +1,6 @@
 use super::{compose, file_and_line, line, surroundings};
-use facts::stack::Kind;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
+use swarm_facts::stack::Kind;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// A config of the stack exists already with other content.

@@ -1,5 +1,5 @@
-use model::workloads::data_folder;
-use model::{CheckContext, CheckResult, Findings};
+use swarm_model::workloads::data_folder;
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// The volume of a database is not mounted where its image stores the data.

@@ -1,6 +1,6 @@
 use super::{compose, files, line, subject};
-use model::apps::single_server::is_single_server;
-use model::{CheckContext, CheckResult, Findings};
+use swarm_model::apps::single_server::is_single_server;
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A database has several tasks that share nothing.

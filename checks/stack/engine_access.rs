@@ -1,11 +1,11 @@
 use super::{compose, files, line, subject};
-use facts::Sourced;
-use facts::stack::Stack;
-use facts::swarm::Node;
-use model::placement::{is_open, satisfies};
-use model::workloads::Workload;
-use model::workloads::engine_access::{access, flaws};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity};
+use swarm_facts::Sourced;
+use swarm_facts::stack::Stack;
+use swarm_facts::swarm::Node;
+use swarm_model::placement::{is_open, satisfies};
+use swarm_model::workloads::Workload;
+use swarm_model::workloads::engine_access::{access, flaws};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity};
 
 check! {
     /// A service that reads or manages the swarm cannot reach the engine API that it needs.

@@ -1,8 +1,8 @@
 use super::{compose, files, line, surroundings};
-use facts::stack::{Compose, Kind, StackResource};
-use facts::{Gap, GapReason, Host, Source};
-use model::remedy::shell_quote;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
+use swarm_facts::stack::{Compose, Kind, StackResource};
+use swarm_facts::{Gap, GapReason, Host, Source};
+use swarm_model::remedy::shell_quote;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The swarm does not have a network, secret or config that the stack expects.

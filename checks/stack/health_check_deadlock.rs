@@ -1,6 +1,6 @@
 use super::{compose, file_and_line, line, subject};
-use model::apps::configured_hosts::contains_host;
-use model::{CheckContext, CheckResult, Findings};
+use swarm_model::apps::configured_hosts::contains_host;
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// The health check of a service connects to the service by its own name.

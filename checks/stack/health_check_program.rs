@@ -1,8 +1,8 @@
 use super::{compose, file_and_line, line, subject};
-use catalogue::programs::PROGRAMS;
-use facts::app::version;
-use facts::stack::StackService;
-use model::{CheckContext, CheckResult, Confidence, Findings};
+use swarm_catalogue::programs::PROGRAMS;
+use swarm_facts::app::version;
+use swarm_facts::stack::StackService;
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
     /// The health check of a service calls a program that its image does not have.

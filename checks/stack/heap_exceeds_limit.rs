@@ -1,6 +1,6 @@
 use super::{compose, file_and_line, line, subject};
-use model::apps::workload::java_heap;
-use model::{CheckContext, CheckResult, Findings};
+use swarm_model::apps::workload::java_heap;
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// The Java heap of a service is as large as its memory limit.

@@ -1,5 +1,5 @@
 use super::{compose, file_and_line, is_on_host, line, subject};
-use model::{CheckContext, CheckResult, Findings};
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A service on the network `host` publishes a port through the routing mesh, or is on another network too.

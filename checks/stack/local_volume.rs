@@ -1,12 +1,12 @@
 use super::{compose, files, line, subject};
-use facts::Sourced;
-use facts::stack::{Compose, Kind, Stack, StackMount, StackResource, StackService};
-use facts::swarm::Node;
-use model::apps::workload::is_stateful;
-use model::phrase::joined;
-use model::placement::{is_open, satisfies};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity};
 use std::collections::BTreeMap;
+use swarm_facts::Sourced;
+use swarm_facts::stack::{Compose, Kind, Stack, StackMount, StackResource, StackService};
+use swarm_facts::swarm::Node;
+use swarm_model::apps::workload::is_stateful;
+use swarm_model::phrase::joined;
+use swarm_model::placement::{is_open, satisfies};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity};
 
 check! {
     /// A service has its data in a volume of one node, and its tasks may run on other nodes.

@@ -1,7 +1,7 @@
 use super::{compose, file_and_line, line, subject};
-use facts::stack::Compose;
-use facts::{Gap, Host};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_facts::stack::Compose;
+use swarm_facts::{Gap, Host};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// A log driver sends to a port of the routing mesh at localhost, which resolves to an IPv6 address.

@@ -1,6 +1,6 @@
 use super::{compose, files, line, subject};
-use model::apps::loopback_servers::loopback_server;
-use model::{CheckContext, CheckResult, Confidence, Findings};
+use swarm_model::apps::loopback_servers::loopback_server;
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
     /// A service is to be reachable from outside, and its program listens only on the loopback address of its container.

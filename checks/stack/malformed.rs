@@ -1,11 +1,11 @@
 use super::{file_and_line, is_offline, line, place, surroundings, unset_variables};
-use catalogue::engine_version::EngineVersion;
-use catalogue::programs::PROGRAMS;
-use facts::stack::{Compose, Kind, Refused, Stack, WithLine};
-use facts::{Host, Sourced};
-use model::phrase::and_more;
-use model::{CheckContext, CheckResult, Finding, Findings, Severity, Subject};
 use std::collections::{BTreeMap, BTreeSet};
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_catalogue::programs::PROGRAMS;
+use swarm_facts::stack::{Compose, Kind, Refused, Stack, WithLine};
+use swarm_facts::{Host, Sourced};
+use swarm_model::phrase::and_more;
+use swarm_model::{CheckContext, CheckResult, Finding, Findings, Severity, Subject};
 
 check! {
     /// `docker stack deploy` refuses the file.

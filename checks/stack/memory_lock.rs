@@ -1,5 +1,5 @@
 use super::{compose, files, line, subject};
-use model::{CheckContext, CheckResult, Confidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
     /// Elasticsearch or OpenSearch has to lock its memory, and its service does not raise the limit `memlock`.

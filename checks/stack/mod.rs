@@ -44,14 +44,14 @@ mod variable_unset;
 mod volume_changed;
 mod volume_unmountable;
 
-use facts::service::Service;
-use facts::stack::{Compose, Kind, Stack, StackService, Surroundings, Variable};
-use facts::{Gap, GapReason, Sourced};
-use model::apps::stack_app::{self, Member, files, line};
-use model::apps::workload::base_name;
-use model::workloads::{Rule, Workload};
-use model::{BuiltIn, CheckContext, CheckResult, Findings, Severity, Subject};
 use std::collections::BTreeSet;
+use swarm_facts::service::Service;
+use swarm_facts::stack::{Compose, Kind, Stack, StackService, Surroundings, Variable};
+use swarm_facts::{Gap, GapReason, Sourced};
+use swarm_model::apps::stack_app::{self, Member, files, line};
+use swarm_model::apps::workload::base_name;
+use swarm_model::workloads::{Rule, Workload};
+use swarm_model::{BuiltIn, CheckContext, CheckResult, Findings, Severity, Subject};
 
 /// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[

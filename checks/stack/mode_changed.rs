@@ -1,5 +1,5 @@
 use super::{compose, deployed, files, line, subject};
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// A service is deployed as replicated and is global in the stack file, or the other way round.

@@ -1,11 +1,11 @@
 use super::{compose, file_and_line, if_deployable, line, members, subject};
-use facts::Sourced;
-use facts::app::Setting;
-use facts::stack::{Compose, Kind, Stack, StackService};
-use model::apps::configured_hosts::hosts_in;
-use model::apps::stack_app::Member;
-use model::apps::traefik::only_stores_settings;
-use model::{CheckContext, CheckResult, Confidence, Findings};
+use swarm_facts::Sourced;
+use swarm_facts::app::Setting;
+use swarm_facts::stack::{Compose, Kind, Stack, StackService};
+use swarm_model::apps::configured_hosts::hosts_in;
+use swarm_model::apps::stack_app::Member;
+use swarm_model::apps::traefik::only_stores_settings;
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
     /// A service of the stack is configured with a name that it will not resolve.

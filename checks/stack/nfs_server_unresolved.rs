@@ -1,7 +1,7 @@
 use super::{compose, file_and_line, line, surroundings};
-use facts::stack::Kind;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 use std::net::IpAddr;
+use swarm_facts::stack::Kind;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 
 check! {
     /// A volume names an NFS or CIFS server that the nodes do not resolve.

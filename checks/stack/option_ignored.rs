@@ -1,9 +1,9 @@
 use super::{compose, files, is_offline, line, subject};
-use catalogue::engine_version::EngineVersion;
-use catalogue::programs::PROGRAMS;
-use facts::stack::{Ignored, Stack, WithLine};
-use facts::{Host, Sourced};
-use model::{CheckContext, CheckResult, Finding, Findings, Remedy, Severity, Subject};
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_catalogue::programs::PROGRAMS;
+use swarm_facts::stack::{Ignored, Stack, WithLine};
+use swarm_facts::{Host, Sourced};
+use swarm_model::{CheckContext, CheckResult, Finding, Findings, Remedy, Severity, Subject};
 
 check! {
     /// The file has options that swarm ignores.

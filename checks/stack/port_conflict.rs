@@ -1,12 +1,12 @@
 use super::{compose, file_and_line, line, place, subject};
-use facts::Host;
-use facts::host::{Listener, Owner, Protocol};
-use facts::service::{PublishedPort, Service};
-use facts::stack::{Stack, StackPort, StackService, WithLine};
-use model::links::swarm_ports::is_swarm_port;
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use swarm_facts::Host;
+use swarm_facts::host::{Listener, Owner, Protocol};
+use swarm_facts::service::{PublishedPort, Service};
+use swarm_facts::stack::{Stack, StackPort, StackService, WithLine};
+use swarm_model::links::swarm_ports::is_swarm_port;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 check! {
     /// A port that the stack publishes is in use.

@@ -1,11 +1,11 @@
 use super::{compose, file_and_line, line, members, subject};
-use catalogue::programs::PROGRAMS;
-use facts::Sourced;
-use facts::host::Protocol;
-use facts::stack::{Stack, StackPort, StackService, WithLine};
-use model::apps::workload::base_name;
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Findings};
+use swarm_catalogue::programs::PROGRAMS;
+use swarm_facts::Sourced;
+use swarm_facts::host::Protocol;
+use swarm_facts::stack::{Stack, StackPort, StackService, WithLine};
+use swarm_model::apps::workload::base_name;
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A service publishes a port on which its program does not listen.

@@ -1,8 +1,8 @@
 use super::{compose, files, line, members, subject};
-use facts::app::HostCheck;
-use facts::stack::{StackPort, WithLine};
-use model::apps::stack_app::Member;
-use model::{CheckContext, CheckResult, Confidence, Findings, Severity};
+use swarm_facts::app::HostCheck;
+use swarm_facts::stack::{StackPort, WithLine};
+use swarm_model::apps::stack_app::Member;
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Severity};
 
 check! {
     /// NiFi will refuse the requests that reach it through its published port.

@@ -1,11 +1,11 @@
 //! What a clustered program requires of its network and hostname, and a stack does not give it.
 
 use super::{file_and_line, files, line, subject};
-use facts::app::{Origin, Requirement, Setting};
-use facts::stack::{Compose, Kind};
-use model::apps::stack_app::Member;
-use model::remedies::app_naming::{replace_host, unique_name};
-use model::{Confidence, Findings, Severity};
+use swarm_facts::app::{Origin, Requirement, Setting};
+use swarm_facts::stack::{Compose, Kind};
+use swarm_model::apps::stack_app::Member;
+use swarm_model::remedies::app_naming::{replace_host, unique_name};
+use swarm_model::{Confidence, Findings, Severity};
 
 /// A unique hostname for the tasks of the service; one that is set and fits is kept.
 pub(super) fn proposed_hostname(member: &Member<'_>) -> String {

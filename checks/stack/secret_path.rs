@@ -1,5 +1,5 @@
-use model::workloads::secrets;
-use model::{CheckContext, CheckResult, Findings};
+use swarm_model::workloads::secrets;
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A service reads a secret that it is not given.

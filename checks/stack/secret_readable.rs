@@ -1,5 +1,5 @@
 use super::{compose, file_and_line, line, subject};
-use model::{CheckContext, CheckResult, Findings};
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A program refuses its key, because others than the owner may read it.

@@ -1,6 +1,6 @@
 use super::{compose, file_and_line, line, subject};
-use model::apps::workload::is_stateful;
-use model::{CheckContext, CheckResult, Findings};
+use swarm_model::apps::workload::is_stateful;
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// An update starts the new task first, and both tasks need the same port or data.

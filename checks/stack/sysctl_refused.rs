@@ -1,7 +1,7 @@
 use super::{compose, file_and_line, is_on_host, line, subject};
-use catalogue::programs::{PROGRAMS, has};
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Findings};
+use swarm_catalogue::programs::{PROGRAMS, has};
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A service sets a kernel setting that belongs to the node.

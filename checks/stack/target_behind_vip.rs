@@ -1,8 +1,8 @@
 use super::{compose, subject};
-use facts::stack::{Compose, StackService};
-use model::apps::stack_app::mounted;
-use model::apps::workload::base_name;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::stack::{Compose, StackService};
+use swarm_model::apps::stack_app::mounted;
+use swarm_model::apps::workload::base_name;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// Prometheus collects metrics from the VIP of several tasks.

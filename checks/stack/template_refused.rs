@@ -1,6 +1,6 @@
 use super::{compose, file_and_line, line, subject};
-use catalogue::programs::{PROGRAMS, has};
-use model::{CheckContext, CheckResult, Findings};
+use swarm_catalogue::programs::{PROGRAMS, has};
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// A value has `{{ }}` with something that swarm does not know.

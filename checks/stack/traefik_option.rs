@@ -1,6 +1,6 @@
 use super::{compose, files, line, subject};
-use model::apps::traefik::wrong_option;
-use model::{CheckContext, CheckResult, Confidence, Findings};
+use swarm_model::apps::traefik::wrong_option;
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
 
 check! {
     /// Traefik has an option with which it does not start, or finds no service.

@@ -1,9 +1,9 @@
 use super::{compose, files, line, subject};
-use facts::stack::{Compose, Kind, Stack, StackService, WithLine};
-use model::apps::traefik::{Flaw, Proxy, flaw, flaw_without_swarm, network_flaw, provider, proxy_flaw};
-use model::networks::network_names::{names_are_known, network_name};
-use model::{CheckContext, CheckResult, Confidence, Findings, Severity};
 use std::collections::BTreeMap;
+use swarm_facts::stack::{Compose, Kind, Stack, StackService, WithLine};
+use swarm_model::apps::traefik::{Flaw, Proxy, flaw, flaw_without_swarm, network_flaw, provider, proxy_flaw};
+use swarm_model::networks::network_names::{names_are_known, network_name};
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Severity};
 
 check! {
     /// A service of the stack asks Traefik for a route, and Traefik will not serve it.

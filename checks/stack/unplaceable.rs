@@ -1,9 +1,9 @@
 use super::{compose, file_and_line, line, subject};
-use facts::stack::{StackService, WithLine};
-use facts::swarm::Node;
-use model::phrase::joined;
-use model::placement::{Constraint, closed_because, is_open, satisfies};
-use model::{CheckContext, CheckResult, Evidence, Finding, Findings};
+use swarm_facts::stack::{StackService, WithLine};
+use swarm_facts::swarm::Node;
+use swarm_model::phrase::joined;
+use swarm_model::placement::{Constraint, closed_because, is_open, satisfies};
+use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings};
 
 check! {
     /// No node of this swarm can run the tasks of a service.

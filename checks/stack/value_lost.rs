@@ -1,10 +1,10 @@
 use super::{compose, file_and_line, files, if_deployable, line, place, subject};
-use facts::Sourced;
-use facts::stack::{Compose, SINGLE_DOLLAR_HASH, Stack, StackService};
-use model::phrase::{and_more, joined};
-use model::workloads::Workload;
-use model::workloads::variables::Mistake;
-use model::{CheckContext, CheckResult, Confidence, Findings, Severity, Subject};
+use swarm_facts::Sourced;
+use swarm_facts::stack::{Compose, SINGLE_DOLLAR_HASH, Stack, StackService};
+use swarm_model::phrase::{and_more, joined};
+use swarm_model::workloads::Workload;
+use swarm_model::workloads::variables::Mistake;
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Severity, Subject};
 
 check! {
     /// A value of the stack file does not reach the program as it is meant.

@@ -1,12 +1,12 @@
 use super::{compose, line, place, surroundings, unset_variables};
-use facts::Sourced;
-use facts::dotenv::DotenvFlaw;
-use facts::stack::{Compose, Kind, Stack, Variable};
-use model::remedy::shell_quote;
-use model::{
+use std::collections::BTreeSet;
+use swarm_facts::Sourced;
+use swarm_facts::dotenv::DotenvFlaw;
+use swarm_facts::stack::{Compose, Kind, Stack, Variable};
+use swarm_model::remedy::shell_quote;
+use swarm_model::{
     CheckContext, CheckResult, Effect, Evidence, Finding, Findings, Severity, Step, Subject, Target,
 };
-use std::collections::BTreeSet;
 
 check! {
     /// The file uses variables that are not set in this shell.

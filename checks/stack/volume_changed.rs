@@ -1,6 +1,6 @@
 use super::{compose, deployed, file_and_line, line};
-use facts::stack::Kind;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
+use swarm_facts::stack::Kind;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// The options of a volume differ from those that it was created with.

@@ -1,9 +1,9 @@
 use super::{compose, file_and_line, line};
-use catalogue::engine_version::EngineVersion;
-use facts::Host;
-use facts::stack::{Kind, StackResource, WithLine};
-use model::{CheckContext, CheckResult, Confidence, Findings, Severity, Subject};
 use std::net::IpAddr;
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_facts::Host;
+use swarm_facts::stack::{Kind, StackResource, WithLine};
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings, Severity, Subject};
 
 check! {
     /// The options of a volume are such that no node can mount it.

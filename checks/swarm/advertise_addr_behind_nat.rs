@@ -1,10 +1,10 @@
-use facts::Host;
-use facts::overlay::Overlay;
-use facts::swarm::{LocalState, NodeState, saved_ip};
-use model::links::local_addresses::{is_private, private_side_of};
-use model::remedies::rejoin::rejoin;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Target};
 use std::net::IpAddr;
+use swarm_facts::Host;
+use swarm_facts::overlay::Overlay;
+use swarm_facts::swarm::{LocalState, NodeState, saved_ip};
+use swarm_model::links::local_addresses::{is_private, private_side_of};
+use swarm_model::remedies::rejoin::rejoin;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Target};
 
 check! {
     /// The node is behind NAT, and the other nodes cannot use the address that it advertises.

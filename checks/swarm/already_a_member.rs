@@ -1,8 +1,8 @@
-use facts::swarm::LocalState;
-use facts::{Host, SignedDuration};
-use model::members::refused_requests::{is_no_older, refused_requests};
-use model::remedies::leave_swarm::leave_first;
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::members::refused_requests::{is_no_older, refused_requests};
+use swarm_model::remedies::leave_swarm::leave_first;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 /// The age up to which a refused command is reported.
 const MAX_REFUSAL_AGE: SignedDuration = SignedDuration::from_mins(30);

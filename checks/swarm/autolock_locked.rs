@@ -1,7 +1,7 @@
-use facts::Host;
-use facts::swarm::LocalState;
-use model::engine::copied_log::{component_error, is_copy, is_locked};
-use model::{CheckContext, CheckResult, Evidence, Findings, Step, Target};
+use swarm_facts::Host;
+use swarm_facts::swarm::LocalState;
+use swarm_model::engine::copied_log::{component_error, is_copy, is_locked};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step, Target};
 
 check! {
     /// The manager restarted with autolock enabled and waits for the unlock key.

@@ -1,12 +1,12 @@
-use catalogue::{Kind, shows};
-use facts::swarm::{Certificate, LocalState};
-use facts::{Gap, Host, Sourced};
-use model::data_root::root;
-use model::engine::copied_log::{component_error, is_copy};
-use model::phrase::minute;
-use model::remedies::init_flags::init_flags;
-use model::remedies::rejoin::join_target;
-use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Step, Target};
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::swarm::{Certificate, LocalState};
+use swarm_facts::{Gap, Host, Sourced};
+use swarm_model::data_root::root;
+use swarm_model::engine::copied_log::{component_error, is_copy};
+use swarm_model::phrase::minute;
+use swarm_model::remedies::init_flags::init_flags;
+use swarm_model::remedies::rejoin::join_target;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Step, Target};
 
 check! {
     /// The certificate that identifies the node in the swarm is expired or not yet valid.
@@ -142,7 +142,7 @@ fn renew(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
             flags: init_flags(host),
         }]);
     }
-    let shell_old = model::remedies::rejoin::old_entry(host.own_id().as_ref(), &node);
+    let shell_old = swarm_model::remedies::rejoin::old_entry(host.own_id().as_ref(), &node);
     let (remedy, remove_old_entry) = if is_manager {
         let replace = step!("swarm/replace-manager-entry", Target::AnyManager, shell_old, name = node);
         (remedy!("swarm/rejoin-expired-manager", host), replace)

@@ -1,8 +1,8 @@
-use facts::Host;
-use facts::log::Line;
-use facts::swarm::LocalState;
-use model::phrase::minute;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_facts::log::Line;
+use swarm_facts::swarm::LocalState;
+use swarm_model::phrase::minute;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The renewal of the node certificate is overdue.
@@ -54,7 +54,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let failed = |line: &&Line| line.message.contains("renew") && line.message.contains("certificate");
     if let Ok(log) = host.log.get()
         && let Some(line) =
-            log.lines.iter().rev().filter(|line| line.level >= facts::log::Level::Error).find(failed)
+            log.lines.iter().rev().filter(|line| line.level >= swarm_facts::log::Level::Error).find(failed)
     {
         finding.with(Evidence::log(log, line));
     }

@@ -1,12 +1,12 @@
-use catalogue::engine_version::EngineVersion;
-use facts::log::{Line, split_at_part};
-use facts::swarm::NodeState;
-use facts::{Host, SignedDuration};
-use model::engine::copied_log::is_copy;
-use model::members::moved_manager::addresses;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_facts::log::{Line, split_at_part};
+use swarm_facts::swarm::NodeState;
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::engine::copied_log::is_copy;
+use swarm_model::members::moved_manager::addresses;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 
 check! {
     /// A host connects to this manager and rejects its certificate.

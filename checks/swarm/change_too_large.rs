@@ -1,7 +1,7 @@
-use facts::Host;
-use model::freshness;
-use model::members::refused_requests::{is_no_older, refused_requests};
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
+use swarm_facts::Host;
+use swarm_model::freshness;
+use swarm_model::members::refused_requests::{is_no_older, refused_requests};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The managers refuse a change because it is larger than a raft message may be.

@@ -1,6 +1,6 @@
-use facts::{Host, NodeName};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 use std::net::IpAddr;
+use swarm_facts::{Host, NodeName};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject};
 
 check! {
     /// The clocks of the nodes differ.
@@ -37,7 +37,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         return Err(clocks.not_applicable("no other node answered an ICMP timestamp request"));
     }
     let skewed: Vec<_> =
-        answers.iter().filter(|(_, ahead)| ahead.abs() >= model::Thresholds::CLOCK_SKEW_MS).collect();
+        answers.iter().filter(|(_, ahead)| ahead.abs() >= swarm_model::Thresholds::CLOCK_SKEW_MS).collect();
     let Some((_, first)) = skewed.first() else { return Ok(()) };
     let agree = answers.iter().all(|(_, ahead)| (ahead - first).abs() <= AGREEMENT_MS);
     if answers.len() > 1 && agree {
@@ -68,7 +68,7 @@ fn report<'f>(
     evidence: Evidence,
     ahead: i64,
     out: &'f mut Findings<'_>,
-) -> &'f mut model::Finding {
+) -> &'f mut swarm_model::Finding {
     let finding = out.report(Subject::Node(node.clone()), summary, evidence);
     if ahead.abs() >= ERROR_MS {
         finding.severity(Severity::Error);

@@ -1,16 +1,16 @@
-use catalogue::{ErrorMatch, ErrorSource, Kind, shows};
-use facts::engine::Info;
-use facts::join_progress::JoinProgress;
-use facts::log::{Line, Program};
-use facts::swarm::LocalState;
-use facts::{Gap, Host, Sourced};
-use model::KnownRemedy as _;
-use model::engine::copied_log::{component_error, is_copy, is_locked};
-use model::members::join_failure::{is_about_raft, join_failure};
-use model::members::state_files::damaged_file;
-use model::phrase::{because, innermost, minute};
-use model::{CheckContext, CheckResult, Effect, Evidence, Finding, Findings, Remedy, Step};
 use std::net::SocketAddr;
+use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, shows};
+use swarm_facts::engine::Info;
+use swarm_facts::join_progress::JoinProgress;
+use swarm_facts::log::{Line, Program};
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{Gap, Host, Sourced};
+use swarm_model::KnownRemedy as _;
+use swarm_model::engine::copied_log::{component_error, is_copy, is_locked};
+use swarm_model::members::join_failure::{is_about_raft, join_failure};
+use swarm_model::members::state_files::damaged_file;
+use swarm_model::phrase::{because, innermost, minute};
+use swarm_model::{CheckContext, CheckResult, Effect, Evidence, Finding, Findings, Remedy, Step};
 
 check! {
     /// The swarm component of the engine exited with an error.
@@ -120,7 +120,7 @@ fn ended_by_command(host: &Host, info: &Sourced<Info>, out: &mut Findings<'_>) -
         .remedy(remedy!(
             "swarm/restart-and-force-new-cluster",
             node.clone(),
-            shell_backup = model::remedies::BACKUP
+            shell_backup = swarm_model::remedies::BACKUP
         ));
     Ok(())
 }

@@ -1,9 +1,9 @@
-use facts::Host;
-use facts::swarm::LocalState;
-use model::links::local_addresses::uplink_without_address;
-use model::remedies::restore_address::restore_address;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 use std::net::{IpAddr, SocketAddr};
+use swarm_facts::Host;
+use swarm_facts::swarm::LocalState;
+use swarm_model::links::local_addresses::uplink_without_address;
+use swarm_model::remedies::restore_address::restore_address;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// The node's data path address (`--data-path-addr`) is on no interface.

@@ -1,8 +1,8 @@
-use facts::engine::Info;
-use facts::swarm::RemoteManager;
-use facts::{Gap, Host, Sourced};
-use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
 use std::collections::BTreeMap;
+use swarm_facts::engine::Info;
+use swarm_facts::swarm::RemoteManager;
+use swarm_facts::{Gap, Host, Sourced};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
 
 check! {
     /// The examined hosts are members of different swarms, or the state of one host mixes two swarms.

@@ -1,7 +1,7 @@
-use facts::swarm::{Node, NodeState};
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 use std::collections::BTreeMap;
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// Two nodes of the swarm have the same hostname.
@@ -41,7 +41,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let last = same.last().map_or("NODE-ID", |node| node.id.as_str()).to_owned();
         out.report(Subject::Node(name.into()), summary, Evidence::value(nodes, shown)).remedy(remedy!(
             "swarm/set-unique-hostname",
-            facts::NodeName(last),
+            swarm_facts::NodeName(last),
             name
         ));
     }

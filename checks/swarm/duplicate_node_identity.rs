@@ -1,10 +1,10 @@
-use catalogue::{Kind, shows};
-use facts::log::{Line, Log, Program};
-use facts::{Host, SignedDuration, Sourced, Timestamp};
-use model::engine::copied_log::{agent_id, is_copy};
-use model::freshness;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Target};
 use std::cell::LazyCell;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::{Host, SignedDuration, Sourced, Timestamp};
+use swarm_model::engine::copied_log::{agent_id, is_copy};
+use swarm_model::freshness;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Target};
 
 /// How far back lost sessions are counted; one is lost every few seconds.
 const COUNTING_WINDOW: SignedDuration = freshness::RETRIED;

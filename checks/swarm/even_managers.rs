@@ -1,7 +1,7 @@
-use facts::swarm::{Node, NodeState};
-use model::members::node_entries::replacement;
-use model::phrase::{counted, joined};
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_model::members::node_entries::replacement;
+use swarm_model::phrase::{counted, joined};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The swarm has an even number of managers.

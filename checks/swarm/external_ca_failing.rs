@@ -1,8 +1,8 @@
-use facts::Host;
-use facts::log::{Line, Program};
-use model::freshness;
-use model::phrase::counted;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
+use swarm_facts::Host;
+use swarm_facts::log::{Line, Program};
+use swarm_model::freshness;
+use swarm_model::phrase::counted;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// The external CA of the swarm does not sign certificates.

@@ -1,11 +1,11 @@
-use facts::log::Line;
-use facts::{Host, SignedDuration};
-use model::links::gossip::gossip_keys::undecrypted;
-use model::members::moved_manager::addresses;
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use swarm_facts::log::Line;
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::links::gossip::gossip_keys::undecrypted;
+use swarm_model::members::moved_manager::addresses;
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// Hosts that are not nodes of this swarm send gossip to it, encrypted with the keys of another swarm.

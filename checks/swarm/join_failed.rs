@@ -1,19 +1,19 @@
-use catalogue::{Kind, When, shows};
-use facts::engine::Info;
-use facts::host::{Address, NeighbourState};
-use facts::link::Outcome;
-use facts::log::{Line, Log, Program};
-use facts::swarm::LocalState;
-use facts::{Host, SignedDuration, Sourced};
-use model::KnownRemedy as _;
-use model::links::reachability::{Reach, by_peer};
-use model::members::join_failure::{JoinFailure, is_about_raft, join_failure, unknown_failure};
-use model::members::refused_requests::{is_no_older, request_and_reason};
-use model::phrase::because;
-use model::remedies::rejoin::join_target;
-use model::remedies::retry_join::{join_again, retry_join};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy};
 use std::net::SocketAddr;
+use swarm_catalogue::{Kind, When, shows};
+use swarm_facts::engine::Info;
+use swarm_facts::host::{Address, NeighbourState};
+use swarm_facts::link::Outcome;
+use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{Host, SignedDuration, Sourced};
+use swarm_model::KnownRemedy as _;
+use swarm_model::links::reachability::{Reach, by_peer};
+use swarm_model::members::join_failure::{JoinFailure, is_about_raft, join_failure, unknown_failure};
+use swarm_model::members::refused_requests::{is_no_older, request_and_reason};
+use swarm_model::phrase::because;
+use swarm_model::remedies::rejoin::join_target;
+use swarm_model::remedies::retry_join::{join_again, retry_join};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy};
 
 /// The age up to which a failed join is reported.
 const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_hours(6);
@@ -165,7 +165,7 @@ fn uses_proxy(info: &Info, manager: Option<&str>) -> bool {
 /// The last attempt, unless it is too old or the host joined since.
 fn last_attempt<'a>(
     log: &'a Sourced<Log>,
-    now: facts::Timestamp,
+    now: swarm_facts::Timestamp,
     max_age: SignedDuration,
     in_progress: bool,
 ) -> Option<Attempt<'a>> {

@@ -1,12 +1,12 @@
-use facts::join_progress::{JoinProgress, Step as JoinStep};
-use facts::swarm::LocalState;
-use facts::{Gap, GapReason, Host, SignedDuration};
-use model::engine::copied_log::component_error;
-use model::members::join_evidence::{add_evidence, message, progress};
-use model::members::join_failure::{is_about_raft, join_failure};
-use model::remedies::rejoin::{join_command, join_target, role_name, was_manager};
-use model::remedies::retry_join::retry_join;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy};
+use swarm_facts::join_progress::{JoinProgress, Step as JoinStep};
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{Gap, GapReason, Host, SignedDuration};
+use swarm_model::engine::copied_log::component_error;
+use swarm_model::members::join_evidence::{add_evidence, message, progress};
+use swarm_model::members::join_failure::{is_about_raft, join_failure};
+use swarm_model::remedies::rejoin::{join_command, join_target, role_name, was_manager};
+use swarm_model::remedies::retry_join::retry_join;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy};
 
 check! {
     /// The node started to join the swarm and did not complete the join.
@@ -92,13 +92,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let summary = format!("{}{without}{}", progress(&join), trouble.unwrap_or_default());
     let last = join.error.or(join.reached.map(|(_, line)| line)).or(join.response);
     let Some(last) = last else { return Ok(()) };
-    let age = |at: facts::Timestamp| ctx.snapshot.taken.as_second() - at.as_second();
+    let age = |at: swarm_facts::Timestamp| ctx.snapshot.taken.as_second() - at.as_second();
     if join.error.is_none() && last.at.is_some_and(|at| age(at) < MAX_STEP_DURATION.as_secs()) {
         return Ok(());
     }
     // A step that is absent from the log proves nothing where lines are missing.
     if join.error.is_none() {
-        facts::log::Log::gap_since(log, join.reached.and_then(|(_, line)| line.at))?;
+        swarm_facts::log::Log::gap_since(log, join.reached.and_then(|(_, line)| line.at))?;
     }
     let finding = out.report(host, summary, Evidence::log(log, last));
     add_evidence(&join, log, finding);

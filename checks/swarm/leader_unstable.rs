@@ -1,10 +1,10 @@
-use catalogue::{Kind, match_signature};
-use facts::Host;
-use facts::log::{Line, Program};
-use model::engine::copied_log::may_be_manager;
-use model::freshness;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 use std::collections::BTreeSet;
+use swarm_catalogue::{Kind, match_signature};
+use swarm_facts::Host;
+use swarm_facts::log::{Line, Program};
+use swarm_model::engine::copied_log::may_be_manager;
+use swarm_model::freshness;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The managers elect a new leader again and again.

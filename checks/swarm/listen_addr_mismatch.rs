@@ -1,7 +1,7 @@
-use facts::Host;
-use model::remedies::rejoin::join_target;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 use std::net::SocketAddr;
+use swarm_facts::Host;
+use swarm_model::remedies::rejoin::join_target;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// A manager listens on another address or port than the one that it advertises.
@@ -59,7 +59,13 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         join_target(&host.name, ctx).map_or_else(|| "MANAGER:2377".to_owned(), |addr| addr.to_string());
     let (ip, port) = (advertised.ip(), advertised.port());
     finding.remedy(if only {
-        remedy!("swarm/listen-after-new-cluster", host, shell_backup = model::remedies::BACKUP, ip, port)
+        remedy!(
+            "swarm/listen-after-new-cluster",
+            host,
+            shell_backup = swarm_model::remedies::BACKUP,
+            ip,
+            port
+        )
     } else {
         remedy!("swarm/listen-after-rejoin", host, ip, shell_through = through)
     });

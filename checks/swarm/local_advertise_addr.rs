@@ -1,20 +1,20 @@
-use facts::host::Interface;
-use facts::log::Line;
-use facts::swarm::LocalState;
-use facts::{Gap, Host, NodeName, SignedDuration};
-use model::links::gossip::gossip_datagrams::member_without_udp;
-use model::links::local_addresses::{
+use std::net::IpAddr;
+use swarm_facts::host::Interface;
+use swarm_facts::log::Line;
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{Gap, Host, NodeName, SignedDuration};
+use swarm_model::links::gossip::gossip_datagrams::member_without_udp;
+use swarm_model::links::local_addresses::{
     is_beside_own, is_docker_bridge, is_hidden_by_bridge, is_routable, local_holder, routable_address,
     uplink_address,
 };
-use model::members::moved_manager::supplanted;
-use model::members::moved_worker::moved_workers;
-use model::members::node_entries::{is_former_self, replacement};
-use model::remedies::rejoin::{rejoin_manager, rejoin_worker};
-use model::{
+use swarm_model::members::moved_manager::supplanted;
+use swarm_model::members::moved_worker::moved_workers;
+use swarm_model::members::node_entries::{is_former_self, replacement};
+use swarm_model::remedies::rejoin::{rejoin_manager, rejoin_worker};
+use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject, Target,
 };
-use std::net::IpAddr;
 
 /// The age up to which a gossip warning counts; memberlist repeats it every 1 to 5 s.
 const MAX_WARNING_AGE: SignedDuration = SignedDuration::from_secs(20);

@@ -1,16 +1,16 @@
-use catalogue::{Kind, shows};
-use facts::artifact::{Artifact as _, Info};
-use facts::join_progress::since_start;
-use facts::log::{Line, Log};
-use facts::swarm::MANAGER_PORT;
-use facts::{FactGroup, Gap, GapReason, Host, SignedDuration, Source, Timestamp};
-use model::engine::copied_log::is_copy;
-use model::freshness;
-use model::members::managers::{Managers, Standing};
-use model::phrase::join_names;
-use model::remedies::init_flags::init_flags;
-use model::remedies::new_cluster::forced_cluster;
-use model::{
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::artifact::{Artifact as _, Info};
+use swarm_facts::join_progress::since_start;
+use swarm_facts::log::{Line, Log};
+use swarm_facts::swarm::MANAGER_PORT;
+use swarm_facts::{FactGroup, Gap, GapReason, Host, SignedDuration, Source, Timestamp};
+use swarm_model::engine::copied_log::is_copy;
+use swarm_model::freshness;
+use swarm_model::members::managers::{Managers, Standing};
+use swarm_model::phrase::join_names;
+use swarm_model::remedies::init_flags::init_flags;
+use swarm_model::remedies::new_cluster::forced_cluster;
+use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Step, Subject, Target,
 };
 

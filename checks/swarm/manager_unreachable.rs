@@ -1,8 +1,8 @@
-use facts::swarm::Node;
-use model::members::managers::Managers;
-use model::members::moved_manager::unlisted_caller;
-use model::members::node_entries::replacement;
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_facts::swarm::Node;
+use swarm_model::members::managers::Managers;
+use swarm_model::members::moved_manager::unlisted_caller;
+use swarm_model::members::node_entries::replacement;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// The leader does not reach a manager.

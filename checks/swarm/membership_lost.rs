@@ -1,7 +1,7 @@
-use facts::log::{Line, Log, Program};
-use facts::swarm::LocalState;
-use facts::{Host, SignedDuration, Timestamp};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step, Target};
+use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{Host, SignedDuration, Timestamp};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Step, Target};
 
 check! {
     /// This engine was a node of a swarm before its last start and is in no swarm now, although it did not leave.
@@ -134,8 +134,8 @@ fn earlier_membership(log: &Log) -> Option<EarlierMembership<'_>> {
 #[cfg(test)]
 mod tests {
     use super::earlier_membership;
-    use facts::log::Log;
-    use facts::parse::log::{Reading, read};
+    use swarm_facts::log::Log;
+    use swarm_facts::parse::log::{Reading, read};
 
     fn log(lines: &[(u32, &str, bool)]) -> Log {
         let text: String = lines

@@ -1,5 +1,5 @@
-use facts::{Gap, GapReason};
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
+use swarm_facts::{Gap, GapReason};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// A list of the swarm is too large for one gRPC message.

@@ -41,7 +41,7 @@ mod stale_manager_entry;
 mod state_damaged;
 mod too_many_managers;
 
-use model::BuiltIn;
+use swarm_model::BuiltIn;
 
 /// The checks of this folder.
 pub const CHECKS: &[&BuiltIn] = &[

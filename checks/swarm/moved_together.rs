@@ -1,12 +1,12 @@
 //! Stale addresses that no node can repair alone: nodes have swapped theirs, or the whole network has new ones.
 
-use facts::host::Address;
-use facts::link::Outcome;
-use facts::{Gap, Host};
-use model::links::local_addresses::{is_public, stopped_uplink};
-use model::members::identity::{Identity, Roster};
-use model::phrase::join_names;
-use model::{Confidence, Evidence, Finding, Findings, Subject};
+use swarm_facts::host::Address;
+use swarm_facts::link::Outcome;
+use swarm_facts::{Gap, Host};
+use swarm_model::links::local_addresses::{is_public, stopped_uplink};
+use swarm_model::members::identity::{Identity, Roster};
+use swarm_model::phrase::join_names;
+use swarm_model::{Confidence, Evidence, Finding, Findings, Subject};
 
 /// Reports the nodes that have the addresses of one another, as DHCP hands them out after a restart of all.
 pub(super) fn report_swapped(swapped: &[&Identity], host: &Host, out: &mut Findings<'_>) -> Result<(), Gap> {
@@ -26,7 +26,7 @@ pub(super) fn report_swapped(swapped: &[&Identity], host: &Host, out: &mut Findi
         // A node that was not examined is on the same network as this one.
         let uplink = node.uplink.as_ref().unwrap_or(&own);
         let shell_device = match &node.uplink {
-            Some(uplink) => model::shell_quote(&uplink.device),
+            Some(uplink) => swarm_model::shell_quote(&uplink.device),
             None => format!("$(ip -o addr show to {present} | cut -d ' ' -f 2)"),
         };
         steps.push(step!(
@@ -39,7 +39,7 @@ pub(super) fn report_swapped(swapped: &[&Identity], host: &Host, out: &mut Findi
         ));
     }
     // An engine that starts while another host still has its address would not find the others.
-    steps.extend(swapped.iter().map(|node| model::Step::restart_engine(&node.name)));
+    steps.extend(swapped.iter().map(|node| swarm_model::Step::restart_engine(&node.name)));
     if let Some(finding) = out.report_all(Subject::Cluster, summary, evidence) {
         finding.remedy(remedy!("swarm/give-addresses-back", host).then(steps));
     }
@@ -79,7 +79,7 @@ pub(super) fn report_renumbered<'f>(
         let shell_device = match &node.uplink {
             Some(uplink) => {
                 evidence.push(whereabouts(node, host)?);
-                model::shell_quote(&uplink.device)
+                swarm_model::shell_quote(&uplink.device)
             }
             None => format!("$(ip -o addr show to {new_subnet} | cut -d ' ' -f 2 | head -n 1)"),
         };

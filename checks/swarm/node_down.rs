@@ -1,11 +1,11 @@
-use facts::link::{Attempt, Outcome};
-use facts::swarm::{Node, NodeState};
-use facts::{Host, NodeName};
-use model::members::node_entries::{is_promoted, replacement};
-use model::phrase::joined;
-use model::remedies::remove_node::remove_node;
-use model::remedy::shell_quote;
-use model::{CheckContext, CheckResult, Evidence, Finding, Findings, Severity, Subject, Target};
+use swarm_facts::link::{Attempt, Outcome};
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_facts::{Host, NodeName};
+use swarm_model::members::node_entries::{is_promoted, replacement};
+use swarm_model::phrase::joined;
+use swarm_model::remedies::remove_node::remove_node;
+use swarm_model::remedy::shell_quote;
+use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings, Severity, Subject, Target};
 
 check! {
     /// The managers receive no heartbeat from a node.

@@ -1,9 +1,9 @@
-use catalogue::{Kind, shows};
-use facts::Host;
-use facts::swarm::LocalState;
-use model::freshness;
-use model::members::refused_requests::{is_no_older, refused_requests};
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::Host;
+use swarm_facts::swarm::LocalState;
+use swarm_model::freshness;
+use swarm_model::members::refused_requests::{is_no_older, refused_requests};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// A manager command was sent to a node that is not a manager.

@@ -1,6 +1,6 @@
-use facts::swarm::{Node, NodeState};
-use model::members::node_entries::is_promoted;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Target};
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_model::members::node_entries::is_promoted;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Target};
 
 check! {
     /// A node was promoted, and raft has not added it as a manager.

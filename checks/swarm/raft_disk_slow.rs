@@ -1,10 +1,10 @@
-use catalogue::engine_version::EngineVersion;
-use facts::log::{Line, Program, split_at_part};
-use facts::{Host, SignedDuration};
-use model::engine::copied_log::may_be_manager;
-use model::freshness;
-use model::phrase::counted;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_facts::log::{Line, Program, split_at_part};
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::engine::copied_log::may_be_manager;
+use swarm_model::freshness;
+use swarm_model::phrase::counted;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The disk of a manager is too slow for the raft log.
@@ -85,8 +85,8 @@ fn stall_seconds(line: &Line) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use super::stall_seconds;
-    use facts::log::{Level, Line, Program};
     use std::collections::BTreeMap;
+    use swarm_facts::log::{Level, Line, Program};
 
     fn stall(program: Program, message: &str) -> Option<f64> {
         stall_seconds(&Line {

@@ -1,6 +1,6 @@
-use facts::{Host, SignedDuration, Timestamp};
-use model::phrase::second;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::{Host, SignedDuration, Timestamp};
+use swarm_model::phrase::second;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 /// How long a certificate is valid before it was issued.
 const CERTIFICATE_BACKDATING: SignedDuration = SignedDuration::from_hours(1);

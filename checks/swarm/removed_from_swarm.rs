@@ -1,8 +1,8 @@
-use facts::Host;
-use facts::log::{Line, Program};
-use model::engine::copied_log::{agent_id, is_copy};
-use model::remedies::rejoin::{join_target, was_manager};
-use model::{CheckContext, CheckResult, Evidence, Findings, Step};
+use swarm_facts::Host;
+use swarm_facts::log::{Line, Program};
+use swarm_model::engine::copied_log::{agent_id, is_copy};
+use swarm_model::remedies::rejoin::{join_target, was_manager};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Step};
 
 check! {
     /// The managers removed this node from the swarm, and its engine has not noticed.

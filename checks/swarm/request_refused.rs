@@ -1,13 +1,13 @@
-use catalogue::{ErrorMatch, ErrorSource, Kind, shows};
-use facts::join_progress::since_start;
-use facts::log::Extent;
-use facts::log::{Line, Log, Program};
-use facts::swarm::LocalState;
-use facts::{Host, Sourced};
-use model::KnownRemedy as _;
-use model::freshness;
-use model::members::refused_requests::{is_no_older, request_and_reason};
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
+use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, shows};
+use swarm_facts::join_progress::since_start;
+use swarm_facts::log::Extent;
+use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{Host, Sourced};
+use swarm_model::KnownRemedy as _;
+use swarm_model::freshness;
+use swarm_model::members::refused_requests::{is_no_older, request_and_reason};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 check! {
     /// The engine refused a request about the swarm or its nodes.

@@ -1,6 +1,6 @@
-use facts::SignedDuration;
-use facts::swarm::{Node, NodeState};
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_facts::SignedDuration;
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// The rotation of the swarm's root CA waits for a node.

@@ -1,11 +1,11 @@
-use catalogue::{Kind, first_sign};
-use facts::join_progress::since_start;
-use facts::log::Line;
-use facts::{Host, SignedDuration};
-use model::phrase::innermost;
-use model::remedies::rejoin::{join_target, role_name, was_manager};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, Target};
 use std::net::SocketAddr;
+use swarm_catalogue::{Kind, first_sign};
+use swarm_facts::join_progress::since_start;
+use swarm_facts::log::Line;
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::phrase::innermost;
+use swarm_model::remedies::rejoin::{join_target, role_name, was_manager};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, Target};
 
 check! {
     /// The node has no session with the managers of its swarm, and its engine does not report it.
@@ -213,7 +213,7 @@ fn manager(host: &Host, ctx: &CheckContext<'_>) -> Target {
 }
 
 fn rejoin(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
-    let join = model::remedies::rejoin::join_command(None, join_target(&host.name, ctx));
+    let join = swarm_model::remedies::rejoin::join_command(None, join_target(&host.name, ctx));
     remedy!(
         "swarm/leave-earlier-swarm",
         host,
@@ -226,8 +226,8 @@ fn rejoin(host: &Host, ctx: &CheckContext<'_>) -> Remedy {
 #[cfg(test)]
 mod tests {
     use super::{innermost, next_failure_within, seconds};
-    use facts::log::{Level, Line, Program};
     use std::collections::BTreeMap;
+    use swarm_facts::log::{Level, Line, Program};
 
     fn failure(at: &str, backoff: &str) -> Line {
         Line {

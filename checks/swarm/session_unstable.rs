@@ -1,10 +1,10 @@
-use catalogue::{Kind, shows};
-use facts::log::{Line, Log, Program};
-use facts::swarm::Node;
-use facts::{Host, NodeName, SignedDuration, Sourced, Timestamp};
-use model::freshness;
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Subject};
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::swarm::Node;
+use swarm_facts::{Host, NodeName, SignedDuration, Sourced, Timestamp};
+use swarm_model::freshness;
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Subject};
 
 check! {
     /// A node loses its session with the managers again and again, and gets it back within seconds.

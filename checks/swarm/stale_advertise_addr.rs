@@ -1,23 +1,25 @@
 use super::moved_together::{lost_network, report_renumbered, report_swapped};
-use facts::host::Interface;
-use facts::join_progress::since_start;
-use facts::swarm::{LocalState, saved_ip};
-use facts::{GapReason, Host};
-use model::links::local_addresses::{
+use std::net::IpAddr;
+use swarm_facts::host::Interface;
+use swarm_facts::join_progress::since_start;
+use swarm_facts::swarm::{LocalState, saved_ip};
+use swarm_facts::{GapReason, Host};
+use swarm_model::links::local_addresses::{
     local_holder, private_side_of, stopped_uplink, uplink_address, uplink_without_address,
 };
-use model::members::identity::Roster;
-use model::members::managers::Managers;
-use model::members::moved_manager::moved_managers;
-use model::members::moved_worker::{MovedWorker, moved_workers};
-use model::phrase::joined;
-use model::remedies::rejoin::{join_target, rejoin_manager, rejoin_worker};
-use model::remedies::restore_address::{holder_of, move_address_back, restore_address, restore_network};
-use model::remedy::Relocation;
-use model::{
+use swarm_model::members::identity::Roster;
+use swarm_model::members::managers::Managers;
+use swarm_model::members::moved_manager::moved_managers;
+use swarm_model::members::moved_worker::{MovedWorker, moved_workers};
+use swarm_model::phrase::joined;
+use swarm_model::remedies::rejoin::{join_target, rejoin_manager, rejoin_worker};
+use swarm_model::remedies::restore_address::{
+    holder_of, move_address_back, restore_address, restore_network,
+};
+use swarm_model::remedy::Relocation;
+use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject, Target,
 };
-use std::net::IpAddr;
 
 check! {
     /// The node advertises an address that its host no longer has.

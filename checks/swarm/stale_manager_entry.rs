@@ -1,7 +1,7 @@
-use facts::Host;
-use model::members::node_entries::{is_former_self, replacement};
-use model::remedies::remove_node::remove_node;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, Target};
+use swarm_facts::Host;
+use swarm_model::members::node_entries::{is_former_self, replacement};
+use swarm_model::remedies::remove_node::remove_node;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Step, Target};
 
 check! {
     /// A host left the swarm while it was a manager, and its old entry is still a member of raft.

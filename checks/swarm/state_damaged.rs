@@ -1,11 +1,11 @@
-use facts::engine::Info;
-use facts::log::Log;
-use facts::swarm::LocalState;
-use facts::{Gap, GapReason, Host, Sourced};
-use model::engine::copied_log::{component_error, has_served, is_copy};
-use model::members::state_files::{StateFile, crash, damaged_file, start_error};
-use model::remedies::state_files::replace_state_file;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Finding, Findings};
+use swarm_facts::engine::Info;
+use swarm_facts::log::Log;
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{Gap, GapReason, Host, Sourced};
+use swarm_model::engine::copied_log::{component_error, has_served, is_copy};
+use swarm_model::members::state_files::{StateFile, crash, damaged_file, start_error};
+use swarm_model::remedies::state_files::replace_state_file;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Finding, Findings};
 
 check! {
     /// A state file of the engine is damaged, missing, or older than the other state files.

@@ -1,6 +1,6 @@
-use model::members::node_entries::replacement;
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
+use swarm_model::members::node_entries::replacement;
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The swarm has more than seven managers.

@@ -2,12 +2,12 @@
 
 use super::{Change, Kind, Prediction, meta};
 use crate::built_in;
-use catalogue::engine_version::EngineVersion;
-use facts::swarm::Node;
-use facts::{Fact, FactGroup, Gap, GapReason, Host, Snapshot};
-use model::Condition::{Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions, Unit};
-use model::phrase::join_names;
-use model::{
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_facts::swarm::Node;
+use swarm_facts::{Fact, FactGroup, Gap, GapReason, Host, Snapshot};
+use swarm_model::Condition::{Address, ConfigOptions, ConfigSyntax, StateFiles, SwarmOptions, Unit};
+use swarm_model::phrase::join_names;
+use swarm_model::{
     Check, CheckContext, CheckResult, Effect, Evidence, Finding, Findings, Severity, Step, Subject, Target,
 };
 
@@ -84,7 +84,7 @@ fn quorum(prediction: &Prediction<'_>, ctx: &CheckContext<'_>, out: &mut Finding
         ),
     };
     let shown = Evidence::value(nodes, format!("{all} managers, {up} reachable"));
-    let step = Step::manual(&node.name, Effect::Reads, text, [model::remedies::BACKUP.to_owned()]);
+    let step = Step::manual(&node.name, Effect::Reads, text, [swarm_model::remedies::BACKUP.to_owned()]);
     out.report(Subject::Node(node.name.clone()), summary, shown)
         .severity(if all == 1 { Severity::Warning } else { Severity::Error })
         .remedy(remedy!("what-if/protect-state", Target::AnyManager).then([step]));

@@ -1,9 +1,9 @@
 //! Which nodes can start a task from an image, by the tasks that they were given.
 
-use facts::NodeId;
-use facts::service::Task;
-use model::tasks::task_slots::lacks_image;
 use std::collections::HashMap;
+use swarm_facts::NodeId;
+use swarm_facts::service::Task;
+use swarm_model::tasks::task_slots::lacks_image;
 
 /// For each image and node, the newest task that got a container there or was rejected for its image.
 pub(super) struct Images<'a>(HashMap<(&'a str, &'a NodeId), &'a Task>);

@@ -1,7 +1,7 @@
 //! The data of a service that stays on its node.
 
-use facts::service::{Mount, Service};
 use std::path::Path;
+use swarm_facts::service::{Mount, Service};
 
 /// Paths that serve the same purpose on each node.
 const SYSTEM: [&str; 8] =

@@ -8,11 +8,11 @@ mod restarts;
 mod schedule;
 mod services;
 
-use catalogue::engine_version::EngineVersion;
-use facts::swarm::Node;
-use facts::{FactGroup, Gap, GapReason, NodeId};
-use model::{Check, CheckContext, CheckResult, Finding, Findings, Meta, Role, Severity, Step, Subject};
 use std::borrow::Cow;
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_facts::swarm::Node;
+use swarm_facts::{FactGroup, Gap, GapReason, NodeId};
+use swarm_model::{Check, CheckContext, CheckResult, Finding, Findings, Meta, Role, Severity, Step, Subject};
 
 /// A change that is planned.
 #[derive(Clone, Debug, PartialEq, Eq)]

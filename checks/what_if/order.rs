@@ -1,12 +1,12 @@
 //! The safe order of the steps of a change.
 
 use super::Change;
-use facts::service::Task;
-use facts::swarm::Node;
-use facts::{Availability, Gap, TaskState};
-use model::phrase::join_names;
-use model::remedies::BACKUP;
-use model::{CheckContext, Effect, Step, Target, shell_quote};
+use swarm_facts::service::Task;
+use swarm_facts::swarm::Node;
+use swarm_facts::{Availability, Gap, TaskState};
+use swarm_model::phrase::join_names;
+use swarm_model::remedies::BACKUP;
+use swarm_model::{CheckContext, Effect, Step, Target, shell_quote};
 
 pub(super) fn steps(change: &Change, ctx: &CheckContext<'_>) -> Result<Vec<Step>, Gap> {
     let mut nodes = change.nodes(ctx)?;

@@ -2,8 +2,8 @@
 //!
 //! Source: swarmkit `manager/orchestrator/restart/restart.go` (`shouldRestart`, `RecordRestartHistory`).
 
-use facts::service::{Service, Task};
-use model::tasks::task_slots::Slot;
+use swarm_facts::service::{Service, Task};
+use swarm_model::tasks::task_slots::Slot;
 
 /// Whether the slot of a task has no restart attempt left.
 ///

@@ -4,14 +4,14 @@
 
 use super::images::Images;
 use super::restarts;
-use facts::host::Protocol;
-use facts::service::{Resources, RestartCondition, Service};
-use facts::swarm::Node;
-use facts::{Gap, NodeId, TaskState};
-use model::CheckContext;
-use model::placement::{fits_platform, is_open, satisfies};
-use model::tasks::task_slots::slots;
 use std::collections::{BTreeMap, BTreeSet};
+use swarm_facts::host::Protocol;
+use swarm_facts::service::{Resources, RestartCondition, Service};
+use swarm_facts::swarm::Node;
+use swarm_facts::{Gap, NodeId, TaskState};
+use swarm_model::CheckContext;
+use swarm_model::placement::{fits_platform, is_open, satisfies};
+use swarm_model::tasks::task_slots::slots;
 
 /// Why a task gets no other node; of the nodes that fail for different reasons, the one that comes closest counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

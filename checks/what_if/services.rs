@@ -3,9 +3,9 @@
 use super::local_data::{LocalData, local_data};
 use super::schedule::{Fate, Obstacle, without};
 use super::{Kind, Prediction, meta};
-use facts::swarm::Node;
-use model::phrase::join_names;
-use model::{
+use swarm_facts::swarm::Node;
+use swarm_model::phrase::join_names;
+use swarm_model::{
     CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Subject, Target, shell_quote,
 };
 

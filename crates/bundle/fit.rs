@@ -1,8 +1,8 @@
 //! Keeping a bundle within what a reader takes.
 
 use super::{MAX_ARTIFACT_BYTES, MAX_MACHINE_BYTES};
-use facts::bundle::{ArtifactStatus, Bundle};
-use facts::{FactGroup, GapReason};
+use swarm_facts::bundle::{ArtifactStatus, Bundle};
+use swarm_facts::{FactGroup, GapReason};
 
 /// Drops artifacts over the size limits and records it in the manifest: first each artifact over its own limit, then, if the
 /// total is too large, the largest ones, logs first.

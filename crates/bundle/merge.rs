@@ -2,7 +2,7 @@
 
 use super::{Pseudonyms, Writer, each};
 use std::path::{Path, PathBuf};
-use terminal::error::ExpectedError;
+use swarm_terminal::error::ExpectedError;
 
 /// Writes the machines of all these bundles into one, under pseudonyms if wanted.
 pub fn merge(bundles: &[PathBuf], file: &Path, anonymize: bool) -> Result<(), ExpectedError> {

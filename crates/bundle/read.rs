@@ -5,13 +5,13 @@ use super::{
     FOLDER, MANIFEST, MAX_ARTIFACT_BYTES, MAX_ARTIFACTS, MAX_MACHINE_BYTES, MERGED, Merged, NODES, SUMS,
     folder, sums, upgrade,
 };
-use facts::bundle::{Bundle, Manifest, SCHEMA};
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Component, Path};
-use terminal::error::ExpectedError;
+use swarm_facts::bundle::{Bundle, Manifest, SCHEMA};
+use swarm_terminal::error::ExpectedError;
 
 /// The most a bundle may unpack to, machines and all.
 const MAX_BYTES: u64 = 8 << 30;

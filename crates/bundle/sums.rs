@@ -1,9 +1,9 @@
 //! Digests of the files in a bundle. They detect damage, not forgery.
 
 use super::SUMS;
-use os::sha256;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use swarm_os::sha256;
 
 /// The digests of these files, as `sha256sum -c` reads them.
 pub(super) fn of<'a>(files: impl Iterator<Item = (&'a str, &'a [u8])>) -> String {

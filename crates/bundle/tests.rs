@@ -1,8 +1,8 @@
 mod hostile;
 
 use super::{read_from, write};
-use facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest, SCHEMA};
-use facts::{FactGroup, GapReason, Timestamp};
+use swarm_facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest, SCHEMA};
+use swarm_facts::{FactGroup, GapReason, Timestamp};
 
 fn bundle() -> Bundle {
     let entry = |need, artifact: &str, status| Entry {
@@ -177,8 +177,8 @@ fn a_bundle_of_format_1_gives_the_report_of_today() {
     let report = |file: &str| {
         let bundle = super::read(&fixtures.join(file)).unwrap();
         let mut out = Vec::new();
-        let diagnosis = diagnosis::diagnose(&bundle);
-        report::Format::render(&report::Json, &diagnosis, &mut out).unwrap();
+        let diagnosis = swarm_diagnosis::diagnose(&bundle);
+        swarm_report::Format::render(&swarm_report::Json, &diagnosis, &mut out).unwrap();
         String::from_utf8(out).unwrap()
     };
     assert_eq!(report("format-1/demo.tar.zst"), report("no-leader.tar.zst"));
@@ -189,7 +189,7 @@ fn fuzz_bundles() {
     let mut packed = Vec::new();
     super::write_to(&bundle(), &mut packed).unwrap();
     let seeds = [zstd::decode_all(&packed[..]).unwrap(), packed];
-    fuzz::fuzz("bundles", 2_000, &seeds, |bytes| {
+    swarm_fuzz::fuzz("bundles", 2_000, &seeds, |bytes| {
         drop(read_from(bytes));
         drop(read_from(&zstd::encode_all(bytes, 1).unwrap()[..]));
     });

@@ -1,9 +1,9 @@
 //! Bundles of format 1 (written before 0.1.0): their keys get today's names while they are read.
 
 use super::{FORMAT_1, MERGED, MERGED_1};
-use facts::bundle::SCHEMA;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
+use swarm_facts::bundle::SCHEMA;
 
 /// An old name and the present one.
 type Renames = &'static [(&'static str, &'static str)];

@@ -1,13 +1,13 @@
 //! Writing a bundle. Values that may be secrets are withheld here.
 
 use super::{FOLDER, MANIFEST, MERGED, Merged, NODES, SUMS, sums, withheld};
-use facts::bundle::Bundle;
-use os::watchdog::Guard;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use terminal::error::ExpectedError;
+use swarm_facts::bundle::Bundle;
+use swarm_os::watchdog::Guard;
+use swarm_terminal::error::ExpectedError;
 
 /// Writes the bundle of one machine.
 pub fn write(bundle: &Bundle, path: &Path) -> Result<(), ExpectedError> {

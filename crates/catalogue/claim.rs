@@ -3,9 +3,9 @@
 //! Anyone who can send a request to a program can write into its log. A value from there is a [`Claim`], which cannot be
 //! formatted or quoted for a shell. Each method that turns it into a [`Logged`] value asks for a fact that confirms it.
 
-use facts::service::{Mount, Service};
 use serde::Serialize;
 use std::path::Path;
+use swarm_facts::service::{Mount, Service};
 
 /// A host, path or name in the output of a program.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! A command in a row or in a remedy.
 
-use facts::engine::{EngineAction, EngineService};
 use serde::Deserialize;
+use swarm_facts::engine::{EngineAction, EngineService};
 
 /// One command. In a table it is a string, `{ engine = "restart" }` or `{ rollback = "{service}" }`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]

@@ -1,8 +1,8 @@
 //! The version of an engine.
 
-use facts::Host;
-use facts::log::{Line, Log};
 use std::fmt;
+use swarm_facts::Host;
+use swarm_facts::log::{Line, Log};
 
 /// The version of an engine: `29.2.1`, `20.10.24+dfsg1`, `17.03.2-ce`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]

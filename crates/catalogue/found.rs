@@ -3,9 +3,9 @@
 use super::{ErrorSource, Kind, Meaning, Row, When};
 use crate::claim::{Claim, Logged, ValueOrigin};
 use crate::{Command, shell_quote};
-use facts::service::Service;
-use rows::Text;
 use std::collections::BTreeMap;
+use swarm_facts::service::Service;
+use swarm_rows::Text;
 
 /// A known error in a text.
 #[derive(Clone, Debug)]

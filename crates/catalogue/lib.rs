@@ -22,12 +22,12 @@ pub use kind::Kind;
 pub use place::ErrorSource;
 pub use quote::shell_quote;
 pub use row::{Meaning, Node, Row, When};
-pub use rows::{Pattern, embedded};
 pub use severity::Severity;
+pub use swarm_rows::{Pattern, embedded};
 
-use rows::Text;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
+use swarm_rows::Text;
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]

@@ -1,7 +1,7 @@
 //! What the catalogue reads in a text, to find out which of its words matter.
 
 use super::{ErrorSource, Row};
-use rows::Text;
+use swarm_rows::Text;
 
 impl ErrorSource {
     /// The rows that match a text, that it ends, or that only another word in it rules out.

@@ -2,8 +2,8 @@
 
 use super::{ErrorSource, Kind, Pattern};
 use crate::{Command, Effect, Severity};
-use rows::Text;
 use serde::Deserialize;
+use swarm_rows::Text;
 
 /// A known error.
 #[derive(Debug, Default, Deserialize)]
@@ -23,7 +23,7 @@ pub struct Row {
     pub when: Option<When>,
     /// The rows that it replaces then; empty for any.
     pub instead_of: Vec<String>,
-    /// The programs that write it, by [`facts::app::Program::name`].
+    /// The programs that write it, by [`swarm_facts::app::Program::name`].
     pub programs: Vec<String>,
     /// A later line that matches one of these ends it.
     pub over: Vec<Pattern>,
@@ -143,7 +143,7 @@ impl Row {
     }
 
     pub(super) fn matches(&self, text: &Text) -> bool {
-        rows::selects(text, &self.patterns, &self.also, &self.unless)
+        swarm_rows::selects(text, &self.patterns, &self.also, &self.unless)
     }
 
     /// Whether a text has what rules the row out.

@@ -1,10 +1,10 @@
 //! What fills a file system.
 
-use facts::host::Bulk;
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
+use swarm_facts::host::Bulk;
 use walkdir::WalkDir;
 
 const SEARCHED_FOR: Duration = Duration::from_millis(500);

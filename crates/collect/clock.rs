@@ -2,10 +2,10 @@
 
 use super::namespaces::Scope;
 use super::{Artifact, Session, why};
-use facts::host::Clock;
-use facts::{GapReason, artifact};
 use std::fs;
 use std::io;
+use swarm_facts::host::Clock;
+use swarm_facts::{GapReason, artifact};
 
 /// Time services, by process name, which the kernel truncates to 15 characters.
 const SERVICES: [(&str, &str); 6] = [

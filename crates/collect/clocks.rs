@@ -3,13 +3,13 @@
 
 use super::ip::{self, word};
 use super::{Artifact, Session, why};
-use facts::artifact;
-use facts::link::PeerClock;
 use socket2::{Domain, Protocol, Socket, Type};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddrV4, UdpSocket};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use swarm_facts::artifact;
+use swarm_facts::link::PeerClock;
 use tracing::debug;
 
 const QUESTION: u8 = 13;

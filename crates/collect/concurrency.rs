@@ -1,8 +1,8 @@
 //! Doing several things at once.
 
 use crate::why;
-use facts::GapReason;
 use futures_util::stream::{self, StreamExt as _};
+use swarm_facts::GapReason;
 
 /// Runs blocking work on a separate thread, so that a hanging read, for example from a dead NFS server, delays neither other
 /// work nor the exit of the program.

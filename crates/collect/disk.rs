@@ -2,14 +2,14 @@
 
 use super::files::{self, Mount};
 use super::{Artifact, ArtifactLocation, Session, spawn_detached, why};
-use facts::host::{ContainerLog, Disk};
-use facts::{GapReason, artifact};
 use nix::errno::Errno;
 use nix::sys::statvfs::{FsFlags, statvfs};
-use os::container;
 use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use swarm_facts::host::{ContainerLog, Disk};
+use swarm_facts::{GapReason, artifact};
+use swarm_os::container;
 
 /// The other directories: containerd's data, the logs of the host, and the run-time state of the engine.
 const OTHERS: [&str; 3] = ["/var/lib/containerd", "/var/log", "/run"];

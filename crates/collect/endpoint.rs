@@ -1,14 +1,14 @@
 //! Where the engine is spoken to, found the way the docker command finds it.
 
 use super::files;
-use facts::GapReason;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io::ErrorKind;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use terminal::error::ExpectedError;
+use swarm_facts::GapReason;
+use swarm_terminal::error::ExpectedError;
 
 const DEFAULT: &str = "unix:///var/run/docker.sock";
 
@@ -170,7 +170,7 @@ impl Endpoint {
     }
 
     fn of_context(name: &str, config: &Path) -> Result<Self, EndpointError> {
-        let digest = os::sha256::of(name);
+        let digest = swarm_os::sha256::of(name);
         let meta = config.join("contexts/meta").join(&digest).join("meta.json");
         let Some(Meta { endpoints }) = read_json(&meta)? else {
             return Err(EndpointError::Context { name: name.to_owned(), looked: meta });

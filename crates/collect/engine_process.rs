@@ -3,11 +3,11 @@
 use super::engine_service::{service, settings_changed, unit_file, unit_mistake};
 use super::namespaces::Scope;
 use super::{Artifact, Session, files};
-use facts::engine::{EngineProcess, Process, SocketFile};
-use facts::{Timestamp, artifact};
 use nix::unistd::{AccessFlags, eaccess};
 use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use swarm_facts::engine::{EngineProcess, Process, SocketFile};
+use swarm_facts::{Timestamp, artifact};
 
 /// Where packages install dockerd.
 const PROGRAMS: [&str; 5] = [

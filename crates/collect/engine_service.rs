@@ -1,11 +1,11 @@
 //! The service that starts the engine, read from the files of its service manager.
 
 use super::files;
-use facts::Timestamp;
-use facts::engine::{EngineService, ServiceManager, UnitMistake, UnitMistakeKind};
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use swarm_facts::Timestamp;
+use swarm_facts::engine::{EngineService, ServiceManager, UnitMistake, UnitMistakeKind};
 
 /// Units of the engine in the order in which they are looked for, and of the socket that they need.
 const UNITS: [&str; 3] = ["docker.service", "snap.docker.dockerd.service", "docker-ce.service"];
@@ -172,7 +172,7 @@ mod tests {
         assert_eq!(found(None).manager, ServiceManager::Unknown);
         std::fs::create_dir_all(path("etc/init.d")).unwrap();
         std::fs::write(path("etc/init.d/docker"), "").unwrap();
-        assert_eq!(found(None).command(facts::engine::EngineAction::Start), "/etc/init.d/docker start");
+        assert_eq!(found(None).command(swarm_facts::engine::EngineAction::Start), "/etc/init.d/docker start");
         std::fs::create_dir_all(path("run/systemd/system")).unwrap();
         std::fs::create_dir_all(path("etc/systemd/system/docker.service.d")).unwrap();
         std::fs::write(path("etc/systemd/system/docker.service.d/proxy.conf"), "").unwrap();
@@ -189,7 +189,7 @@ mod tests {
         std::fs::create_dir_all(path("proc/7")).unwrap();
         std::fs::write(path("proc/7/cgroup"), "0::/system.slice/snap.docker.dockerd.service\n").unwrap();
         assert_eq!(
-            found(Some(7)).command(facts::engine::EngineAction::Restart),
+            found(Some(7)).command(swarm_facts::engine::EngineAction::Restart),
             "snap restart docker.dockerd"
         );
     }

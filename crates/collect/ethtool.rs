@@ -1,9 +1,9 @@
 //! The driver and the offload features of network interfaces, from sysfs and over ethtool netlink.
 
-use facts::host::Interface;
 use netlink_sys::{Socket, SocketAddr, protocols::NETLINK_GENERIC};
 use nix::sys::{socket::setsockopt, socket::sockopt::ReceiveTimeout, time::TimeVal};
 use std::io;
+use swarm_facts::host::Interface;
 
 /// Timeout of one answer of the kernel.
 const TIMEOUT: TimeVal = TimeVal::new(1, 0);
@@ -133,7 +133,7 @@ mod tests {
     #[test]
     fn the_loopback_interface_has_features() {
         let Ok(family) = family() else {
-            return lab::skip("this kernel has no netlink interface for ethtool");
+            return swarm_lab::skip("this kernel has no netlink interface for ethtool");
         };
         let names = features(family, "lo").unwrap();
         assert!(names.iter().any(|name| name.starts_with("tx-checksum")), "{names:?}");

@@ -1,9 +1,6 @@
 //! Files of the node: the engine configuration, the swarm state, and some files in /etc.
 
 use super::{Artifact, ArtifactLocation, Session, spawn_detached, why};
-use facts::bundle::ArtifactStatus;
-use facts::host::OsRelease;
-use facts::{GapReason, Timestamp, artifact};
 use jiff::tz::TimeZone;
 use nix::fcntl::{OFlag, open};
 use nix::sys::stat::Mode;
@@ -11,6 +8,9 @@ use std::fs::File;
 use std::io::Read as _;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
+use swarm_facts::bundle::ArtifactStatus;
+use swarm_facts::host::OsRelease;
+use swarm_facts::{GapReason, Timestamp, artifact};
 
 /// The maximum size of a file.
 const SIZE_LIMIT: u64 = 1 << 20;
@@ -352,7 +352,7 @@ fn operating_system(text: &str, root: &Path) -> OsRelease {
 fn machine_digest() -> Option<String> {
     let file = read(Path::new("/etc/machine-id")).ok()??;
     let id = Some(file.content.trim_ascii()).filter(|id| id.len() == 32)?;
-    Some(os::sha256::of([b"swarm-doctor ", id].concat()).chars().take(16).collect())
+    Some(swarm_os::sha256::of([b"swarm-doctor ", id].concat()).chars().take(16).collect())
 }
 
 /// Unquotes a value of os-release as a shell does.
@@ -456,7 +456,7 @@ mod tests {
 
     #[test]
     fn a_forbidden_file_is_not_an_absent_one() {
-        lab::unprivileged(|| {
+        swarm_lab::unprivileged(|| {
             let directory = tempfile::tempdir().unwrap();
             let closed = directory.path().join("closed");
             std::fs::create_dir(&closed).unwrap();

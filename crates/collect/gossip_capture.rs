@@ -10,13 +10,13 @@ mod packet;
 use super::{Artifact, Session, why};
 use crate::bpf;
 use count::{Listened, count};
-use facts::gossip_capture::{GossipCapture, PeerCapture};
-use facts::{GapReason, artifact};
 use socket2::Type;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, UdpSocket};
 use std::time::{Duration, Instant};
+use swarm_facts::gossip_capture::{GossipCapture, PeerCapture};
+use swarm_facts::{GapReason, artifact};
 
 /// A member asks another once a second, each in its turn and in an order that is shuffled every round. So each of N
 /// others is heard within 2N seconds, and the last question needs time for its answer.

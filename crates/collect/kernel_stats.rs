@@ -1,9 +1,9 @@
 //! Counters of the kernel: neighbour table, connection tracking, reverse path filter.
 
 use super::{Artifact, Session};
-use facts::artifact;
-use facts::host::{ConntrackStats, KernelStats, NeighbourTable};
 use std::fs;
+use swarm_facts::artifact;
+use swarm_facts::host::{ConntrackStats, KernelStats, NeighbourTable};
 
 pub(super) async fn kernel_stats(session: &Session) -> Vec<Artifact> {
     let origin = "/proc/net/stat/arp_cache, /proc/net/stat/nf_conntrack, /proc/net/netstat";

@@ -48,12 +48,6 @@ mod trace;
 mod usage;
 
 use concurrency::{join_all, join_at_most, spawn_detached};
-use facts::artifact::{self, Id};
-use facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest};
-use facts::connection::request::{Request, Url};
-use facts::link::Peer;
-use facts::redact::redacted;
-use facts::{Fact, FactGroup, GapReason, NodeName, Snapshot, Timestamp};
 use futures_util::future::LocalBoxFuture;
 use futures_util::future::join;
 use namespaces::{Foreign, Scope};
@@ -64,6 +58,12 @@ use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
+use swarm_facts::artifact::{self, Id};
+use swarm_facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest};
+use swarm_facts::connection::request::{Request, Url};
+use swarm_facts::link::Peer;
+use swarm_facts::redact::redacted;
+use swarm_facts::{Fact, FactGroup, GapReason, NodeName, Snapshot, Timestamp};
 use tokio::sync::OnceCell;
 use tracing::debug;
 
@@ -71,7 +71,6 @@ pub use connections::request::entrance;
 pub use endpoint::{Endpoint, EndpointError};
 pub use engine_api::{Engine, filters};
 pub use engine_process::has_socket_unit;
-pub use facts::program::Program;
 pub use files::data_root;
 pub use join::{Secret, Target};
 pub use join::{greet, with_port};
@@ -79,6 +78,7 @@ pub use namespaces::listener_pid;
 pub use neighbour::neighbour;
 pub use raft::raft_log;
 pub use stack::StackFile;
+pub use swarm_facts::program::Program;
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]
@@ -125,7 +125,7 @@ pub struct Options {
     /// The program that a service runs, by name of the service, if given by the user.
     pub apps: std::collections::BTreeMap<String, String>,
     /// The connections that the user asks about.
-    pub connections: Vec<facts::connection::Connection>,
+    pub connections: Vec<swarm_facts::connection::Connection>,
     /// The URL to send a request for.
     pub request: Option<Url>,
     /// A node that serves its port, for a worker that knows of none.
@@ -325,7 +325,7 @@ impl Session {
             FactGroup::Certificates,
             FactGroup::Interfaces,
         ];
-        let sample = || async { facts::sample_of(&Snapshot::from_bundle(&self.partial(&needs).await)) };
+        let sample = || async { swarm_facts::sample_of(&Snapshot::from_bundle(&self.partial(&needs).await)) };
         self.peers.get_or_init(sample).await
     }
 
@@ -395,7 +395,7 @@ impl Session {
 
     /// Whether the user asks about this service.
     fn is_in_focus(&self, service: &str) -> bool {
-        self.options.focus.as_ref().is_some_and(|typed| facts::service::is_meant(typed, service))
+        self.options.focus.as_ref().is_some_and(|typed| swarm_facts::service::is_meant(typed, service))
     }
 
     /// The engine, once it answered.
@@ -490,7 +490,7 @@ impl Session {
 
     fn empty(&self) -> Bundle {
         let manifest = Manifest {
-            schema: facts::bundle::SCHEMA.into(),
+            schema: swarm_facts::bundle::SCHEMA.into(),
             tool: env!("CARGO_PKG_VERSION").into(),
             host: NodeName(files::hostname(&self.options.root)),
             taken: self.taken,
@@ -584,7 +584,7 @@ fn collect(id: Id, session: &Session) -> LocalBoxFuture<'_, Vec<Artifact>> {
 }
 
 /// The dockerd that runs on this machine now.
-pub fn dockerd() -> Option<facts::engine::Process> {
+pub fn dockerd() -> Option<swarm_facts::engine::Process> {
     engine_process::running()
 }
 

@@ -1,9 +1,9 @@
 //! Whether the engine can read the output of a container back. Asking one that cannot would leave an error in its log.
 
-use facts::GapReason;
-use facts::service::{Service, disables_log_cache};
 use serde::Deserialize;
 use std::collections::BTreeMap;
+use swarm_facts::GapReason;
+use swarm_facts::service::{Service, disables_log_cache};
 
 /// The log driver of a container, as the engine inspects it.
 #[derive(Debug, Default, Deserialize)]

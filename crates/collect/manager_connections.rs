@@ -1,8 +1,6 @@
 //! Who is connected to the manager port of this machine.
 
 use super::{Artifact, Session, netlink, why};
-use facts::artifact;
-use facts::swarm::{MANAGER_PORT, SwarmState};
 use netlink_packet_sock_diag::SockDiagMessage;
 use netlink_packet_sock_diag::inet::nlas::Nla;
 use netlink_packet_sock_diag::inet::{ExtensionFlags, InetRequest, InetResponse, SocketId, StateFlags};
@@ -10,6 +8,8 @@ use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::IpAddr;
+use swarm_facts::artifact;
+use swarm_facts::swarm::{MANAGER_PORT, SwarmState};
 
 /// The addresses that hold a connection to the manager port.
 pub(super) async fn manager_connections(session: &Session) -> Vec<Artifact> {

@@ -2,13 +2,13 @@
 
 use super::namespaces::Scope;
 use super::{Artifact, Session, why};
-use facts::artifact;
-use facts::host::{Module, ModuleState, Modules};
 use flate2::read::GzDecoder;
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::Read;
 use std::path::{Path, PathBuf};
+use swarm_facts::artifact;
+use swarm_facts::host::{Module, ModuleState, Modules};
 
 /// A module, its kernel configuration option, and a file that exists while it is active.
 struct Known {

@@ -2,7 +2,6 @@
 //! then the interfaces, settings and processes that it sees are not those of the node.
 
 use super::{Endpoint, engine_process, netlink};
-use facts::GapReason;
 use netlink_packet_core::Nla as _;
 use netlink_packet_sock_diag::SockDiagMessage;
 use netlink_packet_sock_diag::unix::nlas::{Nla, UnixDiagName};
@@ -11,11 +10,12 @@ use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use nix::sys::socket::{
     AddressFamily, SockFlag, SockType, UnixAddr, connect, getsockopt, socket, sockopt::PeerCredentials,
 };
-use os::container;
 use std::io;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use swarm_facts::GapReason;
+use swarm_os::container;
 
 /// What a collector reads, by the namespace that it belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

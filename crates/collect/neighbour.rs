@@ -1,8 +1,6 @@
 //! Reads the neighbour table of the kernel.
 
 use super::{Artifact, Session, netlink};
-use facts::host::{Neighbour, NeighbourState as State};
-use facts::{FactGroup, artifact};
 use netlink_packet_route::RouteNetlinkMessage;
 use netlink_packet_route::neighbour::{
     NeighbourAddress, NeighbourAttribute, NeighbourMessage, NeighbourState,
@@ -11,6 +9,8 @@ use netlink_sys::protocols::NETLINK_ROUTE;
 use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
+use swarm_facts::host::{Neighbour, NeighbourState as State};
+use swarm_facts::{FactGroup, artifact};
 
 /// An entry confirmed within this time was confirmed by the probes.
 const MAX_CONFIRMATION_AGE: Duration = Duration::from_secs(3);

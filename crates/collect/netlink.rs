@@ -4,8 +4,6 @@
 //! uses the same functions.
 
 use super::{Artifact, Session, why};
-use facts::host::{Address, Interface, PolicyRule, Route, RouteKind, RouteTable};
-use facts::{GapReason, artifact};
 use netlink_packet_core::{
     DecodeError, NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NetlinkDeserializable, NetlinkHeader, NetlinkMessage,
     NetlinkPayload, NetlinkSerializable, NlasIterator,
@@ -25,6 +23,8 @@ use nix::sys::{socket::setsockopt, socket::sockopt::ReceiveTimeout, time::TimeVa
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use swarm_facts::host::{Address, Interface, PolicyRule, Route, RouteKind, RouteTable};
+use swarm_facts::{GapReason, artifact};
 
 /// The buffer size for one datagram of an answer. The kernel fills at most this much; it needs more
 /// only for a single link with hundreds of virtual functions.

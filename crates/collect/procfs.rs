@@ -2,10 +2,10 @@
 
 use super::namespaces::Scope;
 use super::{Artifact, Session, why};
-use facts::host::{Memory, Sysctls};
-use facts::{GapReason, artifact};
 use std::fs;
 use std::io::ErrorKind;
+use swarm_facts::host::{Memory, Sysctls};
+use swarm_facts::{GapReason, artifact};
 
 /// The kernel settings that a swarm depends on.
 const SYSCTLS: [&str; 24] = [

@@ -4,11 +4,7 @@
 
 use super::{Artifact, ArtifactLocation, Session, millis, spawn_detached, why};
 use crate::join_at_most;
-use facts::program::{HOST, Program};
-use facts::program::{ProgramEnd, ProgramRun};
-use facts::{Fact, FactGroup, FactVisitor, GapReason, NodeName, Snapshot, Timestamp, artifact};
 use nix::unistd::{Uid, User};
-use os::process_group::ProcessGroup;
 use serde::Serialize;
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
@@ -16,6 +12,10 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::time::Duration;
+use swarm_facts::program::{HOST, Program};
+use swarm_facts::program::{ProgramEnd, ProgramRun};
+use swarm_facts::{Fact, FactGroup, FactVisitor, GapReason, NodeName, Snapshot, Timestamp, artifact};
+use swarm_os::process_group::ProcessGroup;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Command;
 
@@ -42,7 +42,7 @@ pub(super) async fn programs(session: &Session) -> Vec<Artifact> {
     }
     let needs: BTreeSet<FactGroup> = session.options.programs.iter().flat_map(Program::needs).collect();
     let needs: Vec<FactGroup> = needs.into_iter().collect();
-    let snapshot = facts::Snapshot::from_bundle(&session.partial(&needs).await);
+    let snapshot = swarm_facts::Snapshot::from_bundle(&session.partial(&needs).await);
     let run = |program: &Program| {
         let (program, input) = (program.clone(), input(program, &snapshot));
         async move {

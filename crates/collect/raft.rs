@@ -2,12 +2,12 @@
 //! encrypted, and not read.
 
 use super::{Artifact, ArtifactLocation, Session, files, millis, spawn_detached, why};
-use facts::swarm::RaftLog;
-use facts::{GapReason, artifact};
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read as _};
 use std::path::Path;
 use std::time::Duration;
+use swarm_facts::swarm::RaftLog;
+use swarm_facts::{GapReason, artifact};
 
 /// Where the log is, below the swarm's state.
 const PLACE: &str = "raft/wal-v3-encrypted";
@@ -114,8 +114,8 @@ fn number(bytes: &mut &[u8]) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::{PLACE, raft_log};
-    use facts::swarm::RaftLog;
     use std::fs;
+    use swarm_facts::swarm::RaftLog;
 
     /// A record as etcd frames it: its kind, a checksum, and its data.
     fn record(kind: u8, data: &[u8]) -> Vec<u8> {

@@ -3,10 +3,6 @@
 use super::firewall::Reader;
 use super::netns::connect_all;
 use super::{Artifact, ArtifactLocation, Session, files, kernel_stats, netlink, spawn_detached, why};
-use facts::balancer::{Backend, Rules, Sandbox};
-use facts::host::Protocol;
-use facts::network::Network;
-use facts::{Fact, FactGroup, GapReason, artifact};
 use nix::sched::{CloneFlags, setns};
 use std::fs::{self, File};
 use std::io::ErrorKind;
@@ -14,6 +10,10 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
+use swarm_facts::balancer::{Backend, Rules, Sandbox};
+use swarm_facts::host::Protocol;
+use swarm_facts::network::Network;
+use swarm_facts::{Fact, FactGroup, GapReason, artifact};
 
 /// The maximum number of namespaces that are entered.
 const MAX_NAMESPACES: usize = 64;

@@ -2,19 +2,19 @@
 
 use super::netns::Process;
 use super::{Session, spawn_detached};
-use facts::artifact::{self, Artifact as _};
-use facts::bundle::Bundle;
-use facts::connection::request::Url;
-use facts::messages;
-use facts::service::Task;
-use facts::{ContainerId, GapReason};
-use redaction::{Secrets, redact, redact_tokens};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use swarm_facts::artifact::{self, Artifact as _};
+use swarm_facts::bundle::Bundle;
+use swarm_facts::connection::request::Url;
+use swarm_facts::messages;
+use swarm_facts::service::Task;
+use swarm_facts::{ContainerId, GapReason};
+use swarm_redaction::{Secrets, redact, redact_tokens};
 
 /// The keys of names in a specification. A password that is also the name of its service has to stay readable.
 const NAMES: [&str; 6] = ["Aliases", "Hostname", "Image", "Name", "Source", "Target"];

@@ -1,8 +1,6 @@
 //! Listening TCP sockets, bound UDP sockets, and the processes that own them.
 
 use super::{Artifact, Session, netlink, why};
-use facts::artifact;
-use facts::host::{Listener, Owner, Protocol};
 use netlink_packet_core::Nla as _;
 use netlink_packet_sock_diag::SockDiagMessage;
 use netlink_packet_sock_diag::inet::nlas::Nla;
@@ -11,6 +9,8 @@ use netlink_sys::protocols::NETLINK_SOCK_DIAG;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::{fs, io};
+use swarm_facts::artifact;
+use swarm_facts::host::{Listener, Owner, Protocol};
 
 /// The ports of swarm and of remote administration. For their owners all processes are searched, as for those of TCP ports
 /// that are open to other hosts: a service may publish one of them.

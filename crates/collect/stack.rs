@@ -2,17 +2,17 @@
 
 use super::{Artifact, ArtifactLocation, Session, engine_api, spawn_detached};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use facts::dotenv;
-use facts::encoding::{Encoding, decode, unix_lines};
-use facts::parse::{compose_files, redact_compose_in_shell};
-use facts::stack::{
-    Compose, IN_FOLDERS, Kind, MOUNTED_FILES, OVERRIDES, STANDARD_INPUT, SURROUNDINGS, StackResource,
-    Surroundings, resolved,
-};
-use facts::{FactGroup, artifact};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
+use swarm_facts::dotenv;
+use swarm_facts::encoding::{Encoding, decode, unix_lines};
+use swarm_facts::parse::{compose_files, redact_compose_in_shell};
+use swarm_facts::stack::{
+    Compose, IN_FOLDERS, Kind, MOUNTED_FILES, OVERRIDES, STANDARD_INPUT, SURROUNDINGS, StackResource,
+    Surroundings, resolved,
+};
+use swarm_facts::{FactGroup, artifact};
 
 /// The most mounted files that are read.
 const MAX_FILES: usize = 32;

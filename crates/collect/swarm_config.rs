@@ -2,7 +2,7 @@
 
 use super::Session;
 use base64::Engine as _;
-use facts::service::ConfigFile;
+use swarm_facts::service::ConfigFile;
 
 /// The path and the text of a config, which the swarm limits to 1000 KiB. Callers store only what they parse from it.
 pub(super) async fn config(session: &Session, file: &ConfigFile) -> Option<(String, String)> {

@@ -1,7 +1,7 @@
 //! TLS that accepts any server certificate, and judges it afterwards where that is the question.
 
-use facts::connection::request::Served;
 use std::sync::{Arc, OnceLock};
+use swarm_facts::connection::request::Served;
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use tokio_rustls::rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
@@ -40,7 +40,7 @@ impl Unverified {
     /// What a client would think of the certificate that the server showed for this host.
     pub(super) fn judged(&self, host: &str) -> Option<Served> {
         let (own, issuers) = self.chain.get()?.split_first()?;
-        let dates = facts::parse::certificate_of_der(own).ok()?;
+        let dates = swarm_facts::parse::certificate_of_der(own).ok()?;
         let (not_before, not_after) = (dates.not_before, dates.not_after);
         // A certificate of version 1 cannot be parsed, and lists no names that a browser would accept.
         let Ok(parsed) = ParsedCertificate::try_from(own) else {

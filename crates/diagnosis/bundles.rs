@@ -3,14 +3,14 @@
 use crate::judge::{Diagnosis, Member, Profile, judge, judge_each, judge_swarm};
 use crate::policy::Policy;
 use crate::timeline::{self, Timeline};
-use facts::bundle::{Bundle, Manifest};
-use facts::{Snapshot, parallel};
-use model::Check;
 use std::panic::resume_unwind;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread;
-use terminal::error::ExpectedError;
+use swarm_facts::bundle::{Bundle, Manifest};
+use swarm_facts::{Snapshot, parallel};
+use swarm_model::Check;
+use swarm_terminal::error::ExpectedError;
 
 /// Examines bundles: one node as if swarm-doctor ran there, several as one swarm.
 pub fn offline(paths: &[PathBuf], policy: &Policy) -> Result<(Snapshot, Diagnosis), ExpectedError> {
@@ -48,7 +48,9 @@ fn skim(paths: &[PathBuf]) -> Result<(Option<Bundle>, Vec<Profile>), ExpectedErr
     let (sender, bundles) = mpsc::sync_channel(4);
     thread::scope(|scope| {
         let reader = scope.spawn(move || {
-            paths.iter().try_for_each(|path| bundle::skim(path, &mut |bundle| drop(sender.send(bundle))))
+            paths
+                .iter()
+                .try_for_each(|path| swarm_bundle::skim(path, &mut |bundle| drop(sender.send(bundle))))
         });
         let (mut first, mut profiles) = (None, Vec::new());
         for bundle in bundles {
@@ -63,7 +65,7 @@ fn skim(paths: &[PathBuf]) -> Result<(Option<Bundle>, Vec<Profile>), ExpectedErr
 
 /// Reads the nodes in these bundles, one after the other.
 fn each(paths: &[PathBuf], each: &mut dyn FnMut(Bundle)) -> Result<(), ExpectedError> {
-    paths.iter().try_for_each(|path| bundle::each(path, each))
+    paths.iter().try_for_each(|path| swarm_bundle::each(path, each))
 }
 
 /// Judges nodes together; `None` where there are none.
@@ -101,7 +103,7 @@ pub fn diagnose(bundle: &Bundle) -> Diagnosis {
 
 /// Judges a bundle by a policy.
 pub fn diagnose_by(bundle: &Bundle, policy: &Policy) -> Diagnosis {
-    judged(&facts::Snapshot::from_bundle(bundle), &bundle.manifest, policy)
+    judged(&swarm_facts::Snapshot::from_bundle(bundle), &bundle.manifest, policy)
 }
 
 /// Judges the facts of one node.

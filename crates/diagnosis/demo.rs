@@ -3,10 +3,10 @@
 use crate::diagnose_by;
 use crate::judge::Diagnosis;
 use crate::policy::{Policy, Selection};
-use bundle::embedded;
-use facts::bundle::Bundle;
-use rules::Catalogue;
-use terminal::error::ExpectedError;
+use swarm_bundle::embedded;
+use swarm_facts::bundle::Bundle;
+use swarm_rules::Catalogue;
+use swarm_terminal::error::ExpectedError;
 
 const BUNDLE: &[u8] = include_bytes!("../../fixtures/demo.tar.zst");
 

@@ -2,9 +2,9 @@
 
 use crate::judge::{Diagnosis, Member};
 use crate::policy::Policy;
-use facts::Snapshot;
-use facts::bundle::Manifest;
-use terminal::error::ExpectedError;
+use swarm_facts::Snapshot;
+use swarm_facts::bundle::Manifest;
+use swarm_terminal::error::ExpectedError;
 
 /// The examined nodes, judged by the built-in checks.
 pub struct Examination {

@@ -1,7 +1,7 @@
 //! Runs the checks on facts, and answers questions from their result. Nothing here contacts a node.
 
 #[macro_use]
-extern crate model;
+extern crate swarm_model;
 
 mod bundles;
 pub mod demo;

@@ -3,15 +3,15 @@
 use crate::Examination;
 use crate::judge::{Diagnosis, judge};
 use crate::policy::Policy;
-use checks::what_if::Change;
-use facts::{NodeId, Snapshot};
-use model::{Check, CheckContext, Finding, Severity};
-use terminal::error::ExpectedError;
-use terminal::spelling::hint;
+use swarm_checks::what_if::Change;
+use swarm_facts::{NodeId, Snapshot};
+use swarm_model::{Check, CheckContext, Finding, Severity};
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::spelling::hint;
 
 /// Fails if the change names no node of the swarm, or no version.
 pub fn predict(
-    asked: &options::Change,
+    asked: &swarm_options::Change,
     seen: &Examination,
     policy: &Policy,
 ) -> Result<Diagnosis, ExpectedError> {

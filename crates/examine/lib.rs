@@ -7,21 +7,21 @@ mod urls;
 pub mod version;
 
 use crate::fleet::Login;
-use catalogue::ErrorSource;
-use diagnosis::judge::{Diagnosis, Member, Profile};
-use diagnosis::matrix::Matrix;
-use diagnosis::policy::Policy;
-use facts::Snapshot;
-use model::Check;
-use options::{Run, Source};
 use std::path::Path;
 use std::time::Duration;
-use terminal::error::ExpectedError;
+use swarm_catalogue::ErrorSource;
+use swarm_diagnosis::judge::{Diagnosis, Member, Profile};
+use swarm_diagnosis::matrix::Matrix;
+use swarm_diagnosis::policy::Policy;
+use swarm_facts::Snapshot;
+use swarm_model::Check;
+use swarm_options::{Run, Source};
+use swarm_terminal::error::ExpectedError;
 
 pub use crate::fleet::collect;
 pub use crate::request::ExtraFacts;
-pub use diagnosis::{diagnose, diagnose_by, members, offline, together};
 pub use question::{asking, examination};
+pub use swarm_diagnosis::{diagnose, diagnose_by, members, offline, together};
 pub use urls::{masking_listed, request_listed};
 
 // For programs that were written against earlier releases.
@@ -59,7 +59,7 @@ pub async fn this_host(
     further: Option<&dyn Check>,
 ) -> Result<(Snapshot, Diagnosis), ExpectedError> {
     let member = live(&run.source, run.save.as_deref(), policy, asked).await?;
-    let (snapshot, mut diagnosis) = diagnosis::alone(member, further, policy);
+    let (snapshot, mut diagnosis) = swarm_diagnosis::alone(member, further, policy);
     Box::pin(request_listed(&run.source, &run.fleet, policy, &mut diagnosis)).await?;
     Ok((snapshot, diagnosis))
 }
@@ -91,7 +91,7 @@ pub async fn live(
     );
     let bundle = collect(source, policy, asked).await?;
     if let Some(path) = save {
-        bundle::write(&bundle, path)?;
+        swarm_bundle::write(&bundle, path)?;
     }
     Ok(Member::collected(bundle))
 }
@@ -110,15 +110,15 @@ fn none_examined(missing: &[fleet::Missing]) -> ExpectedError {
 }
 
 /// The paths between the nodes that the options name.
-pub async fn matrix(matrix: &options::Matrix) -> Result<Vec<Matrix>, ExpectedError> {
+pub async fn matrix(matrix: &swarm_options::Matrix) -> Result<Vec<Matrix>, ExpectedError> {
     if !matrix.bundle.is_empty() {
         return Ok(matrices(members(&matrix.bundle)?));
     }
     let listen = matrix.source.listen.or(Some(MATRIX_LISTENS));
     let asked = ExtraFacts { clocks: true, ..ExtraFacts::default() };
-    let source = options::Source { listen, ..matrix.source.clone() };
+    let source = swarm_options::Source { listen, ..matrix.source.clone() };
     if matrix.fleet.all_nodes {
-        let progress = matrix.output.format == options::Layout::Table;
+        let progress = matrix.output.format == swarm_options::Layout::Table;
         let wanted = fleet::Wanted { progress, ..fleet::Wanted::default() };
         let fleet::Gathered { members, missing, .. } =
             fleet::gather(&source, &matrix.fleet, asked, wanted).await?;
@@ -127,7 +127,7 @@ pub async fn matrix(matrix: &options::Matrix) -> Result<Vec<Matrix>, ExpectedErr
         return Ok(all);
     }
     let bundle = collect(&source, &Policy::default(), asked).await?;
-    Ok(vec![Matrix::of(&facts::Snapshot::from_bundle(&bundle), bundle.manifest.took_ms)])
+    Ok(vec![Matrix::of(&swarm_facts::Snapshot::from_bundle(&bundle), bundle.manifest.took_ms)])
 }
 
 /// The paths between these nodes.
@@ -136,7 +136,7 @@ fn matrices(mut members: Vec<Member>) -> Vec<Matrix> {
         let one = |member: &Member| Matrix::of(&member.snapshot, member.manifest.took_ms);
         return members.iter().map(one).collect();
     }
-    let names = diagnosis::judge::names(&members.iter().map(Profile::of).collect::<Vec<_>>());
+    let names = swarm_diagnosis::judge::names(&members.iter().map(Profile::of).collect::<Vec<_>>());
     members.sort_by(|one, other| one.manifest.host.cmp(&other.manifest.host));
     let one = |member: &Member| Matrix::of(&member.snapshot, member.manifest.took_ms).named(&names);
     members.iter().map(one).collect()

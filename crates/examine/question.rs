@@ -1,14 +1,14 @@
 //! Collects the facts that a question needs.
 
 use crate::{ExtraFacts, fleet, request};
-use diagnosis::Examination;
-use diagnosis::policy::Policy;
-use diagnosis::why::Question;
-use facts::connection::Connection;
 use futures_util::future::LocalBoxFuture;
-use options::Scope;
 use std::path::Path;
-use terminal::error::ExpectedError;
+use swarm_diagnosis::Examination;
+use swarm_diagnosis::policy::Policy;
+use swarm_diagnosis::why::Question;
+use swarm_facts::connection::Connection;
+use swarm_options::Scope;
+use swarm_terminal::error::ExpectedError;
 
 /// Examines what the options name. No finding is ignored: one that a gate accepts may still be the answer.
 pub fn examination<'a>(
@@ -29,7 +29,7 @@ async fn examine(scope: &Scope, save: Option<&Path>) -> Result<Examination, Expe
     }
     let mut source = scope.source.clone();
     if let Ok(options) = request::options(&source, ExtraFacts::default()) {
-        source.request_at = collect::entrance(&collect::Session::new(options)).await;
+        source.request_at = swarm_collect::entrance(&swarm_collect::Session::new(options)).await;
     }
     let wanted = fleet::Wanted { save, ..fleet::Wanted::default() };
     let fleet::Gathered { members, missing, .. } =

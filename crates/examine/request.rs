@@ -1,13 +1,13 @@
 //! What a command asks to be collected.
 
-use collect::{Endpoint, EndpointError, Options, Session, StackFile, Target};
-use diagnosis::policy::Policy;
-use facts::FactGroup;
-use facts::bundle::Bundle;
-use model::Check as _;
-use options::Source;
 use std::time::Duration;
-use terminal::error::ExpectedError;
+use swarm_collect::{Endpoint, EndpointError, Options, Session, StackFile, Target};
+use swarm_diagnosis::policy::Policy;
+use swarm_facts::FactGroup;
+use swarm_facts::bundle::Bundle;
+use swarm_model::Check as _;
+use swarm_options::Source;
+use swarm_terminal::error::ExpectedError;
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]

@@ -1,11 +1,11 @@
 //! The URLs in the configuration. Each run requests them, so a fix counts only once they answer again.
 
 use crate::examination;
-use diagnosis::judge::Diagnosis;
-use diagnosis::policy::Policy;
-use diagnosis::why::explain;
-use options::{Fleet, Scope, Source};
-use terminal::error::ExpectedError;
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_diagnosis::policy::Policy;
+use swarm_diagnosis::why::explain;
+use swarm_options::{Fleet, Scope, Source};
+use swarm_terminal::error::ExpectedError;
 
 /// The source, set to take the secret parts of these URLs out of logs. An earlier run has left them there.
 pub fn masking_listed(source: &Source, policy: &Policy) -> Source {

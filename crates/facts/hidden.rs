@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-pub use redaction::Withheld;
+pub use swarm_redaction::Withheld;
 
 /// The key of a stored service under which its [`Hidden`] is.
 pub const KEY: &str = "Hidden";

@@ -5,9 +5,9 @@
 //! generation is determined from the log lines.
 
 use crate::log::{Line, Log};
-use rows::{Row, embedded};
 use serde::Deserialize;
 use std::sync::LazyLock;
+use swarm_rows::{Row, embedded};
 
 /// A step of a join, in the order in which they happen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]

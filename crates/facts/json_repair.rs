@@ -151,7 +151,7 @@ mod tests {
             "{\"live-restore\": true,, \"mtu\": 1450 \"debug\": false,}",
             "{\"default-address-pools\": [{\"base\": \"10.0.0.0/8\", \"size\": 24}]",
         ];
-        fuzz::fuzz("daemon_json", 5_000, &seeds, |bytes| {
+        swarm_fuzz::fuzz("daemon_json", 5_000, &seeds, |bytes| {
             let text = String::from_utf8_lossy(bytes);
             if let Some((repaired, _)) = repair_json(&text) {
                 // dockerd skips a byte order mark, and serde_json does not.

@@ -48,12 +48,12 @@ pub use fact::{FACT_KEYWORD, Fact, FactGroup, GAP_KEY, Gap, GapReason, Source, S
 pub use ids::{ContainerId, NetworkId, NodeId, NodeName, ServiceId, TaskId};
 pub use jiff::{SignedDuration, Timestamp};
 pub use json_repair::{JsonRepair, JsonRepairKind, repair_json};
-pub use netfilter as firewall;
 pub use peers::{are_paired, is_probed_whole, peers_of, sample_of};
 pub use schema::schema;
 pub use snapshot::declared as artifact;
 pub use snapshot::{FactVisitor, Host, Snapshot};
 pub use states::{Availability, TaskState};
+pub use swarm_netfilter as firewall;
 pub use text::Text;
 
 // For programs that were written against earlier releases.

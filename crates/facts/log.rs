@@ -1,6 +1,6 @@
 //! Log lines of the engine, of systemd about its units, and of the kernel.
 
-pub use rows::has_part;
+pub use swarm_rows::has_part;
 
 use crate::{Gap, GapReason, Sourced};
 use jiff::Timestamp;

@@ -1,9 +1,9 @@
 //! Where a probe that got no answer was last seen.
 
 use crate::host::{Neighbour, PolicyRule, Route};
-use netfilter::Ruleset;
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, SocketAddr};
+use swarm_netfilter::Ruleset;
 
 /// The way of one packet through the network namespaces of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

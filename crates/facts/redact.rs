@@ -18,8 +18,8 @@ pub fn redacted(artifact: &str, mut content: Vec<u8>) -> Vec<u8> {
         _ if is_stack_file(artifact) => crate::parse::redact_compose(text).into_owned(),
         artifact::Nodes::PATH => nodes(text),
         artifact::Services::PATH => services(text),
-        _ if is_output => redaction::redact_output(text).into_owned(),
-        _ => redaction::redact(text).into_owned(),
+        _ if is_output => swarm_redaction::redact_output(text).into_owned(),
+        _ => swarm_redaction::redact(text).into_owned(),
     });
     content
 }
@@ -31,7 +31,7 @@ pub fn is_stack_file(artifact: &str) -> bool {
 
 /// The node list. Constraints are compared with its labels, so a plain word stays under a name such as `auth`.
 fn nodes(text: &str) -> String {
-    let clean = redaction::redact(text).into_owned();
+    let clean = swarm_redaction::redact(text).into_owned();
     let parse = |text: &str| serde_json::from_str::<Vec<Value>>(text).ok();
     let parsed = (clean != text).then(|| parse(text).zip(parse(&clean))).flatten();
     let Some((whole, mut nodes)) = parsed else { return clean };
@@ -40,8 +40,8 @@ fn nodes(text: &str) -> String {
         let kept = node.pointer_mut("/Spec/Labels").and_then(Value::as_object_mut);
         let Some((labels, kept)) = labels.zip(kept) else { continue };
         for (name, value) in labels {
-            let is_word = value.as_str().is_some_and(redaction::is_plain);
-            if is_word && kept.contains_key(name) && !redaction::is_secret(&name.replace("auth", "")) {
+            let is_word = value.as_str().is_some_and(swarm_redaction::is_plain);
+            if is_word && kept.contains_key(name) && !swarm_redaction::is_secret(&name.replace("auth", "")) {
                 kept.insert(name.clone(), value.clone());
             }
         }
@@ -51,7 +51,7 @@ fn nodes(text: &str) -> String {
 
 /// The service list, with a note in each service on the values that are now hidden.
 fn services(text: &str) -> String {
-    let clean = redaction::redact(text).into_owned();
+    let clean = swarm_redaction::redact(text).into_owned();
     let parsed = (clean != text).then(|| serde_json::from_str::<Vec<Value>>(&clean).ok()).flatten();
     let Some(mut services) = parsed else { return clean };
     for (service, hidden) in

@@ -28,11 +28,11 @@ use crate::swarm::{Certificate, Cluster, LocalState, Node, RaftLog, RemoteManage
 use crate::usage::Usage;
 use crate::{Fact, FactGroup, Gap, NodeId, NodeName, parallel};
 use jiff::Timestamp;
-use netfilter::Ruleset;
 use schemars::JsonSchema;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use swarm_netfilter::Ruleset;
 
 /// Is shown facts of different types.
 pub trait FactVisitor {

@@ -4,18 +4,18 @@
 use super::plan::note_open_steps;
 use super::unsettled::OutOfSight;
 use super::{Ended, Interrupts, Level, Plan, ensure_answerable, fix};
-use diagnosis::judge::{Diagnosis, MapNode, NOT_EXAMINED, Role};
-use diagnosis::policy::Policy;
-use examine::fleet::Reach;
-use facts::NodeName;
-use facts::swarm::NodeState;
-use model::{Finding, Severity};
-use options::{Fixing, Fleet, Run};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
-use terminal::{Console, MessageKind};
+use swarm_diagnosis::judge::{Diagnosis, MapNode, NOT_EXAMINED, Role};
+use swarm_diagnosis::policy::Policy;
+use swarm_examine::fleet::Reach;
+use swarm_facts::NodeName;
+use swarm_facts::swarm::NodeState;
+use swarm_model::{Finding, Severity};
+use swarm_options::{Fixing, Fleet, Run};
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
+use swarm_terminal::{Console, MessageKind};
 
 /// Timeout of a fix on another node. The node finishes or rolls back without the connection, too.
 const REMOTE_FIX_TIMEOUT: Duration = Duration::from_secs(600);
@@ -109,9 +109,9 @@ impl Rollout<'_> {
     }
 
     async fn examine(&self) -> Expected<Swarm> {
-        let mut gathered = self.interrupts.unless_caught(examine::gather(self.run)).await??;
+        let mut gathered = self.interrupts.unless_caught(swarm_examine::gather(self.run)).await??;
         let reach = std::mem::take(&mut gathered.reach);
-        Ok(Swarm { diagnosis: examine::all_nodes(gathered, self.policy)?.1, reach })
+        Ok(Swarm { diagnosis: swarm_examine::all_nodes(gathered, self.policy)?.1, reach })
     }
 
     /// Shows what the node would do, and asks; `None` to quit.

@@ -1,7 +1,7 @@
 //! Whether a plan may be applied: by what the command line allows, and by the answer at the terminal.
 
-use facts::NodeName;
-use options::Level;
+use swarm_facts::NodeName;
+use swarm_options::Level;
 
 /// What the command line says about consent.
 #[derive(Clone, Copy)]

@@ -1,8 +1,8 @@
 //! Why a fix did not go on. Decisions match on the variant and never on a message.
 
-use facts::GapReason;
 use std::io;
 use std::path::PathBuf;
+use swarm_facts::GapReason;
 use thiserror::Error;
 
 /// A result of a fix.

@@ -3,11 +3,11 @@
 use super::journal::{self, Record, StepState};
 use super::lock;
 use super::system::real::RealSystem;
-use checks::interrupted_fix::{InterruptedFixes, OpenReceipt};
-use examine::fleet::Login;
-use model::Findings;
-use options::Source;
 use std::path::Path;
+use swarm_checks::interrupted_fix::{InterruptedFixes, OpenReceipt};
+use swarm_examine::fleet::Login;
+use swarm_model::Findings;
+use swarm_options::Source;
 
 /// The findings about them; `None` if there are none, if a fix is still at work, or if another host is examined.
 pub fn interrupted_fixes(source: &Source, state_dir: &Path) -> Option<Findings<'static>> {

@@ -26,32 +26,32 @@ mod workload;
 
 pub use all_nodes::fix_all_nodes;
 pub use interrupted::interrupted_fixes;
-pub use options::Level;
 pub use plan::Plan;
 pub use script::script;
 pub use signals::{Interrupts, Signal};
+pub use swarm_options::Level;
 
-use collect::Secret;
 use consent::{Consent, Permission};
-use diagnosis::judge::Diagnosis;
-use diagnosis::policy::Policy;
 use error::{FixError, Result};
-use examine::request::{ExtraFacts, options};
-use facts::NodeName;
 use hyper::Method;
 use journal::Outcome;
 use lock::State;
-use options::{Fixing, Receipts, Run, Source};
 use serde_json::Value;
 use session::Session;
 use std::collections::BTreeSet;
 use std::io::IsTerminal as _;
 use std::path::PathBuf;
+use swarm_collect::Secret;
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_diagnosis::policy::Policy;
+use swarm_examine::request::{ExtraFacts, options};
+use swarm_facts::NodeName;
+use swarm_options::{Fixing, Receipts, Run, Source};
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
+use swarm_terminal::{Console, MessageKind};
 use system::real::RealSystem;
 use system::{Identity, System};
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
-use terminal::{Console, MessageKind};
 
 /// What operations need to know beyond their own values.
 pub struct FixContext<'a> {
@@ -230,7 +230,7 @@ pub async fn undo(
     receipt: Option<&str>,
     source: &Source,
     kept: &Receipts,
-    confirmation: &options::Confirmation,
+    confirmation: &swarm_options::Confirmation,
     console: &Console,
 ) -> std::result::Result<Ended, ExpectedError> {
     let Some(id) = receipt else {
@@ -257,7 +257,7 @@ pub async fn undo(
 pub async fn undo_receipt(
     id: &str,
     receipts: &std::path::Path,
-    confirmation: &options::Confirmation,
+    confirmation: &swarm_options::Confirmation,
     context: &FixContext<'_>,
     console: &Console,
 ) -> std::result::Result<Ended, ExpectedError> {

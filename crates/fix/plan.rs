@@ -1,11 +1,11 @@
 //! What a fix would do about a finding here, and what it has to leave to others.
 
-use diagnosis::judge::Diagnosis;
-use facts::NodeName;
-use model::remedies::new_cluster::forced_cluster;
-use model::{Confidence, Effect, Evidence, Finding, Remedy, Risk, Step, Subject};
-use options::Level;
 use std::collections::BTreeSet;
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_facts::NodeName;
+use swarm_model::remedies::new_cluster::forced_cluster;
+use swarm_model::{Confidence, Effect, Evidence, Finding, Remedy, Risk, Step, Subject};
+use swarm_options::Level;
 
 /// The part of a remedy that belongs to this node.
 #[derive(Clone, Debug)]
@@ -170,10 +170,10 @@ impl Plan {
             _ if !self.here.is_empty() => "its fix was declined, refused or not enough; see above".to_owned(),
             (Some(why), ..) => why.to_string(),
             (_, Some(step), _) => format!("run the fix on {}", step.target()),
-            (.., Some(step)) if step.effect() == model::Effect::GrantsAccess => {
+            (.., Some(step)) if step.effect() == swarm_model::Effect::GrantsAccess => {
                 "the remedy widens access, so it is your decision".to_owned()
             }
-            (.., Some(step)) if step.commands().is_empty() || step.effect() == model::Effect::Reads => {
+            (.., Some(step)) if step.commands().is_empty() || step.effect() == swarm_model::Effect::Reads => {
                 "it needs a value or a decision from you".to_owned()
             }
             (.., Some(_)) => "its commands need your review, and have no automatic undo".to_owned(),
@@ -249,11 +249,11 @@ fn too_weak(finding: &Finding) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use report::{Format as _, Human, Page};
+    use swarm_report::{Format as _, Human, Page};
 
     #[test]
     fn a_fix_with_an_open_step_is_not_called_healthy() {
-        let mut diagnosis = diagnosis::demo::diagnosis().unwrap();
+        let mut diagnosis = swarm_diagnosis::demo::diagnosis().unwrap();
         let node = NodeName::from("node1");
         let mut plan = Plan::all(&diagnosis, &node).remove(0);
         let by_hand = |effect, command: &str| Step::manual(&node, effect, "go on", [command.to_owned()]);

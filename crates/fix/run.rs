@@ -5,7 +5,7 @@ use super::journal::{Event, Outcome, Receipt, Record, RecordedStep, StepState};
 use super::ops::{Operation, Reversal, settle_new_cluster, start_engine};
 use super::{FixContext, Level, workload};
 use std::path::Path;
-use terminal::{Console, MessageKind};
+use swarm_terminal::{Console, MessageKind};
 
 /// Applies all operations in order. Each is recorded before it begins, with the state that it replaces.
 ///

@@ -1,11 +1,11 @@
 //! The commands of plans as a script for the nodes that they are for.
 
 use super::plan::Plan;
-use facts::engine::EngineAction;
-use model::{ServiceChange, Step, Target, shell_quote};
-use options::Level;
 use std::collections::{BTreeMap, BTreeSet};
-use terminal::text::clean;
+use swarm_facts::engine::EngineAction;
+use swarm_model::{ServiceChange, Step, Target, shell_quote};
+use swarm_options::Level;
+use swarm_terminal::text::clean;
 
 /// What the lines of the script call: dockerd is controlled by what started it, and a fix whose node has other findings or
 /// incomplete checks left did not fail.

@@ -7,10 +7,10 @@ use crate::journal::{self, Receipt, ReceiptHeader};
 use crate::ops::{Operation, show_aftermath};
 use crate::run::{self, Interrupted};
 use crate::{FixContext, workload};
-use model::Step;
 use std::path::Path;
 use std::time::Duration;
-use terminal::{Console, MessageKind};
+use swarm_model::Step;
+use swarm_terminal::{Console, MessageKind};
 
 pub use crate::journal::{Outcome, Record};
 pub use crate::ops::Planned;

@@ -1,11 +1,11 @@
 //! A plan as a person reads it.
 
 use super::plan::Plan;
-use model::Risk;
-use options::Level;
-use terminal::text::sentence;
-use terminal::writer::{Indent, Span, Style};
-use terminal::{Console, risk_line, steps};
+use swarm_model::Risk;
+use swarm_options::Level;
+use swarm_terminal::text::sentence;
+use swarm_terminal::writer::{Indent, Span, Style};
+use swarm_terminal::{Console, risk_line, steps};
 
 /// Writes a plan: the finding, what would be done here with its risk, and what is left to do by hand. Without
 /// operations, the steps of the remedy are shown.

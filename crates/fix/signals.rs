@@ -4,7 +4,7 @@
 use std::cell::Cell;
 use std::fmt;
 use std::rc::Rc;
-use terminal::exit::ExitCode;
+use swarm_terminal::exit::ExitCode;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::Notify;
 

@@ -8,10 +8,6 @@ mod program;
 pub mod real;
 
 use super::error::Result;
-use facts::Timestamp;
-use facts::join::TlsHandshake;
-use facts::log::Log;
-use facts::swarm::RaftLog;
 use futures_util::future::LocalBoxFuture;
 use hyper::Method;
 use serde_json::Value;
@@ -19,6 +15,10 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use swarm_facts::Timestamp;
+use swarm_facts::join::TlsHandshake;
+use swarm_facts::log::Log;
+use swarm_facts::swarm::RaftLog;
 
 /// A result that has to be waited for.
 pub type Pending<'a, T> = LocalBoxFuture<'a, T>;

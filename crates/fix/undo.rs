@@ -7,7 +7,7 @@ use super::ops::{Reversal, check_undo, undo_notes};
 use super::run;
 use super::{FixContext, Level};
 use std::path::Path;
-use terminal::Console;
+use swarm_terminal::Console;
 
 /// What was decided about an undo.
 pub(super) enum Decision {

@@ -2,10 +2,10 @@
 
 use crate::FixContext;
 use crate::workload::{self, Outage};
-use diagnosis::judge::{Diagnosis, Status, Verdict};
-use facts::{FactGroup, Gap, GapReason, Source};
-use model::{Finding, Severity, Subject};
 use std::time::Duration;
+use swarm_diagnosis::judge::{Diagnosis, Status, Verdict};
+use swarm_facts::{FactGroup, Gap, GapReason, Source};
+use swarm_model::{Finding, Severity, Subject};
 
 /// The id under which the report of a fix lists the tasks that it waited for.
 const TASKS_NOT_BACK: &str = "change/tasks-not-running";
@@ -110,12 +110,12 @@ fn gap(what: String) -> Gap {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use terminal::exit::{ExitCode, FailOn};
+    use swarm_terminal::exit::{ExitCode, FailOn};
 
     #[test]
     fn a_finding_stays_open_while_its_tasks_are_down_or_elsewhere() {
         let outcome = |out_of_sight: OutOfSight| {
-            let mut diagnosis = diagnosis::demo::diagnosis().unwrap();
+            let mut diagnosis = swarm_diagnosis::demo::diagnosis().unwrap();
             let mut earlier = std::mem::take(&mut diagnosis.findings).remove(0).finding;
             earlier.subject = Subject::Service("web".into());
             diagnosis.verdicts.iter_mut().for_each(|verdict| verdict.unknown.clear());

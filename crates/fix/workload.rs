@@ -3,11 +3,11 @@
 use crate::FixContext;
 use crate::error::{FixError, Result};
 use crate::ops::{items, text};
-use model::phrase::join_names;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
+use swarm_model::phrase::join_names;
 
 /// The tasks whose desired state is `running` or `ready`.
 const CURRENT_TASKS: &str = "/tasks?filters=%7B%22desired-state%22%3A%5B%22running%22%2C%22ready%22%5D%7D";

@@ -2,11 +2,11 @@
 
 use super::JournalFile;
 use flate2::read::GzDecoder;
-use fuzz::{Mutator, fuzz};
 use serde_json::Value;
 use std::fs::File;
 use std::io::{Read as _, Write as _};
 use std::os::unix::fs::FileExt as _;
+use swarm_fuzz::{Mutator, fuzz};
 
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../fixtures/journal");
 const IDENTIFIER: &str = "SYSLOG_IDENTIFIER=dockerd";

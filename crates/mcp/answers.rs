@@ -1,19 +1,19 @@
 //! What each tool answers: the text of the command with the same name.
 
 use super::tools::{Call, Change};
-use catalogue::KnownErrors;
-use diagnosis::policy::Policy;
-use diagnosis::timeline::Timeline;
-use diagnosis::why::{Question, explain};
-use diagnosis::{Examination, show};
-use examine::asking;
 use jiff::tz::TimeZone;
-use model::CheckContext;
-use options::{Moment, Scope};
-use report::{Format as _, Human, Page};
 use std::sync::Arc;
-use terminal::Terminal;
-use terminal::error::ExpectedError;
+use swarm_catalogue::KnownErrors;
+use swarm_diagnosis::policy::Policy;
+use swarm_diagnosis::timeline::Timeline;
+use swarm_diagnosis::why::{Question, explain};
+use swarm_diagnosis::{Examination, show};
+use swarm_examine::asking;
+use swarm_model::CheckContext;
+use swarm_options::{Moment, Scope};
+use swarm_report::{Format as _, Human, Page};
+use swarm_terminal::Terminal;
+use swarm_terminal::error::ExpectedError;
 
 /// Lines are not wrapped for a program.
 const WIDE: Terminal = Terminal { width: 1000, ..Terminal::PLAIN };
@@ -29,7 +29,7 @@ impl Answers {
         let recorded = if scope.bundle.is_empty() {
             None
         } else {
-            Some(Arc::new(examine::examination(scope, None).await?))
+            Some(Arc::new(swarm_examine::examination(scope, None).await?))
         };
         let mut scope = scope.clone();
         scope.source.swarm_only = true;
@@ -41,7 +41,7 @@ impl Answers {
             return Ok(Arc::clone(recorded));
         }
         let scope = question.map_or_else(|| self.scope.clone(), |question| asking(&self.scope, question));
-        examine::examination(&scope, None).await.map(Arc::new)
+        swarm_examine::examination(&scope, None).await.map(Arc::new)
     }
 
     pub(super) async fn answer(&self, call: Call) -> Result<String, ExpectedError> {
@@ -53,30 +53,33 @@ impl Answers {
         let written = match call {
             Call::Run {} => {
                 let seen = self.examine(None).await?;
-                human.render(&seen.diagnosis, out).and(report::show_markdown(&show::show(None, &seen)?, out))
+                human
+                    .render(&seen.diagnosis, out)
+                    .and(swarm_report::show_markdown(&show::show(None, &seen)?, out))
             }
             Call::Why { what, target } => {
                 let question = Question::of(&what, target.as_deref()).map_err(ExpectedError::usage)?;
                 self.stays_inside(&question).await?;
                 let seen = self.examine(Some(question)).await?;
                 let answer = explain(&what, target.as_deref(), &seen.snapshot, &seen.diagnosis);
-                report::why(&answer.map_err(|error| with_names(error, &seen))?, WIDE, out)
+                swarm_report::why(&answer.map_err(|error| with_names(error, &seen))?, WIDE, out)
             }
             Call::Show { name } => {
                 let seen = self.examine(name.clone().map(Question::Name)).await?;
-                report::show_markdown(&show::show(name.as_deref(), &seen)?, out)
+                swarm_report::show_markdown(&show::show(name.as_deref(), &seen)?, out)
             }
             Call::Logs { name, containing } => {
                 let seen = self.examine(Some(Question::Name(name.clone()))).await?;
-                report::show_markdown(&show::logs(&name, &containing.unwrap_or_default(), &seen)?, out)
+                swarm_report::show_markdown(&show::logs(&name, &containing.unwrap_or_default(), &seen)?, out)
             }
             Call::Timeline { since, until } => {
                 let moment = |text: Option<String>| {
                     text.map(|text| text.parse::<Moment>().map_err(ExpectedError::usage)).transpose()
                 };
                 let (since, until, seen) = (moment(since)?, moment(until)?, self.examine(None).await?);
-                let window = diagnosis::timeline::window(since, until, seen.snapshot.taken, &TimeZone::UTC)?;
-                report::timeline(
+                let window =
+                    swarm_diagnosis::timeline::window(since, until, seen.snapshot.taken, &TimeZone::UTC)?;
+                swarm_report::timeline(
                     &Timeline::of(&Vec::from_iter(seen.nodes()), window),
                     &TimeZone::UTC,
                     false,
@@ -84,23 +87,23 @@ impl Answers {
                     out,
                 )
             }
-            Call::Explain { text } => match checks::built_in().find(|check| check.meta.id == text) {
-                Some(check) => report::explain(&check.meta, WIDE, out),
-                None => report::paste(
-                    &diagnosis::explain::explain(text.as_bytes(), KnownErrors::BUILT_IN)?,
+            Call::Explain { text } => match swarm_checks::built_in().find(|check| check.meta.id == text) {
+                Some(check) => swarm_report::explain(&check.meta, WIDE, out),
+                None => swarm_report::paste(
+                    &swarm_diagnosis::explain::explain(text.as_bytes(), KnownErrors::BUILT_IN)?,
                     WIDE,
                     out,
                 ),
             },
             Call::Preflight { change, target } => {
                 let of = |kind| (change == kind).then(|| target.clone());
-                let asked = options::Change {
+                let asked = swarm_options::Change {
                     drain: of(Change::Drain),
                     reboot: of(Change::Reboot),
                     upgrade: of(Change::Upgrade),
                 };
                 let seen = self.examine(None).await?;
-                let predicted = diagnosis::what_if::predict(&asked, &seen, &Policy::default());
+                let predicted = swarm_diagnosis::what_if::predict(&asked, &seen, &Policy::default());
                 human.render(&predicted.map_err(|error| with_names(error, &seen))?, out)
             }
         };

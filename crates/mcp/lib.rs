@@ -4,7 +4,6 @@ mod answers;
 mod tools;
 
 use answers::Answers;
-use options::{Scope, Via};
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock, Implementation, ListToolsResult,
     PaginatedRequestParams, ProgressNotificationParam, ServerCapabilities, ServerConfig,
@@ -13,8 +12,9 @@ use rmcp::service::RequestContext;
 use rmcp::{ErrorData, RoleServer, ServerHandler, ServiceExt as _};
 use std::sync::Arc;
 use std::time::Duration;
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
+use swarm_options::{Scope, Via};
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
 use tokio::sync::Mutex;
 use tools::Call;
 

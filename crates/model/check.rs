@@ -1,9 +1,9 @@
 //! What a check is.
 
 use crate::{CheckContext, Finding, Findings, Role, Severity, Subject};
-use facts::swarm::Node;
-use facts::{FactGroup, Gap, Host};
 use std::borrow::Cow;
+use swarm_facts::swarm::Node;
+use swarm_facts::{FactGroup, Gap, Host};
 
 /// Text that is static in a built-in check and owned in a user's.
 pub type Str = Cow<'static, str>;
@@ -115,7 +115,8 @@ impl Check for BuiltIn {
         // What was not found may be in the lines that are missing.
         if self.meta.needs.contains(&FactGroup::EngineLog) && out.found.is_empty() && out.unknown.is_empty() {
             for host in &ctx.snapshot.hosts {
-                let whole = host.log.get().map_or(Ok(()), |log| facts::log::Log::recent_gap(log, host.taken));
+                let whole =
+                    host.log.get().map_or(Ok(()), |log| swarm_facts::log::Log::recent_gap(log, host.taken));
                 note(Subject::Node(host.name.clone()), whole, out);
             }
         }
@@ -149,7 +150,7 @@ macro_rules! check {
                 healthy: std::borrow::Cow::Borrowed(concat!($($healthy)?)),
                 severity: $crate::Severity::$severity,
                 explain: std::borrow::Cow::Borrowed(concat!($($doc, "\n"),+)),
-                needs: std::borrow::Cow::Borrowed(&[$(facts::FactGroup::$need),+]),
+                needs: std::borrow::Cow::Borrowed(&[$(swarm_facts::FactGroup::$need),+]),
                 role: $crate::Role {
                     shows: &[$($($crate::Condition::$shown),+)?],
                     explains: &[$($($crate::Condition::$explained),+)?],

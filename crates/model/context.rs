@@ -3,13 +3,13 @@
 use crate::Thresholds;
 use crate::index::Index;
 use crate::members::identity::Roster;
-use catalogue::KnownErrors;
-use facts::link::Peer;
-use facts::swarm::Node;
-use facts::{Gap, Host, NodeId, NodeName, SignedDuration, Snapshot, Timestamp};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use swarm_catalogue::KnownErrors;
+use swarm_facts::link::Peer;
+use swarm_facts::swarm::Node;
+use swarm_facts::{Gap, Host, NodeId, NodeName, SignedDuration, Snapshot, Timestamp};
 
 /// What a check sees.
 pub struct CheckContext<'a> {

@@ -1,6 +1,6 @@
 //! Where an engine keeps its files.
 
-use facts::{Fact, Host, Source};
+use swarm_facts::{Fact, Host, Source};
 
 /// The data root, from the path of the state file.
 pub fn root(host: &Host) -> String {

@@ -1,9 +1,9 @@
 //! When an engine stopped and started, and what systemd made of it.
 
-use catalogue::{Kind, shows};
-use facts::engine::EngineProcess;
-use facts::log::{Level, Line, Log, Program};
-use facts::{SignedDuration, Timestamp};
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::engine::EngineProcess;
+use swarm_facts::log::{Level, Line, Log, Program};
+use swarm_facts::{SignedDuration, Timestamp};
 
 /// The clock is set anew at each boot, so the last lines before a quick reboot may seem to come after it.
 const BOOT_TIME_TOLERANCE: SignedDuration = SignedDuration::from_secs(10);

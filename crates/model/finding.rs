@@ -8,8 +8,8 @@ mod output;
 mod subject;
 
 use crate::{Condition, Remedy, Role, Str};
-use catalogue::{ErrorMatch, Row, Severity};
-use facts::{NodeName, Source, Timestamp};
+use swarm_catalogue::{ErrorMatch, Row, Severity};
+use swarm_facts::{NodeName, Source, Timestamp};
 
 pub use evidence::Evidence;
 pub use output::Findings;

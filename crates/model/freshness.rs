@@ -2,7 +2,7 @@
 //!
 //! That depends on how soon the line would come again if the fault lasted, so a check picks the window by the kind of its line.
 
-use facts::SignedDuration;
+use swarm_facts::SignedDuration;
 
 /// A line that comes every few seconds while its fault lasts.
 pub const CONTINUOUS: SignedDuration = SignedDuration::from_mins(1);

@@ -2,13 +2,13 @@
 
 use crate::CheckContext;
 use crate::engine_history::Restarts;
-use facts::app::Program;
-use facts::connection::Dependency;
-use facts::service::{Service, Task};
-use facts::{Fact, NodeId, ServiceId, TaskId};
 use std::collections::HashMap;
 use std::hash::Hash;
 use std::sync::OnceLock;
+use swarm_facts::app::Program;
+use swarm_facts::connection::Dependency;
+use swarm_facts::service::{Service, Task};
+use swarm_facts::{Fact, NodeId, ServiceId, TaskId};
 
 /// Positions in the lists of one snapshot. Each table is built at its first use.
 #[derive(Default)]

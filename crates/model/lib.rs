@@ -41,12 +41,9 @@ pub mod service_value;
 pub mod tasks;
 pub mod workloads;
 
-pub use catalogue::claim::{Claim, Logged, ValueOrigin};
-pub use catalogue::{Risk, Severity, shell_quote};
 pub use check::{BuiltIn, Check, CheckResult, Meta, Run, Str};
 pub use conditions::{Condition, Role};
 pub use context::CheckContext;
-pub use facts::JsonRepair;
 pub use finding::{Confidence, Evidence, Finding, Findings, Flow, Subject};
 pub use firewall_change::FirewallChange;
 pub use index::Index;
@@ -56,6 +53,9 @@ pub use remedies::fit::fit_remedies;
 pub use remedy::Remedy;
 pub use service_change::ServiceChange;
 pub use steps::{Command, Effect, Instruction, KnownRemedy, SYSCTL_FILE, Step, add_address};
+pub use swarm_catalogue::claim::{Claim, Logged, ValueOrigin};
+pub use swarm_catalogue::{Risk, Severity, shell_quote};
+pub use swarm_facts::JsonRepair;
 pub use target::Target;
 pub use thresholds::Thresholds;
 

@@ -1,7 +1,7 @@
 //! Values as they stand in a sentence.
 
-use facts::Timestamp;
 use std::fmt::Display;
+use swarm_facts::Timestamp;
 
 /// `a, b, c`.
 pub fn joined(items: impl IntoIterator<Item: Display>) -> String {

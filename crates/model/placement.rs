@@ -2,10 +2,10 @@
 //! scheduler takes them.
 
 use crate::ServiceChange;
-use facts::Availability;
-use facts::service::{Platform, Service};
-use facts::swarm::{Node, NodeState};
 use std::net::IpAddr;
+use swarm_facts::Availability;
+use swarm_facts::service::{Platform, Service};
+use swarm_facts::swarm::{Node, NodeState};
 
 /// One condition on a node, such as `node.labels.zone!=a`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,7 +93,7 @@ fn after<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
 fn covers(text: &str, addr: IpAddr) -> bool {
     let (network, prefix) = text.split_once('/').unwrap_or((text, "128"));
     match (network.parse(), prefix.parse()) {
-        (Ok(network), Ok(prefix)) => facts::host::Address { addr: network, prefix }.covers(addr),
+        (Ok(network), Ok(prefix)) => swarm_facts::host::Address { addr: network, prefix }.covers(addr),
         _ => false,
     }
 }

@@ -4,10 +4,10 @@
 
 use crate::CheckContext;
 use crate::service_change::update_command;
-use facts::host::Protocol;
-use facts::network::MeshPort;
-use facts::service::PublishedPort;
 use std::fmt::Display;
+use swarm_facts::host::Protocol;
+use swarm_facts::network::MeshPort;
+use swarm_facts::service::PublishedPort;
 
 /// The commands that remove one published port, and add the port `new` in its place. `all` are the ports of the service.
 ///
@@ -100,7 +100,7 @@ pub fn free_port(taken: u16, in_use: impl Iterator<Item = u16> + Clone) -> u16 {
 }
 
 /// The ports that services publish.
-pub fn published(services: &[facts::service::Service]) -> impl Iterator<Item = u16> + Clone {
+pub fn published(services: &[swarm_facts::service::Service]) -> impl Iterator<Item = u16> + Clone {
     services.iter().flat_map(|it| &it.ports).map(|it| it.published)
 }
 

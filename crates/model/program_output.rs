@@ -1,10 +1,10 @@
 //! Which lines and words of an application's output the checks can use. Bundles store no others.
 
 use crate::tasks::exit_output::{LAST, is_error, is_of_object};
-use catalogue::{ErrorSource, KnownErrors, Row};
-use facts::connection::{Line, add_failures};
-use facts::service::Service;
 use std::ops::Range;
+use swarm_catalogue::{ErrorSource, KnownErrors, Row};
+use swarm_facts::connection::{Line, add_failures};
+use swarm_facts::service::Service;
 
 /// What stands for words that are left out.
 const MARK: &str = "****";
@@ -93,7 +93,7 @@ fn words(line: &str) -> Vec<Range<usize>> {
 struct Reading {
     /// For each row: the values that it finds if it matches, and whether the line ends its error.
     rows: Vec<(Option<Vec<String>>, bool)>,
-    failure: Option<facts::connection::Error>,
+    failure: Option<swarm_facts::connection::Error>,
     /// The host and port at which a connection failed.
     failed_at: Vec<String>,
     is_of_object: bool,

@@ -1,7 +1,7 @@
 //! What only programs that were written against earlier releases use.
 
 use crate::{CheckContext, Findings, Meta};
-use facts::Snapshot;
+use swarm_facts::Snapshot;
 
 impl<'a> CheckContext<'a> {
     #[doc(hidden)]

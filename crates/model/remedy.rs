@@ -1,10 +1,10 @@
 //! What to do about a finding. Checks describe it; nothing in this crate carries it out.
 
 use crate::{Command, Effect, Step, Str};
-use catalogue::Risk;
-pub use catalogue::quote::{shell_line, shell_quote};
-use facts::NodeName;
 use std::net::IpAddr;
+use swarm_catalogue::Risk;
+pub use swarm_catalogue::quote::{shell_line, shell_quote};
+use swarm_facts::NodeName;
 
 /// A proposed change, with its steps.
 #[derive(Clone, Debug, PartialEq)]

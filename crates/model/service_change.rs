@@ -2,9 +2,9 @@
 
 use crate::remedy::shell_quote;
 use crate::{CheckContext, Effect, Step, Target, port_option};
-use facts::host::Protocol;
-use facts::service::PublishedPort;
 use std::fmt::Display;
+use swarm_facts::host::Protocol;
+use swarm_facts::service::PublishedPort;
 
 /// One change of the specification of a service.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,8 +3,8 @@
 use crate::remedy::{shell_line, shell_quote};
 use crate::service_change::update_command;
 use crate::service_value::QUOTED_WORD;
-use catalogue::quote::field;
-use facts::service::{ConfigFile, Service};
+use swarm_catalogue::quote::field;
+use swarm_facts::service::{ConfigFile, Service};
 
 /// The option of `docker service update` that replaces parts of the command. `None` unless each occurs once.
 ///

@@ -3,9 +3,9 @@
 //! Such a value is not printed. The option reads it from the service, and passes it through `sed`.
 
 use crate::shell_quote;
-use facts::service::Service;
 use similar::{Algorithm, DiffTag, capture_diff_slices};
 use std::ops::Range;
+use swarm_facts::service::Service;
 
 const SPEC: &str = ".Spec.TaskTemplate.ContainerSpec";
 /// The template for one word in single quotes, which are \x27 there.

@@ -4,10 +4,10 @@ use crate::engine_history::engine_starts;
 use crate::links::gossip::history::{GossipHistory, gossip_since_start};
 use crate::links::reachability::{Reach, by_peer};
 use crate::{CheckContext, Condition, Finding, Subject};
-use facts::link::Outcome;
-use facts::service::RestartCondition;
-use facts::swarm::{LocalState, NodeState};
-use facts::{Fact, Gap, GapReason, Host, NodeName, SignedDuration, Source, Timestamp};
+use swarm_facts::link::Outcome;
+use swarm_facts::service::RestartCondition;
+use swarm_facts::swarm::{LocalState, NodeState};
+use swarm_facts::{Fact, Gap, GapReason, Host, NodeName, SignedDuration, Source, Timestamp};
 
 /// How long a node may stay out of gossip. Workers try to rejoin a restarted manager once a minute.
 const REJOIN_LIMIT: SignedDuration = SignedDuration::from_secs(90);

@@ -1,7 +1,7 @@
 //! Where a step is carried out.
 
-use facts::NodeName;
 use std::fmt;
+use swarm_facts::NodeName;
 
 /// Where a step is carried out. Prose about a place is never a [`NodeName`]: a host may really be called "a manager".
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,8 +50,8 @@ impl From<&NodeName> for Target {
     }
 }
 
-impl From<&facts::Host> for Target {
-    fn from(host: &facts::Host) -> Self {
+impl From<&swarm_facts::Host> for Target {
+    fn from(host: &swarm_facts::Host) -> Self {
         Self::Node(host.name.clone())
     }
 }
@@ -75,7 +75,7 @@ impl fmt::Display for Target {
 #[cfg(test)]
 mod tests {
     use super::Target;
-    use facts::NodeName;
+    use swarm_facts::NodeName;
 
     #[test]
     fn a_host_that_is_called_a_manager_is_not_any_manager() {

@@ -16,7 +16,7 @@ impl Thresholds {
     pub const CLOCK_SKEW_MS: i64 = 5_000;
 
     /// Whether a path loses so many echoes that it is a problem. A busy host loses some, too.
-    pub fn is_lossy(&self, burst: facts::link::Burst) -> bool {
+    pub fn is_lossy(&self, burst: swarm_facts::link::Burst) -> bool {
         burst.loss_percent() >= self.packet_loss_percent.map_or(20, u32::from)
     }
 

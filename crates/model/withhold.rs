@@ -3,9 +3,9 @@
 use crate::service_value::ServiceValue;
 use crate::steps::Instruction;
 use crate::{Evidence, Finding, Findings, ServiceChange, Step};
-use facts::hidden::Withheld;
-use facts::service::Service;
-use facts::{GapReason, Snapshot};
+use swarm_facts::hidden::Withheld;
+use swarm_facts::service::Service;
+use swarm_facts::{GapReason, Snapshot};
 
 impl Finding {
     /// Takes the withheld words out of its texts. The values that `--fix` writes stay whole.

@@ -7,8 +7,8 @@ use serde_json::json;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
-use terminal::Printable;
-use terminal::text::utc;
+use swarm_terminal::Printable;
+use swarm_terminal::text::utc;
 use tokio_rustls::rustls;
 
 /// Discord takes 2,000 characters, Slack 4,000, and ntfy 4,096 bytes.
@@ -135,7 +135,7 @@ impl Channel {
         };
         let response = request.send().await.map_err(|error| {
             let error: &dyn std::error::Error = &error.without_url();
-            let root = os::error_chain::innermost(error);
+            let root = swarm_os::error_chain::innermost(error);
             Refusal::temporary(root)
         })?;
         if response.status().is_success() {

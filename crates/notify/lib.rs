@@ -5,14 +5,14 @@ mod outbox;
 mod tracker;
 
 use channel::Channel;
-use diagnosis::judge::Diagnosis;
-use model::Severity;
-use options::Notify;
 use outbox::Outbox;
 use std::path::Path;
 use std::sync::Arc;
-use terminal::error::ExpectedError;
-use terminal::exit::FailOn;
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_model::Severity;
+use swarm_options::Notify;
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::FailOn;
 use tracker::Rules;
 
 /// The channels. Each delivers on a thread of its own, so a slow one delays neither a run nor another channel.
@@ -37,7 +37,7 @@ impl Notifier {
             if options.notify_test {
                 send_test(&channel)?;
             }
-            let path = state_dir.join(format!("notified-{:.16}.json", os::sha256::of(url)));
+            let path = state_dir.join(format!("notified-{:.16}.json", swarm_os::sha256::of(url)));
             let failed = |error| ExpectedError::usage(format!("cannot start to send notifications: {error}"));
             let outbox = Arc::new(Outbox::open(&path));
             Arc::clone(&outbox).deliver_to(channel).map_err(failed)?;

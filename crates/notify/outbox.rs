@@ -2,14 +2,14 @@
 
 use crate::channel::{Channel, Outlook};
 use crate::tracker::{Event, Rules, Tracker};
-use diagnosis::judge::Diagnosis;
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use terminal::error::notice;
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_terminal::error::notice;
 
 const FORMAT: u32 = 1;
 /// With so many changes waiting, further ones are noticed only once there is room again.
@@ -141,7 +141,7 @@ fn read(path: &Path) -> io::Result<Option<State>> {
         format: u32,
     }
 
-    let content = match os::input::BASELINE.bytes(path) {
+    let content = match swarm_os::input::BASELINE.bytes(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         content => content?,
     };
@@ -160,6 +160,6 @@ fn write(path: &Path, state: &State) -> io::Result<()> {
     if let Some(folder) = path.parent() {
         std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
     }
-    os::atomic_file::write(path, |out| Ok(serde_json::to_writer(out, state)?))?;
+    swarm_os::atomic_file::write(path, |out| Ok(serde_json::to_writer(out, state)?))?;
     std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o600))
 }

@@ -1,10 +1,10 @@
 //! Decides when a root cause has appeared and when it is gone, so that a brief or flapping one floods no channel.
 
-use diagnosis::judge::{Diagnosis, NOT_EXAMINED, Sighting};
-use facts::{SignedDuration, Timestamp};
-use model::{Finding, Risk, Severity, Subject, shell_quote};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use swarm_diagnosis::judge::{Diagnosis, NOT_EXAMINED, Sighting};
+use swarm_facts::{SignedDuration, Timestamp};
+use swarm_model::{Finding, Risk, Severity, Subject, shell_quote};
 
 /// How long a resolved cause is remembered, in case it returns.
 const MAX_RESOLVED_AGE: SignedDuration = SignedDuration::from_hours(6);
@@ -134,7 +134,7 @@ fn missing_nodes(diagnosis: &Diagnosis) -> impl Iterator<Item = Event> {
 }
 
 fn shortened(summary: &str) -> String {
-    terminal::text::cut_end(summary, 400, false).into_owned()
+    swarm_terminal::text::cut_end(summary, 400, false).into_owned()
 }
 
 /// Describes a finding in the doctor's own fixed words.
@@ -181,21 +181,21 @@ mod tests {
 
     /// The messages for runs half a minute apart, of which `x` finds the cause, `.` does not, and `?` cannot check.
     fn messages(runs: &str) -> String {
-        let (broken, mut tracker) = (diagnosis::demo::diagnosis().unwrap(), Tracker::default());
+        let (broken, mut tracker) = (swarm_diagnosis::demo::diagnosis().unwrap(), Tracker::default());
         let mut sent = String::new();
         for (number, run) in (0..).zip(runs.chars()) {
             let mut diagnosis = broken.clone();
-            diagnosis.header.taken += facts::SignedDuration::from_secs(30 * number);
+            diagnosis.header.taken += swarm_facts::SignedDuration::from_secs(30 * number);
             diagnosis.findings.retain(|_| run == 'x');
             for verdict in diagnosis.verdicts.iter_mut().filter(|_| run == '?') {
-                let source = facts::Source {
-                    need: facts::FactGroup::Firewall,
+                let source = swarm_facts::Source {
+                    need: swarm_facts::FactGroup::Firewall,
                     artifact: String::new(),
                     origin: String::new(),
                 };
                 verdict.unknown.push((
-                    model::Subject::Cluster,
-                    facts::Gap { source, why: facts::GapReason::TimedOut { after_ms: 1 } },
+                    swarm_model::Subject::Cluster,
+                    swarm_facts::Gap { source, why: swarm_facts::GapReason::TimedOut { after_ms: 1 } },
                 ));
             }
             let events = tracker.observe(&diagnosis, Rules { lowest: Severity::Error, seconds: 60 });

@@ -5,8 +5,8 @@ use super::run::Run;
 use super::source::Source;
 use super::{Fleet, Gate};
 use clap::{Args, ValueEnum};
-use model::{Risk, Step};
 use std::path::PathBuf;
+use swarm_model::{Risk, Step};
 
 /// How much a fix may affect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]

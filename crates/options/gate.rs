@@ -4,7 +4,7 @@ use super::RuleFolders;
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use std::path::PathBuf;
-use terminal::exit::FailOn;
+use swarm_terminal::exit::FailOn;
 
 /// Which findings fail the run.
 #[derive(Clone, Debug, Default, Args)]

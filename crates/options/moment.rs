@@ -1,9 +1,9 @@
 //! Times as people type them.
 
-use facts::{SignedDuration, Timestamp};
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::TimeZone;
 use std::str::FromStr;
+use swarm_facts::{SignedDuration, Timestamp};
 
 const FORMS: &str = "a time is expected, such as 2h, 03:00, 'yesterday 22:00', '2026-04-02 03:00 UTC' or 2026-04-02T03:00:00+02:00";
 
@@ -139,7 +139,8 @@ impl Moment {
 
 /// The zone of this host: that of `TZ`, else of `/etc/localtime`, else UTC.
 pub fn local_zone() -> TimeZone {
-    let file = |path: &std::path::Path| TimeZone::tzif("local", &os::input::ZONE.bytes(path).ok()?).ok();
+    let file =
+        |path: &std::path::Path| TimeZone::tzif("local", &swarm_os::input::ZONE.bytes(path).ok()?).ok();
     let named = std::env::var("TZ").ok().and_then(|name| {
         let name = name.trim_start_matches(':');
         file(&std::path::Path::new("/usr/share/zoneinfo").join(name)).or_else(|| TimeZone::posix(name).ok())

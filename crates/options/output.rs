@@ -4,7 +4,7 @@ use super::values;
 use clap::{Args, ValueEnum};
 use std::path::PathBuf;
 
-pub use terminal::When;
+pub use swarm_terminal::When;
 
 /// How the report is written.
 #[derive(Clone, Debug, Args)]

@@ -3,7 +3,7 @@
 use super::{Collect, values};
 use clap::{Args, FromArgMatches as _};
 use std::time::Duration;
-use terminal::error::ExpectedError;
+use swarm_terminal::error::ExpectedError;
 
 /// Arguments of `relay`.
 #[derive(Clone, Debug, Args)]

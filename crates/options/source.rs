@@ -72,16 +72,16 @@ pub struct Source {
     ///
     /// For a bundle that `why` is to answer from. Repeatable.
     #[arg(long = "connect", value_name = "CLIENT=NAME:PORT", hide_short_help = true)]
-    pub connections: Vec<facts::connection::Connection>,
+    pub connections: Vec<swarm_facts::connection::Connection>,
     /// The URL for which `why` has each node send a request
     #[arg(long, value_name = "URL", hide = true)]
-    pub request: Option<facts::connection::request::Url>,
+    pub request: Option<swarm_facts::connection::request::Url>,
     /// A node that serves the port of that URL
     #[arg(long, value_name = "ADDRESS", hide = true)]
     pub request_at: Option<std::net::IpAddr>,
     /// A URL whose secret parts are taken out of logs
     #[arg(long = "mask-url", value_name = "URL", hide = true)]
-    pub masked_urls: Vec<facts::connection::request::Url>,
+    pub masked_urls: Vec<swarm_facts::connection::request::Url>,
     /// Contact only the swarm and hosts that its services name
     #[arg(long, hide = true)]
     pub swarm_only: bool,

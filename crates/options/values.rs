@@ -11,10 +11,10 @@ pub(super) fn app(text: &str) -> Result<App, String> {
     let Some((program, service)) = text.split_once('=').filter(|(_, service)| !service.is_empty()) else {
         return Err("PROGRAM=SERVICE is expected, such as nifi=stack1_ingest".into());
     };
-    match facts::app::Program::named(program) {
+    match swarm_facts::app::Program::named(program) {
         Some(program) => Ok(App { program: program.name.to_owned(), service: service.to_owned() }),
         None => {
-            let known: Vec<_> = facts::app::PROGRAMS.iter().map(|program| program.name).collect();
+            let known: Vec<_> = swarm_facts::app::PROGRAMS.iter().map(|program| program.name).collect();
             Err(format!("{program:?} is not one of {}", known.join(", ")))
         }
     }

@@ -5,7 +5,7 @@ use nix::unistd::{chdir, chroot};
 use std::fs::{File, read_link};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use terminal::error::{ExpectedError, notice};
+use swarm_terminal::error::{ExpectedError, notice};
 
 /// Files that Docker and Podman put into each container.
 const MARKS: [&str; 2] = ["/.dockerenv", "/run/.containerenv"];

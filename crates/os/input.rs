@@ -2,10 +2,10 @@
 
 #![expect(missing_docs, reason = "docs/limits.md describes each limit")]
 
-use facts::encoding::{Encoding, decode, undecoded_line, unix_lines};
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
+use swarm_facts::encoding::{Encoding, decode, undecoded_line, unix_lines};
 
 /// The most bytes of one kind of file.
 #[derive(Clone, Copy)]

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use terminal::exit::ExitCode;
+use swarm_terminal::exit::ExitCode;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// How long the work has to end by itself.

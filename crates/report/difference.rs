@@ -1,12 +1,12 @@
 //! What changed between two bundles, for people and for programs.
 
-use diagnosis::diff::{Change, Difference, KnownFinding, Side};
-use model::Severity;
 use serde::Serialize;
 use std::io::{self, Write};
-use terminal::Terminal;
-use terminal::text::{count, cut, utc};
-use terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
+use swarm_diagnosis::diff::{Change, Difference, KnownFinding, Side};
+use swarm_model::Severity;
+use swarm_terminal::Terminal;
+use swarm_terminal::text::{count, cut, utc};
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// The layout. Keys are added to it, and never renamed or removed.
 const LAYOUT: &str = "swarm-doctor.diff/v1";
@@ -100,7 +100,7 @@ fn changes(writer: &mut ReportWriter<'_>, changes: &[Change]) -> io::Result<()> 
         for change in of_one {
             let shown = |value: &str| cut(&writer.clean(value), LONG, writer.ascii).into_owned();
             // What is present or absent has no value.
-            let bare = |value: &str| value == diagnosis::diff::PRESENT;
+            let bare = |value: &str| value == swarm_diagnosis::diff::PRESENT;
             let (style, sign, text) = match (&change.before, &change.after) {
                 (None, Some(is)) if bare(is) => (Style::Green, "+", String::new()),
                 (None, Some(is)) => (Style::Green, "+", format!(": {}", shown(is))),

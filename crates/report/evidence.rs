@@ -1,12 +1,12 @@
 //! Evidence for people: where it was read, when it was logged, and what it is.
 
 use super::Detail;
-use facts::stack::STANDARD_INPUT;
-use facts::{FactGroup, Timestamp};
-use model::{Evidence, Finding};
 use std::io;
-use terminal::text::{columns, count, cut, duration, utc};
-use terminal::writer::{Indent, ReportWriter, Span, Style};
+use swarm_facts::stack::STANDARD_INPUT;
+use swarm_facts::{FactGroup, Timestamp};
+use swarm_model::{Evidence, Finding};
+use swarm_terminal::text::{columns, count, cut, duration, utc};
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
 /// How many pieces a report shows unless `-v` asks for all; checks give the most important ones first.
 const MAX_SHOWN: usize = 6;
@@ -97,7 +97,7 @@ fn one(writer: &mut ReportWriter<'_>, indent: usize, evidence: &Evidence, detail
 #[cfg(test)]
 mod tests {
     use super::*;
-    use facts::Source;
+    use swarm_facts::Source;
 
     #[test]
     fn a_line_of_a_log_comes_with_its_time_and_age() {

@@ -1,9 +1,9 @@
 //! The explanation of a check.
 
 use super::Terminal;
-use model::Meta;
 use std::io::{self, Write};
-use terminal::writer::{Indent, ReportWriter, Span, Style};
+use swarm_model::Meta;
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
 /// Writes the explanation of a check: its doc comment, the facts it reads, and the checks that may be its cause.
 pub fn explain(meta: &Meta, terminal: Terminal, out: &mut dyn Write) -> io::Result<()> {
@@ -17,7 +17,7 @@ pub fn explain(meta: &Meta, terminal: Terminal, out: &mut dyn Write) -> io::Resu
     writer.blank()?;
     let needs: Vec<&str> = meta.needs.iter().map(|need| need.name()).collect();
     writer.flow(Indent(0, 7), &[Span::new(Style::Bold, "Reads: "), Span::plain(needs.join(", "))])?;
-    let causes = checks::possible_causes(meta).join(", ");
+    let causes = swarm_checks::possible_causes(meta).join(", ");
     if !causes.is_empty() {
         writer.flow(Indent(0, 11), &[Span::new(Style::Bold, "Caused by: "), Span::plain(causes)])?;
     }
@@ -73,7 +73,7 @@ fn item(line: &str) -> Option<usize> {
 mod tests {
     use super::*;
     use crate::sample::STALE;
-    use terminal::text::columns;
+    use swarm_terminal::text::columns;
 
     fn explained(width: u16, color: bool) -> String {
         let mut out = Vec::new();

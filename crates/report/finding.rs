@@ -1,12 +1,12 @@
 //! A finding for people: the root cause with its evidence and its remedy, and its consequences.
 
 use super::{Detail, Terminal, evidence, remedy};
-use diagnosis::judge::Cause;
-use facts::Timestamp;
-use model::{Confidence, Finding};
 use std::io;
-use terminal::text::count;
-use terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
+use swarm_diagnosis::judge::Cause;
+use swarm_facts::Timestamp;
+use swarm_model::{Confidence, Finding};
+use swarm_terminal::text::count;
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// How many consequences of one check are shown unless `-v` asks for all: on a large swarm one cause has the same
 /// consequence on every node.

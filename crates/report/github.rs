@@ -2,11 +2,11 @@
 
 use super::tally::Tally;
 use super::{Format, evidence, finding};
-use diagnosis::judge::Diagnosis;
-use model::Severity;
 use std::cmp::Reverse;
 use std::io::{self, Write};
-use terminal::text::{clean, count, cut};
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_model::Severity;
+use swarm_terminal::text::{clean, count, cut};
 
 /// The longest message that is shown.
 const MESSAGE: usize = 4000;

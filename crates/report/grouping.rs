@@ -1,8 +1,8 @@
 //! The same finding on many nodes is one root cause to a person, and many findings to a program.
 
-use diagnosis::judge::Cause;
-use model::{Finding, Severity, Subject};
-use terminal::text::count;
+use swarm_diagnosis::judge::Cause;
+use swarm_model::{Finding, Severity, Subject};
+use swarm_terminal::text::count;
 
 /// How many of the nodes are named.
 const MAX_LISTED: usize = 12;
@@ -54,8 +54,8 @@ pub(super) fn elsewhere(grouping: &[Cause], hint: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use facts::{FactGroup, Source};
-    use model::{Evidence, Findings, Meta};
+    use swarm_facts::{FactGroup, Source};
+    use swarm_model::{Evidence, Findings, Meta};
 
     /// A warning of each of these nodes, in these words.
     fn causes(given: &[(&str, &str)]) -> Vec<Cause> {
@@ -63,11 +63,11 @@ mod tests {
             id: "host/problem".into(),
             title: "a node has a problem".into(),
             healthy: "".into(),
-            severity: model::Severity::Warning,
+            severity: swarm_model::Severity::Warning,
             explain: "".into(),
             needs: vec![].into(),
             caused_by: (&[]).into(),
-            role: model::Role::NONE,
+            role: swarm_model::Role::NONE,
             remaining: false,
         };
         let mut found = Findings::new(&meta);

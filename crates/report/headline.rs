@@ -2,10 +2,10 @@
 
 use super::grouping::{grouped, is_problem};
 use super::tally::Tally;
-use diagnosis::judge::Diagnosis;
-use model::Severity;
-use terminal::text::count;
-use terminal::writer::{Style, Symbol};
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_model::Severity;
+use swarm_terminal::text::count;
+use swarm_terminal::writer::{Style, Symbol};
 
 /// The verdict and what it rests on.
 pub(super) struct Headline {

@@ -10,14 +10,14 @@ mod timeline;
 use super::headline::{Headline, headline};
 use super::tally::Tally;
 use super::{Format, TOOL_VERSION};
-use diagnosis::judge::Diagnosis;
-use model::Severity;
-use model::phrase::and_more;
 use picture::Picture;
 use std::io::{self, Write};
 use std::time::Duration;
-use terminal::text::{count, markup, utc};
-use terminal::writer::Symbol;
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_model::Severity;
+use swarm_model::phrase::and_more;
+use swarm_terminal::text::{count, markup, utc};
+use swarm_terminal::writer::Symbol;
 
 const STYLE: &str = include_str!("html/style.css");
 /// How many names the picture's caption lists.

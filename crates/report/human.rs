@@ -4,12 +4,12 @@ use super::headline::{Headline, headline};
 use super::screen::{self, DetailLevel};
 use super::service_map;
 use super::{Detail, Format, Page, finding, grouping, ignored, names, peers, summary, verdicts};
-use diagnosis::judge::{Cause, Diagnosis};
-use facts::FactGroup;
 use std::io::{self, Write};
-use terminal::steps;
-use terminal::text::{columns, count, duration, utc};
-use terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
+use swarm_diagnosis::judge::{Cause, Diagnosis};
+use swarm_facts::FactGroup;
+use swarm_terminal::steps;
+use swarm_terminal::text::{columns, count, duration, utc};
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// How many of the nodes that are judged together are named.
 const MAX_LISTED: usize = 12;
@@ -78,7 +78,7 @@ fn one_screen(diagnosis: &Diagnosis, page: &Page) -> io::Result<Vec<u8>> {
         Ok(text)
     };
     let plain =
-        Page { terminal: terminal::Terminal { color: false, links: false, ..page.terminal }, ..*page };
+        Page { terminal: swarm_terminal::Terminal { color: false, links: false, ..page.terminal }, ..*page };
     let height = |room| written(&plain, room, false).map_or(usize::MAX, |text| rows(&text, page));
     let has_many =
         grouping::grouped(&diagnosis.findings).filter(|group| grouping::is_problem(group)).count() > 3;
@@ -283,7 +283,7 @@ fn verdict(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis, elapsed_ms: Opt
 mod tests {
     use super::*;
     use crate::{Here, explain, list, sample};
-    use terminal::Terminal;
+    use swarm_terminal::Terminal;
 
     const PLAIN: Page = Page { elapsed_ms: Some(84), ..Page::PLAIN };
 
@@ -341,7 +341,7 @@ mod tests {
 
     #[test]
     fn the_last_screen_has_the_cause_its_proof_and_the_whole_first_step() {
-        let demo = diagnosis::diagnose(&diagnosis::demo::without_leader().unwrap());
+        let demo = swarm_diagnosis::diagnose(&swarm_diagnosis::demo::without_leader().unwrap());
         for diagnosis in [sample::rich(), sample::warned(), demo] {
             let shown = shown(PLAIN, &diagnosis);
             let lines: Vec<&str> = shown.lines().collect();
@@ -363,7 +363,7 @@ mod tests {
 
     #[test]
     fn the_demo_is_a_closed_port_with_its_rule_on_one_screen() {
-        let shown = shown(PLAIN, &diagnosis::demo::diagnosis().unwrap());
+        let shown = shown(PLAIN, &swarm_diagnosis::demo::diagnosis().unwrap());
         assert!(shown.lines().count() <= SCREEN, "{shown}");
         assert!(
             shown.contains("iptables -I INPUT -s 192.0.2.0/24 -p udp --dport 7946 -j ACCEPT\n"),
@@ -373,16 +373,17 @@ mod tests {
 
     #[test]
     fn a_node_has_its_name_although_no_leader_lists_it() {
-        let shown = shown(PLAIN, &diagnosis::diagnose(&diagnosis::demo::without_leader().unwrap()));
+        let shown =
+            shown(PLAIN, &swarm_diagnosis::diagnose(&swarm_diagnosis::demo::without_leader().unwrap()));
         assert!(shown.contains("node2 (192.0.2.2)") && shown.contains("Next, on node2 "), "{shown}");
     }
 
     #[test]
     fn an_info_is_no_root_cause_and_gives_no_next_step() {
         let mut diagnosis = sample::rich();
-        diagnosis.findings[1].finding.severity = model::Severity::Info;
+        diagnosis.findings[1].finding.severity = swarm_model::Severity::Info;
         assert!(shown(PLAIN, &diagnosis).contains("Unhealthy: 1 root cause "));
-        diagnosis.findings[0].finding.severity = model::Severity::Info;
+        diagnosis.findings[0].finding.severity = swarm_model::Severity::Info;
         diagnosis.findings[0].consequences.clear();
         let shown = shown(Page { here: Some(Here { fixable: true }), ..PLAIN }, &diagnosis);
         assert!(!shown.contains("Next") && !shown.contains("--fix"), "{shown}");
@@ -434,7 +435,7 @@ mod tests {
         for diagnosis in [sample::rich(), sample::healthy(), sample::warned(), sample::blind()] {
             let remedies = diagnosis.all_findings().filter_map(|finding| finding.remedy.as_ref());
             let commands: Vec<String> =
-                remedies.flat_map(|r| &r.steps).flat_map(model::Step::commands).collect();
+                remedies.flat_map(|r| &r.steps).flat_map(swarm_model::Step::commands).collect();
             for width in [40, 80, 120] {
                 for verbose in [false, true] {
                     for line in shown(Page { verbose, ..wide(width) }, &diagnosis).lines() {

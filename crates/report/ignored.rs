@@ -1,9 +1,9 @@
 //! Ignored findings with the reason, and notes on the run.
 
-use diagnosis::judge::Diagnosis;
 use std::io;
-use terminal::text::count;
-use terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_terminal::text::count;
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// Writes them; nothing where there are none.
 pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {
@@ -37,8 +37,8 @@ pub(super) fn write(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io:
 #[cfg(test)]
 mod tests {
     use crate::{Format as _, Human, Page, sample};
-    use diagnosis::judge::Ignored;
-    use diagnosis::policy::IgnoreReason;
+    use swarm_diagnosis::judge::Ignored;
+    use swarm_diagnosis::policy::IgnoreReason;
 
     #[test]
     fn ignored_findings_are_shown_with_the_reason_and_never_called_healthy() {

@@ -1,10 +1,10 @@
 //! Why checks are incomplete: each reason once, with what to do about it.
 
-use diagnosis::judge::{Diagnosis, NOT_EXAMINED};
-use facts::{FactGroup, Gap, GapReason};
-use model::phrase::and_more;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use swarm_diagnosis::judge::{Diagnosis, NOT_EXAMINED};
+use swarm_facts::{FactGroup, Gap, GapReason};
+use swarm_model::phrase::and_more;
 
 /// What the engine's API is asked for.
 const OF_ENGINE: [FactGroup; 9] = [

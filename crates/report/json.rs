@@ -8,12 +8,12 @@ mod verdict;
 
 use super::tally::Tally;
 use super::{Format, TOOL_VERSION};
-use diagnosis::judge::{Diagnosis, Status};
-use diagnosis::matrix::{Path, State};
-use facts::{NodeName, Timestamp};
 use finding::{Action, OneFinding};
 use serde::Serialize;
 use std::io::{self, Write};
+use swarm_diagnosis::judge::{Diagnosis, Status};
+use swarm_diagnosis::matrix::{Path, State};
+use swarm_facts::{NodeName, Timestamp};
 use verdict::CheckEnd;
 
 pub(super) use escape::write;
@@ -190,8 +190,8 @@ fn answer<'a>(attempt: &'a str, outcome: &str) -> Answer<'a> {
 mod tests {
     use super::*;
     use crate::{SCHEMA, sample};
-    use facts::FactGroup;
     use serde_json::Value;
+    use swarm_facts::FactGroup;
 
     fn rendered(diagnosis: &Diagnosis) -> String {
         let mut out = Vec::new();

@@ -2,10 +2,10 @@
 
 use super::Format;
 use super::json::{self, Report};
-use diagnosis::judge::Diagnosis;
 use serde::Serialize;
 use serde_json::Value;
 use std::io::{self, Write};
+use swarm_diagnosis::judge::Diagnosis;
 
 /// The report for programs that read line by line. What stands in a line is what stands in the JSON report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

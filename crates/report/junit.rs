@@ -1,13 +1,13 @@
 //! The report as JUnit's XML: a suite for each category, a case for each check.
 
 use super::{Format, finding};
-use diagnosis::judge::{Diagnosis, Status, Verdict};
-use model::Finding;
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::time::Duration;
-use terminal::exit::FailOn;
-use terminal::text::markup;
+use swarm_diagnosis::judge::{Diagnosis, Status, Verdict};
+use swarm_model::Finding;
+use swarm_terminal::exit::FailOn;
+use swarm_terminal::text::markup;
 
 /// The report for what shows test results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

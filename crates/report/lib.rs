@@ -39,10 +39,10 @@ mod timeline;
 mod verdicts;
 mod why;
 
-use diagnosis::judge::{Diagnosis, NOT_EXAMINED};
-use facts::Timestamp;
 use std::io::{self, Write};
-use terminal::writer::{Span, Style};
+use swarm_diagnosis::judge::{Diagnosis, NOT_EXAMINED};
+use swarm_facts::Timestamp;
+use swarm_terminal::writer::{Span, Style};
 
 pub use difference::{json as difference_json, table as difference};
 pub use explain::explain;
@@ -61,7 +61,7 @@ pub use nagios::Nagios;
 pub use paste::paste;
 pub use progress::Progress;
 pub use prometheus::Prometheus;
-pub use terminal::Terminal;
+pub use swarm_terminal::Terminal;
 
 pub use sarif::Sarif;
 pub use short::Short;
@@ -92,7 +92,7 @@ fn page_of(check: &str) -> String {
     if check == NOT_EXAMINED {
         return format!("{HOME}/blob/main/docs/fleet.md");
     }
-    match checks::built_in().any(|built_in| built_in.meta.id == check) {
+    match swarm_checks::built_in().any(|built_in| built_in.meta.id == check) {
         true => format!("{HOME}/blob/main/docs/checks/{check}.md"),
         false => format!("{HOME}/blob/main/docs/checks/README.md"),
     }

@@ -1,10 +1,10 @@
 //! The list of checks.
 
 use comfy_table::{ColumnConstraint, ContentArrangement, Table, Width, presets};
-use facts::FactGroup;
-use model::Meta;
 use serde::Serialize;
 use std::io::{self, Write};
+use swarm_facts::FactGroup;
+use swarm_model::Meta;
 
 /// A check as programs see it.
 #[derive(Serialize)]
@@ -24,7 +24,7 @@ pub fn json(checks: &mut dyn Iterator<Item = &'static Meta>, out: &mut dyn Write
             title: &meta.title,
             severity: meta.severity.as_str(),
             needs: &meta.needs,
-            caused_by: checks::possible_causes(meta),
+            caused_by: swarm_checks::possible_causes(meta),
         })
         .collect();
     super::json::write(&listed, true, out)
@@ -73,7 +73,7 @@ pub fn list(
 mod tests {
     use super::*;
     use crate::sample::CHECKS;
-    use terminal::text::columns;
+    use swarm_terminal::text::columns;
 
     fn listed(verbose: bool) -> String {
         let mut out = Vec::new();

@@ -1,9 +1,9 @@
 //! What checks report because of one line of a log.
 
 use super::Terminal;
-use model::Finding;
 use std::io::{self, Write};
-use terminal::writer::{Indent, ReportWriter, Span, Style};
+use swarm_model::Finding;
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
 /// Writes each finding with what to do. The line is known, and not its node, so that the steps name none.
 pub fn log_line(findings: &[Finding], terminal: Terminal, out: &mut dyn Write) -> io::Result<()> {

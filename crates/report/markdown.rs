@@ -4,12 +4,12 @@ use super::headline::headline;
 use super::incomplete::{Reason, reasons};
 use super::tally::Tally;
 use super::{Format, TOOL_VERSION, evidence, finding, grouping, names};
-use diagnosis::judge::{Cause, Diagnosis, Ignored};
-use facts::Timestamp;
-use model::{Finding, Step};
 use std::io::{self, Write};
-use terminal::risk_line;
-use terminal::text::{clean, count, cut, utc};
+use swarm_diagnosis::judge::{Cause, Diagnosis, Ignored};
+use swarm_facts::Timestamp;
+use swarm_model::{Finding, Step};
+use swarm_terminal::risk_line;
+use swarm_terminal::text::{clean, count, cut, utc};
 
 /// How many consequences of one cause are listed.
 const CONSEQUENCES: usize = 20;

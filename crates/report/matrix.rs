@@ -3,12 +3,12 @@
 pub(super) mod many;
 
 use comfy_table::{ContentArrangement, Table, presets};
-use diagnosis::matrix::{Layer, Matrix, Path, Row, State};
-use model::Severity;
 use serde::Serialize;
 use std::io::{self, Write};
-use terminal::Terminal;
-use terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
+use swarm_diagnosis::matrix::{Layer, Matrix, Path, Row, State};
+use swarm_model::Severity;
+use swarm_terminal::Terminal;
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// The layout; a change that could break a reader changes its number.
 const LAYOUT: &str = "swarm-doctor.matrix/v1";
@@ -44,7 +44,7 @@ pub fn table(matrix: &Matrix, terminal: Terminal, out: &mut dyn Write) -> io::Re
         Some(ms) => format!("listened for {}.{} s", ms / 1000, ms % 1000 / 100),
         None => "did not listen".to_owned(),
     };
-    let taken = format!("taken {}", terminal::text::utc(matrix.taken));
+    let taken = format!("taken {}", swarm_terminal::text::utc(matrix.taken));
     let from = format!("Paths from {}", matrix.host);
     writer
         .items(Indent(0, 2), vec![Span::new(Style::Bold, from), Span::plain(taken), Span::plain(listened)])?;

@@ -2,10 +2,10 @@
 
 use super::Format;
 use super::tally::Tally;
-use diagnosis::judge::Diagnosis;
 use std::io::{self, Write};
-use terminal::exit::FailOn;
-use terminal::text::{clean, columns, count, cut};
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_terminal::exit::FailOn;
+use swarm_terminal::text::{clean, columns, count, cut};
 
 /// How much of one cause is shown; monitoring systems keep little.
 const COLUMNS: usize = 300;

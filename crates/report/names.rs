@@ -1,10 +1,10 @@
 //! Names for the nodes that findings know only by their addresses, as they do on a worker and without a leader.
 
-use diagnosis::judge::Diagnosis;
-use facts::NodeName;
-use model::{Finding, Instruction, Step, Subject, Target};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_facts::NodeName;
+use swarm_model::{Finding, Instruction, Step, Subject, Target};
 
 type Names<'a> = BTreeMap<&'a str, &'a str>;
 

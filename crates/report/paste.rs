@@ -1,11 +1,11 @@
 //! The answer of `explain` for a text: its root cause in full, and the other problems in a line each.
 
 use super::Terminal;
-use diagnosis::explain::{Explained, ExplainedError};
-use model::Meta;
 use std::io::{self, Write};
-use terminal::text::{count, cut};
-use terminal::writer::{Indent, ReportWriter, Span, Style};
+use swarm_diagnosis::explain::{Explained, ExplainedError};
+use swarm_model::Meta;
+use swarm_terminal::text::{count, cut};
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
 /// How many other problems, and how many unknown errors, are listed.
 const LISTED: usize = 5;

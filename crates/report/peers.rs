@@ -1,11 +1,11 @@
 //! The table of the other nodes: which of them answer, on which ports and layers.
 
 use comfy_table::{ContentArrangement, Table, presets};
-use diagnosis::judge::{Header, PeerAnswers};
-use diagnosis::matrix::{Layer, State};
-use model::Severity;
 use std::io;
-use terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
+use swarm_diagnosis::judge::{Header, PeerAnswers};
+use swarm_diagnosis::matrix::{Layer, State};
+use swarm_model::Severity;
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// From how many peers on only those with a broken path are shown, unless `-v` asks for all.
 const MANY: usize = 20;

@@ -4,7 +4,7 @@ use std::io::{self, IsTerminal, Write};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
-use terminal::text::{clean, cut};
+use swarm_terminal::text::{clean, cut};
 
 /// Shorter runs show nothing.
 const INITIAL_DELAY: Duration = Duration::from_millis(500);

@@ -2,11 +2,11 @@
 //! checks, of other nodes and of causes, so that a very unhealthy swarm does not make too many.
 
 use super::{Format, TOOL_VERSION};
-use diagnosis::judge::{Diagnosis, Link, Status};
-use diagnosis::matrix::State;
-use model::Severity;
 use std::io::{self, Write};
-use terminal::text::clean;
+use swarm_diagnosis::judge::{Diagnosis, Link, Status};
+use swarm_diagnosis::matrix::State;
+use swarm_model::Severity;
+use swarm_terminal::text::clean;
 
 /// How many causes have a series.
 const CAUSES: usize = 50;

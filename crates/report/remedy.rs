@@ -1,10 +1,10 @@
 //! A remedy for people: what to do, its risk, and which commands to run on which node.
 
-use model::{Remedy, Risk};
 use std::io;
-use terminal::text::sentence;
-use terminal::writer::{Indent, ReportWriter, Span, Style};
-use terminal::{risk_label, steps};
+use swarm_model::{Remedy, Risk};
+use swarm_terminal::text::sentence;
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
+use swarm_terminal::{risk_label, steps};
 
 /// Writes a remedy.
 pub(super) fn write(writer: &mut ReportWriter<'_>, indent: usize, remedy: &Remedy) -> io::Result<()> {

@@ -3,14 +3,14 @@
 mod ailments;
 
 use ailments::{EVEN, IPVS, IPVS_MISSING, UPRIGHT, denied, source};
-use diagnosis::judge::{Diagnosis, judge};
-use diagnosis::policy::Policy;
-use facts::bundle::{Bundle, Manifest};
-use facts::host::Protocol;
-use facts::link::{Attempt, Outcome, Peer, Probe};
-use facts::{Fact, FactGroup, NodeName, Sourced};
-use model::{Check, CheckContext, Findings, Meta, Subject};
 use std::collections::BTreeMap;
+use swarm_diagnosis::judge::{Diagnosis, judge};
+use swarm_diagnosis::policy::Policy;
+use swarm_facts::bundle::{Bundle, Manifest};
+use swarm_facts::host::Protocol;
+use swarm_facts::link::{Attempt, Outcome, Peer, Probe};
+use swarm_facts::{Fact, FactGroup, NodeName, Sourced};
+use swarm_model::{Check, CheckContext, Findings, Meta, Subject};
 
 pub(super) use ailments::{CHECKS, LONG_COMMAND, STALE, long_line};
 
@@ -36,7 +36,7 @@ fn probes(peers: impl Iterator<Item = (u8, Outcome)>) -> Vec<Probe> {
 
 fn diagnosed<'a>(checks: impl IntoIterator<Item = &'a dyn Check>, probes: Vec<Probe>) -> Diagnosis {
     let manifest = Manifest {
-        schema: facts::bundle::SCHEMA.into(),
+        schema: swarm_facts::bundle::SCHEMA.into(),
         tool: "0.1.0".into(),
         host: "m1".into(),
         taken: "2026-03-01T03:12:44.5Z".parse().unwrap(),
@@ -46,8 +46,10 @@ fn diagnosed<'a>(checks: impl IntoIterator<Item = &'a dyn Check>, probes: Vec<Pr
         root: None,
         entries: Vec::new(),
     };
-    let mut snapshot =
-        facts::Snapshot::from_bundle(&Bundle { manifest: manifest.clone(), artifacts: BTreeMap::new() });
+    let mut snapshot = swarm_facts::Snapshot::from_bundle(&Bundle {
+        manifest: manifest.clone(),
+        artifacts: BTreeMap::new(),
+    });
     snapshot.hosts[0].probes =
         Fact::Seen(Sourced { value: probes, source: source(FactGroup::Probes, "probes.json", "probe") });
     let mut diagnosis = judge(checks, &snapshot, &manifest, &Policy::default());

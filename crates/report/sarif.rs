@@ -1,11 +1,11 @@
 //! The report as SARIF 2.1.0, for what shows the results of analyses.
 
 use super::{Format, HOME, TOOL_VERSION, evidence, finding, json, page_of};
-use diagnosis::judge::{Cause, Diagnosis, Header};
-use facts::FactGroup;
-use model::{BuiltIn, Evidence, Finding, Severity, Subject};
 use serde_json::{Value, json};
 use std::io::{self, Write};
+use swarm_diagnosis::judge::{Cause, Diagnosis, Header};
+use swarm_facts::FactGroup;
+use swarm_model::{BuiltIn, Evidence, Finding, Severity, Subject};
 
 /// SARIF 2.1.0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +65,7 @@ fn rule(id: &str, title: &str) -> Value {
         "helpUri": page_of(id),
         "properties": { "tags": [id.split('/').next().unwrap_or_default()] },
     });
-    if let Some(BuiltIn { meta, .. }) = checks::built_in().find(|check| check.meta.id == id) {
+    if let Some(BuiltIn { meta, .. }) = swarm_checks::built_in().find(|check| check.meta.id == id) {
         let lines = meta.explain.trim_end().lines().map(|line| line.strip_prefix(' ').unwrap_or(line));
         let text = lines.collect::<Vec<_>>().join("\n");
         rule["fullDescription"] = json!({ "text": text.split("\n\n").next().unwrap_or_default() });
@@ -180,7 +180,7 @@ fn encoded(text: &str, kept: &str) -> String {
 /// What stays the same from run to run.
 fn fingerprint(found: &Finding) -> String {
     let key = format!("{}\n{}\n{}", found.check, found.subject.kind(), found.subject);
-    os::sha256::of(key)
+    swarm_os::sha256::of(key)
 }
 
 /// What could not be looked at.

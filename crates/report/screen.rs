@@ -2,11 +2,11 @@
 
 use super::grouping::{elsewhere, grouped, is_problem};
 use super::{Detail, Page, evidence, ignored, remedy, service_map, summary, timeline, verdicts};
-use diagnosis::judge::{Cause, Diagnosis};
-use model::{Confidence, Evidence};
 use std::io;
-use terminal::text::count;
-use terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
+use swarm_diagnosis::judge::{Cause, Diagnosis};
+use swarm_model::{Confidence, Evidence};
+use swarm_terminal::text::count;
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 const MAX_CAUSES: usize = 12;
 

@@ -1,11 +1,11 @@
 //! What the swarm has, and its services as trees, for a terminal.
 
-use diagnosis::judge::{Branch, Diagnosis, ServiceMap};
-use model::Severity;
-use model::conditions::State;
 use std::io;
-use terminal::text::count;
-use terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
+use swarm_diagnosis::judge::{Branch, Diagnosis, ServiceMap};
+use swarm_model::Severity;
+use swarm_model::conditions::State;
+use swarm_terminal::text::count;
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// The numbers of nodes, services and networks.
 pub(super) fn inventory(writer: &mut ReportWriter<'_>, diagnosis: &Diagnosis) -> io::Result<()> {

@@ -1,11 +1,11 @@
 //! The short report: one line for each node that was not examined, each root cause and each note, and the tally.
 
 use super::{Format, Page, grouping, summary};
-use diagnosis::judge::Diagnosis;
-use model::{Finding, Severity};
 use std::io::{self, Write};
-use terminal::text::count;
-use terminal::writer::{ReportWriter, Span, Style, Symbol};
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_model::{Finding, Severity};
+use swarm_terminal::text::count;
+use swarm_terminal::writer::{ReportWriter, Span, Style, Symbol};
 
 /// The short report. Lines are not wrapped, so that they can be searched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

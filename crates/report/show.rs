@@ -1,11 +1,11 @@
 //! The sheet of `show` for a terminal, for a chat and for programs.
 
-use diagnosis::show::{Row, Section, Sheet};
 use serde::Serialize;
 use std::io::{self, Write};
-use terminal::text::{columns, utc};
-use terminal::writer::{Indent, ReportWriter, Span, Style};
-use terminal::{Printable, Terminal};
+use swarm_diagnosis::show::{Row, Section, Sheet};
+use swarm_terminal::text::{columns, utc};
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
+use swarm_terminal::{Printable, Terminal};
 
 /// The JSON Schema of what [`json`] writes.
 pub const SCHEMA: &str = include_str!("show.schema.json");

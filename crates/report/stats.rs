@@ -1,12 +1,12 @@
 //! How long a run took: each kind of fact, and each check.
 
-use diagnosis::judge::Diagnosis;
 use std::cmp::Reverse;
 use std::io;
 use std::time::Duration;
-use terminal::Console;
-use terminal::text::count;
-use terminal::writer::{Indent, ReportWriter, Span, Style};
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_terminal::Console;
+use swarm_terminal::text::count;
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
 /// Checks that took less are counted together.
 const MIN_LISTED_TIME: Duration = Duration::from_micros(100);

@@ -4,11 +4,11 @@
 use super::grouping::{grouped, is_problem};
 use super::tally::Tally;
 use super::{Page, evidence};
-use diagnosis::judge::{Diagnosis, Status};
-use model::{Finding, Remedy, Risk, Severity, Subject};
 use std::io;
-use terminal::text::{columns, count, cut_end, duration};
-use terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
+use swarm_diagnosis::judge::{Diagnosis, Status};
+use swarm_model::{Finding, Remedy, Risk, Severity, Subject};
+use swarm_terminal::text::{columns, count, cut_end, duration};
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// How many further root causes are listed.
 const LISTED: usize = 5;

@@ -1,8 +1,8 @@
 //! The numbers of a report. Every format takes them from here, so that no two places of a report disagree.
 
-use diagnosis::judge::{Diagnosis, Status};
-use model::Severity;
-use terminal::text::count;
+use swarm_diagnosis::judge::{Diagnosis, Status};
+use swarm_model::Severity;
+use swarm_terminal::text::count;
 
 /// Findings by severity, and checks by how they ended. A check that found something may be incomplete, too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

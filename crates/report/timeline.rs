@@ -1,16 +1,16 @@
 //! A timeline for people and for programs, and its line in the report of a run.
 
 use super::json;
-use diagnosis::timeline::{Episode, Hole, Timeline};
-use facts::Timestamp;
 use jiff::tz::TimeZone;
 use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
 use serde::Serialize;
 use std::io::{self, Write};
-use terminal::Terminal;
-use terminal::text::{count, cut, duration};
-use terminal::writer::{Indent, ReportWriter, Span, Style};
+use swarm_diagnosis::timeline::{Episode, Hole, Timeline};
+use swarm_facts::Timestamp;
+use swarm_terminal::Terminal;
+use swarm_terminal::text::{count, cut, duration};
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
 /// The width of the column of times.
 const TIMES: usize = 22;

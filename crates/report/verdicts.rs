@@ -1,11 +1,11 @@
 //! The checks without a finding: those that are incomplete and, with `-v`, those that were skipped or passed.
 
 use super::incomplete::{Reason, reasons};
-use diagnosis::judge::{Diagnosis, NOT_EXAMINED, Status, Verdict};
 use std::collections::BTreeSet;
 use std::io;
-use terminal::text::{count, cut};
-use terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
+use swarm_diagnosis::judge::{Diagnosis, NOT_EXAMINED, Status, Verdict};
+use swarm_terminal::text::{count, cut};
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// How many reasons are listed, unless `-v` asks for all.
 const LISTED: usize = 5;

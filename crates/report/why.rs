@@ -1,17 +1,17 @@
 //! The answer of `why`: one line for each hop, then the cause and its remedy.
 
 use super::json::{self, finding::OneFinding};
-use diagnosis::why::Explanation;
-use diagnosis::why::State;
-use facts::NodeName;
-use facts::Timestamp;
-use model::Severity;
-use model::conditions::Observation;
 use serde::Serialize;
 use std::io::{self, Write};
-use terminal::Terminal;
-use terminal::text::{columns, count};
-use terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
+use swarm_diagnosis::why::Explanation;
+use swarm_diagnosis::why::State;
+use swarm_facts::NodeName;
+use swarm_facts::Timestamp;
+use swarm_model::Severity;
+use swarm_model::conditions::Observation;
+use swarm_terminal::Terminal;
+use swarm_terminal::text::{columns, count};
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style, Symbol};
 
 /// The widest that the column of statements gets.
 const MAX_COLUMN: usize = 36;
@@ -65,7 +65,7 @@ pub fn text(answer: &Explanation, terminal: Terminal, out: &mut dyn Write) -> io
         })?;
         writer.whole(&[
             Span::plain("All details: "),
-            Span::new(Style::Cyan, format!("swarm-doctor show {}", model::shell_quote(suspect))),
+            Span::new(Style::Cyan, format!("swarm-doctor show {}", swarm_model::shell_quote(suspect))),
         ])?;
     }
     if let Some(node) = answer.elsewhere.first() {

@@ -1,9 +1,9 @@
 //! What a program that is a check answers: findings as JSON, or the exit status and text of a Nagios plugin.
 
-use facts::GapReason;
-use model::Severity;
 use schemars::JsonSchema;
 use serde::Deserialize;
+use swarm_facts::GapReason;
+use swarm_model::Severity;
 
 /// The exit statuses of a Nagios plugin, from the Monitoring Plugins Development Guidelines.
 const OK: i32 = 0;

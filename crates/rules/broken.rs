@@ -1,10 +1,10 @@
 //! The stand-in for a rule that could not be loaded: its verdict is unknown, with what is wrong in the file.
 
 use super::file::RuleError;
-use facts::{FactGroup, Gap, GapReason, Source};
-use model::{Check, CheckContext, Findings, Meta, Severity, Subject};
 use std::borrow::Cow;
 use std::path::Path;
+use swarm_facts::{FactGroup, Gap, GapReason, Source};
+use swarm_model::{Check, CheckContext, Findings, Meta, Severity, Subject};
 
 /// A rule that could not be loaded.
 pub(super) struct Broken {
@@ -33,7 +33,7 @@ impl Broken {
                 explain: Cow::Owned(format!("The rule is not valid:\n\n{}", RuleError::list(faults))),
                 needs: Cow::Borrowed(&[]),
                 caused_by: Cow::Borrowed(&[]),
-                role: model::Role::NONE,
+                role: swarm_model::Role::NONE,
                 remaining: false,
             },
             gap: Gap { source, why: GapReason::Malformed { line: first.line, what } },

@@ -104,7 +104,7 @@ impl Counter {
     /// Counts a value with all in it. Maps are facts, which their copies share.
     fn add_size(&self, value: &dyn Val, must_be_stored: bool) -> Result<(), ExecutionError> {
         let text = values::text(value);
-        if must_be_stored && text.is_some_and(|text| text.contains(redaction::WITHHELD)) {
+        if must_be_stored && text.is_some_and(|text| text.contains(swarm_redaction::WITHHELD)) {
             return Err(ExecutionError::function_error(
                 READ,
                 "the bundle does not store a value that may be a secret",

@@ -3,14 +3,14 @@
 use super::broken::Broken;
 use super::file::{self, Declared, RuleError};
 use super::program::ProgramCheck;
-use catalogue::KnownErrors;
-use checks::built_in;
-use model::{Check, Meta};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use terminal::error::ExpectedError;
+use swarm_catalogue::KnownErrors;
+use swarm_checks::built_in;
+use swarm_model::{Check, Meta};
+use swarm_terminal::error::ExpectedError;
 
 /// The folder of rules that every run reads.
 pub const FOLDER: &str = "/etc/swarm-doctor/checks.d";
@@ -44,7 +44,7 @@ impl Catalogue {
                 Err(error) => return Err(ExpectedError::file("read", folder, &error)),
             };
             if files.is_empty() && *folder != default {
-                terminal::error::notice(&format!(
+                swarm_terminal::error::notice(&format!(
                     "{} has no rule files; their names must end in .toml",
                     folder.display()
                 ));
@@ -102,7 +102,7 @@ impl Catalogue {
         let mut faults = Vec::new();
         for meta in self.rules.iter().map(|rule| rule.meta()) {
             for cause in meta.caused_by.iter().filter(|cause| !ids.contains(cause.as_ref())) {
-                let hint = terminal::spelling::hint(cause, ids.iter().copied());
+                let hint = swarm_terminal::spelling::hint(cause, ids.iter().copied());
                 faults.push(RuleError::of_rule(&meta.id, format!("there is no check {cause:?}{hint}")));
             }
         }

@@ -1,9 +1,9 @@
 //! Finding a check by what a user types: its id, an old id, or an unambiguous part of it.
 
 use crate::Catalogue;
-use checks::renamed;
-use model::Meta;
-use terminal::spelling::hint;
+use swarm_checks::renamed;
+use swarm_model::Meta;
+use swarm_terminal::spelling::hint;
 
 /// How many candidates of an ambiguous part are named.
 const MAX_LISTED: usize = 8;
@@ -31,14 +31,16 @@ impl Resolved {
 
 /// The check of an id, or of an old id.
 pub fn exact(text: &str, catalogue: &Catalogue) -> Result<Resolved, String> {
-    let of_changes =
-        || checks::what_if::metas().chain([&checks::interrupted_fix::META, &checks::request_failed::META]);
+    let of_changes = || {
+        swarm_checks::what_if::metas()
+            .chain([&swarm_checks::interrupted_fix::META, &swarm_checks::request_failed::META])
+    };
     let by_id = |id: &str| catalogue.metas().chain(of_changes()).find(|meta| meta.id == id);
     if let Some(meta) = by_id(text) {
         return Ok(Resolved { meta, old: None });
     }
     if let Some(meta) = renamed(text).and_then(by_id) {
-        let old = checks::RENAMED.iter().find(|(old, _)| *old == text).map(|(old, _)| *old);
+        let old = swarm_checks::RENAMED.iter().find(|(old, _)| *old == text).map(|(old, _)| *old);
         return Ok(Resolved { meta, old });
     }
     let hint = hint(text, catalogue.metas().map(|meta| meta.id.as_ref()));

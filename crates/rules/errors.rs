@@ -1,12 +1,12 @@
 //! A file with known errors of a user: rows as those of the built-in catalogue.
 
 use super::file::RuleError;
-use catalogue::{ErrorSource, Kind, KnownErrors, Row};
-use checks::built_in;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use terminal::spelling::hint;
-use terminal::toml_place::{place, wrong};
+use swarm_catalogue::{ErrorSource, Kind, KnownErrors, Row};
+use swarm_checks::built_in;
+use swarm_terminal::spelling::hint;
+use swarm_terminal::toml_place::{place, wrong};
 use toml::Spanned;
 
 /// The places for which a user may add rows. The checks of the others need more than a row says.
@@ -84,7 +84,7 @@ fn allowed(row: &Row, taken: &dyn Fn(&str) -> bool) -> Result<(), String> {
     {
         return Err(format!("there is no built-in check {check:?}"));
     }
-    if let Some(name) = row.condition.as_ref().filter(|name| model::Condition::named(name).is_none()) {
+    if let Some(name) = row.condition.as_ref().filter(|name| swarm_model::Condition::named(name).is_none()) {
         return Err(format!("there is no condition {name:?}"));
     }
     let of_checks = [

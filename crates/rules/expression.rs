@@ -5,11 +5,11 @@ use super::schema::{Fields, Shape};
 use cel::common::ast::{CallExpr, EntryExpr, Expr, IdedExpr, LiteralValue, operators};
 use cel::parser::PrattParser;
 use cel::{Context, Env, ExecutionError, Value};
-use facts::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, LazyLock};
-use terminal::spelling::hint;
+use swarm_facts::Timestamp;
+use swarm_terminal::spelling::hint;
 
 /// The longest expression in bytes, and how deep its parser may recurse.
 const MAX_BYTES: usize = 4096;

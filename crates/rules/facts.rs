@@ -5,9 +5,9 @@ use super::schema::Form;
 use super::serializer::Serializer;
 use super::values::{self, Part};
 use cel::common::value::Val;
-use facts::{Fact, FactVisitor, GAP_KEY, Gap, GapReason, Host, NodeName, Snapshot, Source};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
+use swarm_facts::{Fact, FactVisitor, GAP_KEY, Gap, GapReason, Host, NodeName, Snapshot, Source};
 
 /// A fact as a value, with its source.
 type Valued = Result<(Part, Source), Gap>;

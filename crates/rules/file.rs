@@ -6,11 +6,6 @@ use super::message::Message;
 use super::program::{self, ProgramCheck};
 use super::rule::{Remedy, Rule, Subjects};
 use super::schema::Shape;
-use checks::built_in;
-use facts::program::Program;
-use facts::{FactGroup, SignedDuration};
-use model::{Meta, Severity};
-use options::duration;
 use regex::RegexBuilder;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -20,8 +15,13 @@ use std::fmt;
 use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
-use terminal::spelling::hint;
-use terminal::toml_place::{place, wrong};
+use swarm_checks::built_in;
+use swarm_facts::program::Program;
+use swarm_facts::{FactGroup, SignedDuration};
+use swarm_model::{Meta, Severity};
+use swarm_options::duration;
+use swarm_terminal::spelling::hint;
+use swarm_terminal::toml_place::{place, wrong};
 use toml::Spanned;
 
 /// How long a program may run where its file does not say it.
@@ -112,12 +112,12 @@ pub enum Declared {
     /// With a program.
     Program(ProgramCheck),
     /// No check, but known errors for the built-in ones.
-    Errors(&'static [catalogue::Row]),
+    Errors(&'static [swarm_catalogue::Row]),
 }
 
 /// Reads the check in a file; `taken` is whether another check has an id.
 pub fn read(path: &Path, taken: &dyn Fn(&str) -> bool) -> Result<Declared, Vec<RuleError>> {
-    let text = os::input::RULE.text(path).map_err(|error| {
+    let text = swarm_os::input::RULE.text(path).map_err(|error| {
         let what = format!("cannot read the file: {error}");
         vec![RuleError { file: path.display().to_string(), line: 0, column: 0, what, id: None }]
     })?;
@@ -263,7 +263,7 @@ impl Reading<'_> {
                 explain: Cow::Owned(written.explain),
                 needs: Cow::Borrowed(&[]),
                 caused_by: written.causes.into_iter().map(Cow::Owned).collect(),
-                role: model::Role::NONE,
+                role: swarm_model::Role::NONE,
                 remaining: false,
             },
             subjects,
@@ -318,7 +318,7 @@ impl Reading<'_> {
             explain: Cow::Owned(written.explain),
             needs,
             caused_by: written.causes.into_iter().map(Cow::Owned).collect(),
-            role: model::Role::NONE,
+            role: swarm_model::Role::NONE,
             remaining: false,
         };
         Some(ProgramCheck { meta, program, remedy: written.remedy })

@@ -1,8 +1,8 @@
 //! Lines of the log that a rule looks for.
 
-use facts::log::{Line, Log};
-use facts::{Gap, SignedDuration, Sourced, Timestamp};
 use regex::Regex;
+use swarm_facts::log::{Line, Log};
+use swarm_facts::{Gap, SignedDuration, Sourced, Timestamp};
 
 /// Which lines a rule looks for, and how many of them within which time make a finding.
 pub(super) struct LogLines {

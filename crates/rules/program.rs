@@ -2,11 +2,11 @@
 
 use super::answer::{Answer, Found};
 use super::rule::by_hand;
-use facts::program::Program;
-use facts::program::{ProgramEnd, ProgramRun};
-use facts::{Gap, GapReason, Host, Sourced};
-use model::{Check, CheckContext, Evidence, Findings, Meta, Subject, Target};
 use serde::Deserialize;
+use swarm_facts::program::Program;
+use swarm_facts::program::{ProgramEnd, ProgramRun};
+use swarm_facts::{Gap, GapReason, Host, Sourced};
+use swarm_model::{Check, CheckContext, Evidence, Findings, Meta, Subject, Target};
 
 /// The most findings of one program on one node.
 const MAX_FINDINGS: usize = 20;

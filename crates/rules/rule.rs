@@ -7,9 +7,9 @@ use super::message::{Message, shown};
 use super::values::{self, Part};
 use cel::common::value::Val;
 use cel::{Context, Value};
-use facts::{FactGroup, Gap, GapReason, Host, NodeName, Snapshot, Source};
-use model::{Check, CheckContext, Effect, Evidence, Findings, Meta, Subject, Target, shell_quote};
 use std::collections::{BTreeMap, BTreeSet};
+use swarm_facts::{FactGroup, Gap, GapReason, Host, NodeName, Snapshot, Source};
+use swarm_model::{Check, CheckContext, Effect, Evidence, Findings, Meta, Subject, Target, shell_quote};
 
 /// The most findings of one rule; the last one says how many more there are.
 const MAX_FINDINGS: usize = 100;
@@ -46,10 +46,10 @@ pub(super) struct Remedy {
 }
 
 /// What a user wrote as the remedy. It is shown and never carried out.
-pub(super) fn by_hand(title: String, commands: Vec<String>, node: Target) -> model::Remedy {
+pub(super) fn by_hand(title: String, commands: Vec<String>, node: Target) -> swarm_model::Remedy {
     let text = if commands.is_empty() { title.clone() } else { "run these commands".to_owned() };
-    let step = model::Step::manual(node, Effect::Varies, text, commands);
-    model::Remedy::new(title, "The rule does not state the effect.", vec![step])
+    let step = swarm_model::Step::manual(node, Effect::Varies, text, commands);
+    swarm_model::Remedy::new(title, "The rule does not state the effect.", vec![step])
 }
 
 /// A check that a user wrote.

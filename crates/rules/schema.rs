@@ -2,12 +2,12 @@
 
 use super::values::{self, Part};
 use cel::common::types::CelNull;
-use facts::FACT_KEYWORD;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
+use swarm_facts::FACT_KEYWORD;
 
-static SCHEMA: LazyLock<Value> = LazyLock::new(facts::schema);
+static SCHEMA: LazyLock<Value> = LazyLock::new(swarm_facts::schema);
 
 /// The JSON Schema of the facts, as `schema facts` prints it.
 pub fn facts_schema() -> String {

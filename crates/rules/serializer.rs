@@ -272,7 +272,7 @@ impl SerializeMap for Map<'_> {
 
     fn end(mut self) -> Written {
         // A gap is no value with fields.
-        let form = self.form.filter(|_| !self.entries.contains_key(&values::key(facts::GAP_KEY)));
+        let form = self.form.filter(|_| !self.entries.contains_key(&values::key(swarm_facts::GAP_KEY)));
         for (name, form) in form.into_iter().flat_map(Form::fields) {
             if self.wants(name) {
                 self.entries.entry(values::key(name)).or_insert_with(|| form.absent());

@@ -2,12 +2,12 @@ use super::facts::value_of;
 use super::file::parse;
 use super::schema::Form;
 use super::*;
-use ::facts::{Fact, FactGroup, Gap, GapReason, Snapshot, Source};
-use model::{Check, CheckContext, Findings};
 use std::path::{Path, PathBuf};
+use swarm_facts::{Fact, FactGroup, Gap, GapReason, Snapshot, Source};
+use swarm_model::{Check, CheckContext, Findings};
 
 fn snapshot() -> Snapshot {
-    ::facts::Snapshot::from_bundle(&diagnosis::demo::without_leader().unwrap())
+    swarm_facts::Snapshot::from_bundle(&swarm_diagnosis::demo::without_leader().unwrap())
 }
 
 /// A rule with this subject and condition.
@@ -246,7 +246,7 @@ fn every_fact_that_a_rule_reads_is_in_the_schema_with_the_need_it_comes_from() {
     let snapshot = snapshot();
     let host = &snapshot.hosts[0];
     struct Seen(Vec<(&'static str, FactGroup)>);
-    impl ::facts::FactVisitor for Seen {
+    impl swarm_facts::FactVisitor for Seen {
         fn fact<T: serde::Serialize>(&mut self, name: &'static str, fact: &Fact<T>) {
             let need = match fact {
                 Fact::Seen(seen) => seen.source.need,
@@ -257,22 +257,22 @@ fn every_fact_that_a_rule_reads_is_in_the_schema_with_the_need_it_comes_from() {
     }
     let mut seen = Seen(Vec::new());
     host.visit(&mut seen);
-    assert_eq!(seen.0, ::facts::Host::FACTS);
+    assert_eq!(seen.0, swarm_facts::Host::FACTS);
     let mut seen = Seen(Vec::new());
     snapshot.visit(&mut seen);
     assert_eq!(seen.0, Snapshot::FACTS);
-    for (name, _) in ::facts::Host::FACTS {
+    for (name, _) in swarm_facts::Host::FACTS {
         rule("host", &format!("host.{name} == host.{name}"));
     }
 }
 
 /// The snapshot of a manager whose swarm has nodes, services and tasks.
 fn healthy() -> Snapshot {
-    let mut bundle = diagnosis::demo::without_leader().unwrap();
+    let mut bundle = swarm_diagnosis::demo::without_leader().unwrap();
     let recorded = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fixtures/healthy/one-manager/node1");
     for entry in &mut bundle.manifest.entries {
         if let Ok(content) = std::fs::read(recorded.join(&entry.artifact)) {
-            entry.status = ::facts::bundle::ArtifactStatus::Collected;
+            entry.status = swarm_facts::bundle::ArtifactStatus::Collected;
             bundle.artifacts.insert(entry.artifact.clone(), content);
         }
     }
@@ -282,7 +282,7 @@ fn healthy() -> Snapshot {
 #[test]
 fn a_fact_has_the_same_value_as_its_json() {
     struct Compared(usize);
-    impl ::facts::FactVisitor for Compared {
+    impl swarm_facts::FactVisitor for Compared {
         fn fact<T: serde::Serialize>(&mut self, name: &'static str, fact: &Fact<T>) {
             let Fact::Seen(seen) = fact else { return };
             let form = Form::of_swarm(name).or(Form::of_host(name));

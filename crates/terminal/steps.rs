@@ -2,8 +2,8 @@
 
 use super::text::sentence;
 use super::writer::{Indent, ReportWriter, Span, Style};
-use model::{Remedy, Risk, Step};
 use std::io;
+use swarm_model::{Remedy, Risk, Step};
 
 /// Writes steps, grouped by the node to run them on.
 pub fn steps(writer: &mut ReportWriter<'_>, indent: usize, steps: &[Step]) -> io::Result<()> {

@@ -1,9 +1,9 @@
 //! Text made safe for a terminal. Names, labels and log lines come from the swarm: without this, the
 //! name of a service could contain terminal escape sequences.
 
-use facts::Timestamp;
 use std::borrow::Cow;
 use std::fmt::{self, Write};
+use swarm_facts::Timestamp;
 use unicode_width::UnicodeWidthChar;
 
 /// How many marks may stack on one letter; real scripts need no more, and a pile of them blots out the

@@ -5,10 +5,10 @@
 
 use super::Terminal;
 use super::text::{clean, columns, is_wider, split_at_column};
-use model::Severity;
 use std::borrow::Cow;
 use std::io::{self, Write};
 use std::rc::Rc;
+use swarm_model::Severity;
 
 /// Narrower than this, wrapping harms more than it helps; wider, lines are hard to follow.
 const WIDTHS: std::ops::RangeInclusive<usize> = 40..=120;

@@ -1,7 +1,7 @@
 //! The first page of help, and suggestions for what people guess.
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
-use terminal::spelling::nearest;
+use swarm_terminal::spelling::nearest;
 
 /// What `--help` prints.
 pub const OVERVIEW: &str = "\

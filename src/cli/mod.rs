@@ -8,9 +8,9 @@ use clap::{Parser, Subcommand, ValueEnum};
 use std::path::{Path, PathBuf};
 
 pub use help::{OVERVIEW, suggestion};
-pub use options::*;
 pub use order::ordered;
 pub use plugin::{Invocation, invocation};
+pub use swarm_options::*;
 
 /// Diagnose a Docker Swarm: root cause, evidence, remedy
 ///

@@ -3,16 +3,16 @@
 use super::{interruptible, print};
 use crate::cli::{Collect, Diff, Layout, Matrix};
 use crate::report::{self, Progress};
-use diagnosis::diff as difference;
-use diagnosis::policy::{Policy, Selection};
-use examine::fleet;
-use examine::request::ExtraFacts;
-use rules::Catalogue;
 use std::io;
 use std::path::Path;
-use terminal::Terminal;
-use terminal::error::{ExpectedError, notice};
-use terminal::exit::ExitCode;
+use swarm_diagnosis::diff as difference;
+use swarm_diagnosis::policy::{Policy, Selection};
+use swarm_examine::fleet;
+use swarm_examine::request::ExtraFacts;
+use swarm_rules::Catalogue;
+use swarm_terminal::Terminal;
+use swarm_terminal::error::{ExpectedError, notice};
+use swarm_terminal::exit::ExitCode;
 
 pub(super) fn matrix(matrix: &Matrix) -> Result<ExitCode, ExpectedError> {
     let output = &matrix.output;
@@ -20,7 +20,7 @@ pub(super) fn matrix(matrix: &Matrix) -> Result<ExitCode, ExpectedError> {
         // Of several nodes each one has its progress.
         let one = output.format == Layout::Table && !matrix.fleet.all_nodes;
         let progress = Progress::start(one, "testing the paths to other nodes");
-        let paths = examine::matrix(matrix).await;
+        let paths = swarm_examine::matrix(matrix).await;
         drop(progress);
         let paths = paths?;
         print(|out| match (paths.as_slice(), output.format) {
@@ -29,7 +29,7 @@ pub(super) fn matrix(matrix: &Matrix) -> Result<ExitCode, ExpectedError> {
             (all, Layout::Json) => report::matrices_json(all, out),
             (all, Layout::Table) => report::matrices(all, Terminal::stdout(output.color), out),
         })?;
-        Ok(diagnosis::matrix::exit_code(&paths))
+        Ok(swarm_diagnosis::matrix::exit_code(&paths))
     })
 }
 
@@ -46,18 +46,18 @@ pub(super) fn collect(collect: &Collect) -> Result<ExitCode, ExpectedError> {
         drop(progress);
         let mut collected = collected?;
         if let Some(lines) = collect.log_lines {
-            bundle::shorten_logs(&mut collected, lines);
+            swarm_bundle::shorten_logs(&mut collected, lines);
         }
-        bundle::fit(&mut collected);
+        swarm_bundle::fit(&mut collected);
         if collect.anonymize {
-            collected = bundle::Pseudonyms::of(&collected).bundle(collected);
+            collected = swarm_bundle::Pseudonyms::of(&collected).bundle(collected);
         }
         if is_stdout(&collect.file) {
-            let write = if collect.for_run { bundle::send_to } else { bundle::write_to };
+            let write = if collect.for_run { swarm_bundle::send_to } else { swarm_bundle::write_to };
             write(&collected, io::stdout().lock())
                 .map_err(|error| ExpectedError::usage(format!("cannot write to standard output: {error}")))?;
         } else {
-            bundle::write(&collected, &collect.file)?;
+            swarm_bundle::write(&collected, &collect.file)?;
         }
         Ok(ExitCode::Healthy)
     })

@@ -9,14 +9,14 @@ use clap_complete::Shell;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
 
 /// Where receipts are, unless `--state-dir` names another place.
 const RECEIPTS: &str = "/var/lib/swarm-doctor/receipts";
 
 pub(super) fn script(shell: Shell) -> Result<ExitCode, ExpectedError> {
-    let ids: Vec<&'static str> = checks::built_in().map(|check| check.meta.id.as_ref()).collect();
+    let ids: Vec<&'static str> = swarm_checks::built_in().map(|check| check.meta.id.as_ref()).collect();
     let categories: BTreeSet<&'static str> = ids.iter().filter_map(|id| id.split('/').next()).collect();
     let chosen: Vec<&'static str> = categories.into_iter().chain(ids.iter().copied()).collect();
     let command = valued(Cli::command(), "run", "checks", chosen);
@@ -67,7 +67,7 @@ fn with_names(shell: Shell, script: String) -> String {
         Shell::Fish => format!(
             "{script}function __swarm_doctor_names; sh -c {}; end\n\
              complete -c swarm-doctor -n '__fish_seen_subcommand_from why' -f -a '(__swarm_doctor_names)'\n",
-            model::shell_quote(NAMES)
+            swarm_model::shell_quote(NAMES)
         ),
         _ => script,
     }

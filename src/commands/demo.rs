@@ -3,10 +3,10 @@
 use super::print;
 use crate::cli::{Demonstrated, When};
 use crate::report;
-use diagnosis::{demo, show, why};
-use terminal::Terminal;
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
+use swarm_diagnosis::{demo, show, why};
+use swarm_terminal::Terminal;
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
 
 pub(super) fn demonstrate(
     command: Demonstrated,

@@ -3,14 +3,14 @@
 use super::{info, print};
 use crate::cli::When;
 use crate::report;
-use catalogue::KnownErrors;
-use diagnosis::explain::{self, Explained};
-use os::input;
 use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
-use terminal::Terminal;
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
+use swarm_catalogue::KnownErrors;
+use swarm_diagnosis::explain::{self, Explained};
+use swarm_os::input;
+use swarm_terminal::Terminal;
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
 
 /// Explains a check, or else a text. With `--log` it is never a check.
 pub(super) fn explain(

@@ -5,13 +5,13 @@ use crate::cli::{Cli, When};
 use crate::pager;
 use crate::report;
 use clap::CommandFactory as _;
-use diagnosis::policy;
-use rules::Catalogue;
-use rules::check_id;
 use std::path::{Path, PathBuf};
-use terminal::error::{ExpectedError, notice};
-use terminal::exit::ExitCode;
-use terminal::{Printable, Terminal};
+use swarm_diagnosis::policy;
+use swarm_rules::Catalogue;
+use swarm_rules::check_id;
+use swarm_terminal::error::{ExpectedError, notice};
+use swarm_terminal::exit::ExitCode;
+use swarm_terminal::{Printable, Terminal};
 
 pub(super) fn list(
     category: Option<&str>,

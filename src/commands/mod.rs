@@ -17,15 +17,15 @@ pub use rules::trial::test as test_rules;
 
 use crate::cli::{Command, Document, When};
 use crate::report::MATRIX_SCHEMA;
-use ::rules::{answer_schema, facts_schema};
-use examine::fleet;
-use os::container;
-use os::watchdog;
 use std::io::{self, Write};
 use std::time::Instant;
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
-use terminal::{Console, Stream, Terminal};
+use swarm_examine::fleet;
+use swarm_os::container;
+use swarm_os::watchdog;
+use swarm_rules::{answer_schema, facts_schema};
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
+use swarm_terminal::{Console, Stream, Terminal};
 
 /// Runs a command and returns its exit code. `began` is when the process started.
 pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedError> {
@@ -37,14 +37,14 @@ pub fn execute(command: Command, began: Instant) -> Result<ExitCode, ExpectedErr
         Command::Run(chosen) => report::run(&chosen.run, &chosen.checks, began),
         Command::Why(question) => why::why(&question),
         Command::Show(asked) => show::show(&asked),
-        Command::Mcp(scope) => interruptible(mcp::serve(&scope)),
+        Command::Mcp(scope) => interruptible(swarm_mcp::serve(&scope)),
         Command::Timeline(asked) => timeline::timeline(&asked),
         Command::Fix(fix) => report::fix(fix, began),
         Command::Undo { receipt, source, receipts, confirmation } => {
             report::undo(receipt.as_deref(), &source, &receipts, &confirmation)
         }
-        Command::Backup(backup) => to_the_end(fix::backup::save(&backup, &console())),
-        Command::Restore(restore) => to_the_end(fix::backup::restore(&restore, &console())),
+        Command::Backup(backup) => to_the_end(swarm_fix::backup::save(&backup, &console())),
+        Command::Restore(restore) => to_the_end(swarm_fix::backup::restore(&restore, &console())),
         Command::History(receipts) => report::history(&receipts),
         Command::Preflight(preflight) => report::preflight(&preflight, began),
         Command::Demo { command: Some(command), name, output } => {

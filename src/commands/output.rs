@@ -5,15 +5,15 @@ use crate::report::{
     Format, Github, Here, Html, Human, Json, JsonLines, Junit, Markdown, Nagios, Page, Prometheus, Sarif,
     Short,
 };
-use diagnosis::judge::Diagnosis;
-use diagnosis::policy::Policy;
-use fix::Plan;
-use os::atomic_file;
 use std::io::{self, Write};
 use std::time::Instant;
-use terminal::Terminal;
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_diagnosis::policy::Policy;
+use swarm_fix::Plan;
+use swarm_os::atomic_file;
+use swarm_terminal::Terminal;
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
 
 /// Whether a fix begins where the remedy does. One that has only the last resort of a remedy must not be offered first.
 fn begins_here(plan: &Plan) -> bool {

@@ -5,18 +5,18 @@ use super::{interruptible, interruptible_with, to_the_end};
 use crate::cli::{Confirmation, Fix, Merge, Output, Preflight, Receipts, Run, Serve, Source, Via, When};
 use crate::report::{self, Progress};
 use crate::{preflight as preflights, serve as server, watch};
-use diagnosis::demo as recorded;
-use diagnosis::judge::Diagnosis;
-use diagnosis::policy::Policy;
-use examine::request::ExtraFacts;
-use fix::{self as fixes, Level, Plan};
-use notify::Notifier;
-use rules::check_id;
 use std::io::{self, IsTerminal as _};
 use std::time::{Duration, Instant};
-use terminal::error::{ExpectedError, notice};
-use terminal::exit::ExitCode;
-use terminal::{Console, MessageKind, Stream, Terminal};
+use swarm_diagnosis::demo as recorded;
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_diagnosis::policy::Policy;
+use swarm_examine::request::ExtraFacts;
+use swarm_fix::{self as fixes, Level, Plan};
+use swarm_notify::Notifier;
+use swarm_rules::check_id;
+use swarm_terminal::error::{ExpectedError, notice};
+use swarm_terminal::exit::ExitCode;
+use swarm_terminal::{Console, MessageKind, Stream, Terminal};
 use tokio::signal::unix::{SignalKind, signal};
 
 pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCode, ExpectedError> {
@@ -28,7 +28,7 @@ pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCo
         [name] if !name.contains(['/', '!']) && Policy::of(&run.gate, &[]).is_ok() => {
             ExpectedError::usage(format!(
                 "{error}; to ask about a service, stack or node: swarm-doctor why {}",
-                model::shell_quote(name)
+                swarm_model::shell_quote(name)
             ))
         }
         _ => error,
@@ -66,7 +66,7 @@ async fn examine_and_report(run: &Run, policy: &Policy, began: Instant) -> Resul
         // Of several nodes each one has its progress.
         let one = run.output.wants_progress() && !run.fleet.all_nodes;
         let progress = Progress::start(one, "examining the swarm");
-        let examined = examine::examine(run, policy, ExtraFacts::default()).await;
+        let examined = swarm_examine::examine(run, policy, ExtraFacts::default()).await;
         drop(progress);
         let (snapshot, mut diagnosis) = examined?;
         if run.bundle.is_empty()
@@ -80,7 +80,7 @@ async fn examine_and_report(run: &Run, policy: &Policy, began: Instant) -> Resul
         Ok(diagnosis)
     };
     let diagnosis = patiently(&examine, policy, run.wait, &run.output).await?;
-    let code = show(&diagnosis, policy, &run.output, examine::is_live(run), began)?;
+    let code = show(&diagnosis, policy, &run.output, swarm_examine::is_live(run), began)?;
     if run.fix.is_some() {
         commands_by_node(&diagnosis, &console(&run.output));
     }
@@ -187,7 +187,7 @@ fn report_fix(
         output::save(&run.output, &diagnosis, policy).map_err(ExpectedError::usage)?;
         return Ok(output::exit_code(&run.output, &diagnosis, policy));
     }
-    let code = show(&diagnosis, policy, &run.output, examine::is_live(run), began)?;
+    let code = show(&diagnosis, policy, &run.output, swarm_examine::is_live(run), began)?;
     summary.lines().for_each(|line| console(&run.output).say(MessageKind::Plain, line));
     // A fix that failed differs from a finding that was not touched.
     Ok(exit.unwrap_or(code))
@@ -239,10 +239,10 @@ pub(super) fn preflight(preflight: &Preflight, began: Instant) -> Result<ExitCod
 
 pub(super) fn merge(merge: &Merge, began: Instant) -> Result<ExitCode, ExpectedError> {
     match &merge.file {
-        Some(file) => bundle::merge(&merge.bundles, file, merge.anonymize).map(|()| ExitCode::Healthy),
+        Some(file) => swarm_bundle::merge(&merge.bundles, file, merge.anonymize).map(|()| ExitCode::Healthy),
         None => {
             let policy = Policy::of(&merge.gate, &[])?;
-            let (_, diagnosis) = examine::offline(&merge.bundles, &policy)?;
+            let (_, diagnosis) = swarm_examine::offline(&merge.bundles, &policy)?;
             show(&diagnosis, &policy, &merge.output, false, began)
         }
     }

@@ -3,11 +3,11 @@
 use super::{interruptible, print};
 use crate::cli::{SheetFormat, Show};
 use crate::report;
-use diagnosis::why::Question;
-use examine::asking;
-use terminal::Terminal;
-use terminal::error::{ExpectedError, notice};
-use terminal::exit::ExitCode;
+use swarm_diagnosis::why::Question;
+use swarm_examine::asking;
+use swarm_terminal::Terminal;
+use swarm_terminal::error::{ExpectedError, notice};
+use swarm_terminal::exit::ExitCode;
 
 pub(super) fn show(show: &Show) -> Result<ExitCode, ExpectedError> {
     interruptible(async {
@@ -15,11 +15,11 @@ pub(super) fn show(show: &Show) -> Result<ExitCode, ExpectedError> {
             .name
             .clone()
             .map_or_else(|| show.scope.clone(), |name| asking(&show.scope, Question::Name(name)));
-        let examination = examine::examination(&scope, None).await?;
+        let examination = swarm_examine::examination(&scope, None).await?;
         for (node, gap) in examination.diagnosis.not_examined() {
             notice(&format!("{node} was not examined: {}", gap.why));
         }
-        let sheet = diagnosis::show::show(show.name.as_deref(), &examination)?;
+        let sheet = swarm_diagnosis::show::show(show.name.as_deref(), &examination)?;
         print(|out| match show.format {
             SheetFormat::Table => report::show(&sheet, Terminal::stdout(show.color), out),
             SheetFormat::Json => report::show_json(&sheet, out),

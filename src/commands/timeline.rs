@@ -3,17 +3,17 @@
 use super::{interruptible, print};
 use crate::cli::{self, Layout, Source};
 use crate::report;
-use diagnosis::judge::Member;
-use diagnosis::policy::Policy;
-use diagnosis::timeline::{self, DAY, Hole, Timeline, window};
-use examine::fleet;
-use examine::request::ExtraFacts;
-use facts::{SignedDuration, Timestamp};
 use jiff::tz::{Offset, TimeZone};
 use std::path::Path;
-use terminal::Terminal;
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
+use swarm_diagnosis::judge::Member;
+use swarm_diagnosis::policy::Policy;
+use swarm_diagnosis::timeline::{self, DAY, Hole, Timeline, window};
+use swarm_examine::fleet;
+use swarm_examine::request::ExtraFacts;
+use swarm_facts::{SignedDuration, Timestamp};
+use swarm_terminal::Terminal;
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
 
 /// How much more of the log is read, for the beginning of an episode that reaches into the window.
 const LOG_LEAD_TIME: SignedDuration = SignedDuration::from_hours(1);
@@ -51,7 +51,7 @@ fn has_no_log(member: &Member) -> bool {
 
 async fn examined(asked: &cli::Timeline) -> Result<(Vec<Member>, Vec<fleet::Missing>), ExpectedError> {
     if !asked.bundle.is_empty() {
-        return Ok((examine::members(&asked.bundle)?, Vec::new()));
+        return Ok((swarm_examine::members(&asked.bundle)?, Vec::new()));
     }
     let now = Timestamp::now();
     // The present of a copy is not known yet, and neither is the day of its 03:00.
@@ -74,5 +74,8 @@ async fn examined(asked: &cli::Timeline) -> Result<(Vec<Member>, Vec<fleet::Miss
         .await?;
         return Ok((gathered.members, gathered.missing));
     }
-    Ok((vec![examine::live(&source, save, &Policy::default(), ExtraFacts::default()).await?], Vec::new()))
+    Ok((
+        vec![swarm_examine::live(&source, save, &Policy::default(), ExtraFacts::default()).await?],
+        Vec::new(),
+    ))
 }

@@ -1,9 +1,9 @@
 //! `version`: what this binary was built from.
 
 use super::print;
-use examine::version::{DATE, commit};
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
+use swarm_examine::version::{DATE, commit};
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
 
 pub(super) fn version() -> Result<ExitCode, ExpectedError> {
     let library = if cfg!(target_env = "musl") { "musl" } else { "gnu" };

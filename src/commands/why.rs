@@ -3,11 +3,11 @@
 use super::{interruptible, print};
 use crate::cli::{Layout, Receipts, WhyArgs};
 use crate::report::{self, Format as _, Human, Json, Page};
-use diagnosis::policy::Policy;
-use model::Findings;
-use terminal::error::{ExpectedError, notice};
-use terminal::exit::{ExitCode, FailOn};
-use terminal::{Console, Stream, Terminal};
+use swarm_diagnosis::policy::Policy;
+use swarm_model::Findings;
+use swarm_terminal::error::{ExpectedError, notice};
+use swarm_terminal::exit::{ExitCode, FailOn};
+use swarm_terminal::{Console, Stream, Terminal};
 
 pub(super) fn why(question: &WhyArgs) -> Result<ExitCode, ExpectedError> {
     let terminal = Terminal::stdout(question.output.color);
@@ -31,7 +31,8 @@ pub(super) fn why(question: &WhyArgs) -> Result<ExitCode, ExpectedError> {
 }
 
 async fn what_is_broken(question: &WhyArgs, terminal: Terminal) -> Result<ExitCode, ExpectedError> {
-    let mut diagnosis = examine::examination(&question.scope, question.save.as_deref()).await?.diagnosis;
+    let mut diagnosis =
+        swarm_examine::examination(&question.scope, question.save.as_deref()).await?.diagnosis;
     if let Some(findings) = interrupted_fixes(question) {
         diagnosis.add_first(findings, &Policy::default());
     }
@@ -46,5 +47,5 @@ fn interrupted_fixes(question: &WhyArgs) -> Option<Findings<'static>> {
     if !question.scope.bundle.is_empty() {
         return None;
     }
-    fix::interrupted_fixes(&question.scope.source, &Receipts::from_environment().state_dir)
+    swarm_fix::interrupted_fixes(&question.scope.source, &Receipts::from_environment().state_dir)
 }

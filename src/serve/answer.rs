@@ -3,12 +3,12 @@
 use super::cache::Cache;
 use crate::report::{Format, Html, Json, Prometheus};
 use bytes::Bytes;
-use diagnosis::judge::Diagnosis;
 use http_body_util::Full;
 use hyper::header::{self, HeaderMap, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
 use std::future::Future;
 use std::time::Duration;
+use swarm_diagnosis::judge::Diagnosis;
 
 const PATHS: &str = "/healthz      ok while this server runs
 /health/NAME  200 while that service works, else 503
@@ -60,7 +60,7 @@ where
             |why| (StatusCode::SERVICE_UNAVAILABLE, why),
             |(diagnosis, _)| health(&diagnosis, service),
         );
-        return said(status, &format!("{}\n", terminal::Printable::line(&text)));
+        return said(status, &format!("{}\n", swarm_terminal::Printable::line(&text)));
     }
     let shape = match request.uri().path() {
         "/" => {
@@ -105,7 +105,7 @@ fn health(diagnosis: &Diagnosis, name: &str) -> (StatusCode, String) {
         return (StatusCode::NOT_FOUND, "there is no such service".to_owned());
     };
     let tasks = format!("{} of {} tasks run", service.tasks.len(), service.wanted);
-    let has_task_on = |subject: &model::Subject| matches!(subject, model::Subject::Node(node) if service.tasks.contains(node));
+    let has_task_on = |subject: &swarm_model::Subject| matches!(subject, swarm_model::Subject::Node(node) if service.tasks.contains(node));
     if service.error.is_none()
         && let Some((node, _)) = diagnosis.not_examined().find(|(node, _)| has_task_on(node))
     {

@@ -1,9 +1,9 @@
 //! One run at a time, and none while the last one is fresh.
 
-use diagnosis::judge::Diagnosis;
 use std::future::Future;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
+use swarm_diagnosis::judge::Diagnosis;
 use tokio::sync::Mutex;
 
 /// The last diagnosis, and how to make the next.

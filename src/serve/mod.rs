@@ -6,10 +6,6 @@ mod cache;
 use crate::cli::Serve;
 use answer::{Access, answer};
 use cache::Cache;
-use diagnosis::judge::Diagnosis;
-use diagnosis::policy::Policy;
-use examine::fleet::{self, Login, Wanted};
-use examine::request::{self, ExtraFacts};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -19,7 +15,11 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
-use terminal::error::ExpectedError;
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_diagnosis::policy::Policy;
+use swarm_examine::fleet::{self, Login, Wanted};
+use swarm_examine::request::{self, ExtraFacts};
+use swarm_terminal::error::ExpectedError;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use tokio::task::LocalSet;
@@ -41,7 +41,7 @@ pub async fn serve(serve: &Serve, ready: impl FnOnce(SocketAddr)) -> Result<Infa
         request::options(&serve.source, ExtraFacts::default())?;
     }
     let policy = Policy::of(&serve.gate, &[])?;
-    let notifier = notify::Notifier::start(&serve.notify, policy.fail_on, &serve.receipts.state_dir)?;
+    let notifier = swarm_notify::Notifier::start(&serve.notify, policy.fail_on, &serve.receipts.state_dir)?;
     ready(bound);
     let shared = Rc::new((serve.clone(), policy));
     let look = move || {
@@ -54,7 +54,7 @@ pub async fn serve(serve: &Serve, ready: impl FnOnce(SocketAddr)) -> Result<Infa
         loop {
             match cache.diagnosis().await {
                 Ok((diagnosis, _)) => notifier.observe(&diagnosis),
-                Err(why) => terminal::error::notice(&why),
+                Err(why) => swarm_terminal::error::notice(&why),
             }
             tokio::time::sleep(serve.fresh.max(Duration::from_secs(1))).await;
         }
@@ -68,9 +68,9 @@ pub async fn serve(serve: &Serve, ready: impl FnOnce(SocketAddr)) -> Result<Infa
 async fn diagnose(serve: &Serve, policy: &Policy) -> Result<Diagnosis, ExpectedError> {
     let asked = ExtraFacts { clocks: serve.fleet.all_nodes, ..ExtraFacts::default() };
     let mut diagnosis = if serve.fleet.all_nodes {
-        examine::all_nodes(
+        swarm_examine::all_nodes(
             fleet::gather(
-                &examine::masking_listed(&serve.source, policy),
+                &swarm_examine::masking_listed(&serve.source, policy),
                 &serve.fleet,
                 asked,
                 Wanted::default(),
@@ -80,11 +80,11 @@ async fn diagnose(serve: &Serve, policy: &Policy) -> Result<Diagnosis, ExpectedE
         )?
         .1
     } else {
-        let member = examine::live(&serve.source, None, policy, asked).await?;
-        diagnosis::judged(&member.snapshot, &member.manifest, policy)
+        let member = swarm_examine::live(&serve.source, None, policy, asked).await?;
+        swarm_diagnosis::judged(&member.snapshot, &member.manifest, policy)
     };
-    examine::request_listed(&serve.source, &serve.fleet, policy, &mut diagnosis).await?;
-    if let Some(findings) = fix::interrupted_fixes(&serve.source, &serve.receipts.state_dir) {
+    swarm_examine::request_listed(&serve.source, &serve.fleet, policy, &mut diagnosis).await?;
+    if let Some(findings) = swarm_fix::interrupted_fixes(&serve.source, &serve.receipts.state_dir) {
         diagnosis.add_first(findings, policy);
     }
     Ok(diagnosis)

@@ -1,6 +1,6 @@
 use super::*;
-use diagnosis::demo;
 use std::cell::Cell;
+use swarm_diagnosis::demo;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -22,7 +22,7 @@ async fn with_server<T, F: Future<Output = T>>(
             counted.set((counted.get().0 + 1, counted.get().1.max(busy.get())));
             tokio::time::sleep(Duration::from_millis(20)).await;
             busy.set(busy.get() - 1);
-            Ok(examine::diagnose(&demo::without_leader().unwrap()))
+            Ok(swarm_examine::diagnose(&demo::without_leader().unwrap()))
         }
     };
     tokio::select! {

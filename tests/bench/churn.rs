@@ -6,8 +6,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use lab::Lab;
 use serde_json::Value;
+use swarm_lab::Lab;
 
 use crate::fault::Swarm;
 use crate::report::{Report, line, subject_of};

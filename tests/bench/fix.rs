@@ -5,8 +5,8 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use lab::Node;
 use serde::Serialize;
+use swarm_lab::Node;
 
 use crate::fault::{Expect, Fix};
 use crate::report::Report;

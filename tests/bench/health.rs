@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use lab::{IMAGE, Lab, Node};
+use swarm_lab::{IMAGE, Lab, Node};
 
 use crate::fault::Swarm;
 use crate::report::Report;

@@ -5,8 +5,8 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use lab::{Lab, Node};
 use serde_json::Value;
+use swarm_lab::{Lab, Node};
 
 use crate::report::Report;
 
@@ -69,7 +69,7 @@ pub(crate) fn heal(lab: &Lab, from: &Node, members: &[&Node]) -> Result<()> {
                     Report::of(node, &[]).ok().and_then(|it| it.findings().next().map(subject_and_check));
                 first.is_some_and(|it| typed.iter().all(|step| step.finding != it))
             };
-            let is_due = more > 0 && began.elapsed() > lab::slowed(SECOND);
+            let is_due = more > 0 && began.elapsed() > swarm_lab::slowed(SECOND);
             if let Some(node) =
                 std::iter::once(from).chain(members.iter().copied()).filter(|_| is_due).find(is_new)
             {
@@ -77,7 +77,7 @@ pub(crate) fn heal(lab: &Lab, from: &Node, members: &[&Node]) -> Result<()> {
                 type_remedy(lab, node, &[], &mut typed, true)?;
                 began = Instant::now();
             }
-            if began.elapsed() > lab::slowed(if trouble.is::<Logged>() { FADING } else { RECOVERY }) {
+            if began.elapsed() > swarm_lab::slowed(if trouble.is::<Logged>() { FADING } else { RECOVERY }) {
                 return Err(trouble);
             }
             std::thread::sleep(Duration::from_secs(8));

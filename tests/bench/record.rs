@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use lab::Node;
 use serde::Serialize;
+use swarm_lab::Node;
 
 use crate::fault::{Expect, Fault};
 use crate::report::Report;

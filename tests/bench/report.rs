@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use lab::Node;
 use serde_json::Value;
+use swarm_lab::Node;
 
 use crate::fault::Expect;
 
@@ -49,7 +49,7 @@ impl Report {
             command.push("run");
         }
         command.extend(["-o", "json"]);
-        let timeout = format!("{}s", lab::slowed(API_TIMEOUT).as_secs());
+        let timeout = format!("{}s", swarm_lab::slowed(API_TIMEOUT).as_secs());
         let output = node.operator(&command)?.env("SWARM_DOCTOR_TIMEOUT", &timeout).run()?;
         let json = serde_json::from_str(&output.stdout).with_context(|| {
             format!("{}: no report but {:?} {:?}", node.name(), output.stdout, output.stderr)

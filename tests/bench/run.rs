@@ -7,8 +7,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use lab::{Engine, Node};
 use serde::Serialize;
+use swarm_lab::{Engine, Node};
 
 use crate::fault::{Expect, Fault};
 use crate::fix::Fixed;
@@ -270,7 +270,7 @@ impl Bench {
             [] => vec![Engine::standard().context("there is no engine here")?],
             engines => engines.iter().map(|engine| Engine::find(engine)).collect::<Result<_>>()?,
         };
-        if (fault.esp && !lab::encrypts()?) || (fault.ipvs && !lab::balances()) {
+        if (fault.esp && !swarm_lab::encrypts()?) || (fault.ipvs && !swarm_lab::balances()) {
             return Ok(false);
         }
         Ok(used.iter().all(|engine| fault.exists_with(engine.version())))
@@ -282,7 +282,7 @@ impl Bench {
         let node = node.with_context(|| format!("there is no node {}", expect.from))?;
         wait_for_symptom(&scene.lab, node, expect);
         let within = if fault.owed.is_some() { OWED_WITHIN } else { expect.within.unwrap_or(WITHIN) };
-        let (shown, limit) = (Instant::now(), lab::slowed(Duration::from_secs(within)));
+        let (shown, limit) = (Instant::now(), swarm_lab::slowed(Duration::from_secs(within)));
         let needed = if expect.silent { SILENCE.0 } else { 1 };
         let (mut in_a_row, mut first_miss, mut right_after) = (0, None, None);
         loop {

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use lab::{Lab, Node};
+use swarm_lab::{Lab, Node};
 use swarm_package::{Source, debian};
 
 use crate::fault::{EngineStep, Fault, Power, Step, Swarm};
@@ -197,7 +197,12 @@ impl Scene {
     }
 }
 
-fn script_in(node: &Node, script: &str, variables: &Variables, within: Option<u64>) -> Result<lab::Output> {
+fn script_in(
+    node: &Node,
+    script: &str,
+    variables: &Variables,
+    within: Option<u64>,
+) -> Result<swarm_lab::Output> {
     let mut command = node.command(&["sh", "-euc", script, "sh"])?;
     for (name, value) in variables.iter() {
         command = command.env(name, value);

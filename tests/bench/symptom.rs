@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lab::{Lab, Node};
+use swarm_lab::{Lab, Node};
 
 use crate::fault::Expect;
 

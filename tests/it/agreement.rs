@@ -5,20 +5,20 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::support::{fixtures, folder_bundle, hide, scenarios};
-use diagnosis::judge::Diagnosis;
-use diagnosis::policy::Policy;
-use diagnosis::why::{Explanation, State, explain};
-use facts::bundle::Bundle;
-use facts::{FactGroup, Snapshot};
-use model::conditions::Model;
-use model::{CheckContext, Severity, Subject};
 use std::collections::BTreeMap;
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_diagnosis::policy::Policy;
+use swarm_diagnosis::why::{Explanation, State, explain};
+use swarm_facts::bundle::Bundle;
+use swarm_facts::{FactGroup, Snapshot};
+use swarm_model::conditions::Model;
+use swarm_model::{CheckContext, Severity, Subject};
 
 /// Each bundle with its name, and with the facts that its fault is most likely to rest on.
 fn all_fixtures() -> Vec<(String, Bundle, Vec<FactGroup>)> {
     let mut all = Vec::new();
     for scenario in scenarios() {
-        let check = checks::built_in().find(|check| check.meta.id == scenario.check).unwrap();
+        let check = swarm_checks::built_in().find(|check| check.meta.id == scenario.check).unwrap();
         all.push((
             format!("{}/{}", scenario.check, scenario.kind),
             scenario.bundle,
@@ -28,7 +28,7 @@ fn all_fixtures() -> Vec<(String, Bundle, Vec<FactGroup>)> {
     let paths =
         |pattern| glob::glob(&format!("{}/{pattern}", fixtures().display())).unwrap().map(Result::unwrap);
     for path in paths("field/*.tar.zst").chain(paths("*.tar.zst")) {
-        bundle::each(&path, &mut |bundle| {
+        swarm_bundle::each(&path, &mut |bundle| {
             all.push((path.display().to_string(), bundle, FactGroup::ALL.to_vec()))
         })
         .unwrap();
@@ -63,7 +63,7 @@ fn ask(
     wrong: &mut Vec<String>,
 ) -> BTreeMap<String, State> {
     let snapshot = Snapshot::from_bundle(bundle);
-    let run = diagnosis::judged(&snapshot, &bundle.manifest, &Policy::default());
+    let run = swarm_diagnosis::judged(&snapshot, &bundle.manifest, &Policy::default());
     let mut states = BTreeMap::new();
     for (question, subject) in questions {
         // With a fact hidden, the name may be unknown.

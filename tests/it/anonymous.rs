@@ -1,11 +1,11 @@
 //! The report of an anonymised bundle equals the report of the bundle, with pseudonyms.
 
 use crate::support::{healthy, scenarios};
-use facts::bundle::Bundle;
 use std::collections::BTreeMap;
 use swarm_doctor::bundle::Pseudonyms;
 use swarm_doctor::examine::diagnose;
 use swarm_doctor::judge::Diagnosis;
+use swarm_facts::bundle::Bundle;
 
 /// The causes and what follows from them: check, severity, confidence and subject, each with how many there are.
 fn said(diagnosis: &Diagnosis, pseudonym: &dyn Fn(&str) -> String) -> BTreeMap<String, usize> {

@@ -4,11 +4,11 @@
 #![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark that prints what it measured")]
 
 use crate::isolated::isolated;
-use facts::{SignedDuration, Timestamp};
-use fuzz::Mutator;
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
 use std::path::Path;
+use swarm_facts::{SignedDuration, Timestamp};
+use swarm_fuzz::Mutator;
 
 const ENGINE_LINES: i64 = 800_000;
 const RUNS: usize = 9;

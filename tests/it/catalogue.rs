@@ -3,13 +3,13 @@
 #![expect(clippy::unwrap_used, reason = "a broken row has to stop the test")]
 
 use crate::support::{fixtures, report_by, scenario};
-use catalogue::{ErrorMatch, ErrorSource, KnownErrors, Row, is_about_member};
-use facts::parse::log::{Reading, read};
 use regex::Regex;
 use serde_json::Value;
 use std::collections::BTreeSet;
+use swarm_catalogue::{ErrorMatch, ErrorSource, KnownErrors, Row, is_about_member};
 use swarm_doctor::policy::{Policy, Selection};
 use swarm_doctor::rules::Catalogue;
+use swarm_facts::parse::log::{Reading, read};
 
 const ERRORS: KnownErrors = KnownErrors::BUILT_IN;
 
@@ -21,16 +21,16 @@ fn find(place: ErrorSource, text: &str) -> ErrorMatch {
 fn collected(place: ErrorSource, sample: &str) -> Option<String> {
     match place {
         ErrorSource::AppCluster | ErrorSource::Nifi => {
-            is_about_member(sample).then(|| redaction::redact(sample).to_string())
+            is_about_member(sample).then(|| swarm_redaction::redact(sample).to_string())
         }
         ErrorSource::Program | ErrorSource::ProgramExit | ErrorSource::Health => {
-            Some(redaction::redact(sample).to_string())
+            Some(swarm_redaction::redact(sample).to_string())
         }
         _ => {
             let text = format!("time=\"2026-11-22T21:00:00Z\" level=error msg={sample:?}\n");
             let reading =
                 Reading { written: "2026-11-22T22:00:00Z".parse().unwrap(), offset_seconds: 0, since: None };
-            read("docker.log", &redaction::redact(&text), &reading).lines.pop().map(|line| line.text())
+            read("docker.log", &swarm_redaction::redact(&text), &reading).lines.pop().map(|line| line.text())
         }
     }
 }
@@ -40,7 +40,7 @@ fn verified(place: ErrorSource, row: &'static Row) -> Result<(), String> {
     if row.place() != Some(place) || row.source.is_empty() {
         return Err("it is in the file of another place, or has no source".into());
     }
-    if row.check.as_ref().is_some_and(|id| checks::built_in().all(|check| check.meta.id != *id)) {
+    if row.check.as_ref().is_some_and(|id| swarm_checks::built_in().all(|check| check.meta.id != *id)) {
         return Err("its check does not exist".into());
     }
     if row.instead_of.iter().any(|id| place.rows().iter().all(|other| other.id != *id)) {

@@ -2,15 +2,18 @@
 #![expect(clippy::unwrap_used, reason = "a check that does not exist has to stop the test")]
 
 use crate::support::{fixtures, folder_bundle};
-use checks::built_in;
-use model::CheckContext;
-use model::conditions::{Basis, EDGES, Model, Observation, State};
-use model::{Condition, Confidence, Evidence, Finding, Findings, Flow, Severity, Subject};
+use swarm_checks::built_in;
+use swarm_model::CheckContext;
+use swarm_model::conditions::{Basis, EDGES, Model, Observation, State};
+use swarm_model::{Condition, Confidence, Evidence, Finding, Findings, Flow, Severity, Subject};
 
 fn finding(check: &str, subject: Subject) -> Finding {
     let meta = &built_in().find(|it| it.meta.id == check).unwrap().meta;
-    let source =
-        facts::Source { need: facts::FactGroup::Probes, artifact: String::new(), origin: String::new() };
+    let source = swarm_facts::Source {
+        need: swarm_facts::FactGroup::Probes,
+        artifact: String::new(),
+        origin: String::new(),
+    };
     Findings::new(meta).report(subject, "", Evidence::Value { source, shown: String::new() }).clone()
 }
 
@@ -100,7 +103,7 @@ fn a_guess_is_shown_once() {
 
 #[test]
 fn each_condition_that_a_row_names_exists() {
-    let rows = catalogue::ErrorSource::ALL.iter().flat_map(|place| place.rows());
+    let rows = swarm_catalogue::ErrorSource::ALL.iter().flat_map(|place| place.rows());
     let names: Vec<_> = rows.filter_map(|row| row.condition.as_deref()).collect();
     assert!(!names.is_empty() && names.iter().all(|name| Condition::named(name).is_some()), "{names:?}");
 }
@@ -108,7 +111,7 @@ fn each_condition_that_a_row_names_exists() {
 /// The root causes among these findings, on a manager whose service `web` has a published port.
 fn roots(found: &[Finding], observed: &[Observation]) -> Vec<Finding> {
     let snapshot =
-        facts::Snapshot::from_bundle(&folder_bundle(&fixtures().join("healthy/one-manager/node1")));
+        swarm_facts::Snapshot::from_bundle(&folder_bundle(&fixtures().join("healthy/one-manager/node1")));
     let model = Model { ctx: &CheckContext::new(&snapshot), observed, found };
     model.root_causes(&vec![true; found.len()], &[]).into_iter().map(|cause| cause.finding).collect()
 }
@@ -133,7 +136,7 @@ fn an_unknown_need_lowers_the_confidence_and_says_what_settles_it() {
         basis: Basis::Gap { needs_root: true },
         evidence: "permission denied".into(),
         vantage: "node1".into(),
-        at: facts::Timestamp::UNIX_EPOCH,
+        at: swarm_facts::Timestamp::UNIX_EPOCH,
     }];
     for (root, advice) in
         [(down("node2", &[]), "Run swarm-doctor there"), (down("node1", &denied), "as root")]

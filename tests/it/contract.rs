@@ -3,25 +3,28 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::support::{fixtures, healthy, hide, report, scenarios};
-use checks::built_in;
-use facts::{FactGroup, NodeName, Snapshot};
-use model::{Check, CheckContext, Findings, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use swarm_checks::built_in;
 use swarm_doctor::bundle::{read, withheld, write};
 use swarm_doctor::examine::diagnose_by;
 use swarm_doctor::judge::{Cause, Diagnosis};
 use swarm_doctor::policy::{Policy, Selection};
 use swarm_doctor::rules::Catalogue;
+use swarm_facts::{FactGroup, NodeName, Snapshot};
+use swarm_model::{Check, CheckContext, Findings, Target};
 
 /// What one check makes of a snapshot, with the needs that it read.
-fn judge<'c>(check: &'c model::BuiltIn, snapshot: &facts::Snapshot) -> (Findings<'c>, BTreeSet<FactGroup>) {
+fn judge<'c>(
+    check: &'c swarm_model::BuiltIn,
+    snapshot: &swarm_facts::Snapshot,
+) -> (Findings<'c>, BTreeSet<FactGroup>) {
     let mut out = Findings::new(&check.meta);
     let reads = crate::reads::during(|| check.judge(&CheckContext::new(snapshot), &mut out));
     (out, reads)
 }
 
-fn check_named(id: &str) -> &'static model::BuiltIn {
+fn check_named(id: &str) -> &'static swarm_model::BuiltIn {
     built_in().find(|check| check.meta.id == id).unwrap()
 }
 
@@ -101,7 +104,7 @@ fn no_check_fires_on_health() {
     for (name, bundle) in bundles {
         let snapshot = Snapshot::from_bundle(&bundle);
         // Advice on a swarm that works is not about its health.
-        let about_health = |check: &&model::BuiltIn| {
+        let about_health = |check: &&swarm_model::BuiltIn| {
             check.meta.id != "host/ipvs-missing" && !check.meta.id.starts_with("posture/")
         };
         for check in built_in().filter(about_health) {

@@ -3,11 +3,11 @@
 #![expect(clippy::unwrap_used, reason = "a text that is refused has to stop the test")]
 
 use crate::isolated::doctor;
-use catalogue::{ErrorSource, KnownErrors};
 use regex::Regex;
 use std::io::Write as _;
 use std::process::Stdio;
 use std::sync::LazyLock;
+use swarm_catalogue::{ErrorSource, KnownErrors};
 use swarm_doctor::error::ExpectedError;
 use swarm_doctor::explain::Explained;
 use swarm_doctor::report::{self, Terminal};

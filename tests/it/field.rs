@@ -3,14 +3,14 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::support::fixtures;
-use diagnosis::why::State;
-use facts::Snapshot;
-use model::{Finding, Severity};
 use regex::Regex;
+use swarm_diagnosis::why::State;
 use swarm_doctor::examine::offline;
 use swarm_doctor::judge::{Cause, Diagnosis};
 use swarm_doctor::policy::Policy;
 use swarm_doctor::why::explain;
+use swarm_facts::Snapshot;
+use swarm_model::{Finding, Severity};
 
 fn examined(name: &str) -> (Snapshot, Diagnosis) {
     offline(&[fixtures().join(format!("field/{name}.tar.zst"))], &Policy::default()).unwrap()

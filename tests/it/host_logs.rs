@@ -40,7 +40,7 @@ fn a_kill_at_the_limit_of_the_unit_is_one_cause_that_ages() {
 fn an_old_runc_is_one_cause_for_all_services() {
     let path = fixtures().join("runc-too-old.tar.zst");
     let diagnosis = swarm_doctor::examine::diagnose(&swarm_doctor::bundle::read(&path).unwrap());
-    let errors = diagnosis.findings.iter().filter(|cause| cause.severity() == model::Severity::Error);
+    let errors = diagnosis.findings.iter().filter(|cause| cause.severity() == swarm_model::Severity::Error);
     let summaries: Vec<&str> = errors.map(|cause| cause.finding.summary.as_str()).collect();
     assert_eq!(summaries, ["srv1 cannot start 3 services because runc is too old for this engine"]);
 

@@ -60,13 +60,13 @@ fn no_check_imports_another_check() {
     let import = Regex::new(r"\bsuper::([a-z_0-9]+)::").unwrap();
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut wrong = BTreeSet::new();
-    for (check, file) in checks::built_in().map(|check| (check.meta.id.replace('-', "_"), check.file)) {
+    for (check, file) in swarm_checks::built_in().map(|check| (check.meta.id.replace('-', "_"), check.file)) {
         let text = fs::read_to_string(root.join(file)).unwrap();
         let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
         let folder = check.split('/').next().unwrap();
         for found in import.captures_iter(code) {
             let other = format!("{folder}/{}", &found[1]);
-            if checks::built_in().any(|check| check.meta.id.replace('-', "_") == other) {
+            if swarm_checks::built_in().any(|check| check.meta.id.replace('-', "_") == other) {
                 wrong.insert(format!("{check} imports {other}"));
             }
         }

@@ -26,7 +26,7 @@ struct Case {
 
 /// The file itself, with a byte order mark and CRLF, and in UTF-16 of both byte orders.
 fn variants(original: Vec<u8>) -> [Vec<u8>; 4] {
-    let text = facts::encoding::unix_lines(&facts::encoding::decode(&original).0);
+    let text = swarm_facts::encoding::unix_lines(&swarm_facts::encoding::decode(&original).0);
     let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
     let utf16 = |bytes: fn(u16) -> [u8; 2]| windows.encode_utf16().flat_map(bytes).collect();
     [original, windows.clone().into_bytes(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)]

@@ -15,7 +15,7 @@ pub(crate) type Call<'a> = (&'a str, Value, Result<&'a str, &'a str>);
 pub(crate) fn converse(mode: &str, server: &Command, calls: &[Call<'_>]) -> Option<Value> {
     let packages = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("debug/consumers/python");
     if !packages.is_dir() {
-        lab::skip("no MCP client; `cargo xtask test` installs it");
+        swarm_lab::skip("no MCP client; `cargo xtask test` installs it");
         return None;
     }
     let asked = Value::from_iter(calls.iter().map(|(tool, arguments, _)| json!([tool, arguments])));

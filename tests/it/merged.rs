@@ -3,11 +3,11 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::support::{fixtures, folder_bundle};
-use facts::bundle::Bundle;
 use serde_json::{Value, json};
 use std::time::Duration;
 use swarm_doctor::judge::{Member, judge_swarm};
 use swarm_doctor::policy::Policy;
+use swarm_facts::bundle::Bundle;
 
 fn notes(bundles: &[&Bundle]) -> Vec<String> {
     let members = bundles.iter().map(|bundle| Member::of((*bundle).clone())).collect();
@@ -88,7 +88,7 @@ fn options_of_daemon_json_that_differ_are_noted() {
         bundle.artifacts.insert("files/daemon.json".into(), text.into());
         for entry in bundle.manifest.entries.iter_mut().filter(|entry| entry.artifact == "files/daemon.json")
         {
-            entry.status = facts::bundle::ArtifactStatus::Collected;
+            entry.status = swarm_facts::bundle::ArtifactStatus::Collected;
         }
         bundle
     };
@@ -113,8 +113,8 @@ fn a_record_on_a_worker_is_compared_with_the_tasks_of_the_manager() {
     });
     let summaries = |bundles: &[&Bundle]| -> Vec<String> {
         let members = bundles.iter().map(|bundle| Member::of((*bundle).clone())).collect();
-        let checks = checks::built_in().filter(|check| check.meta.id == "network/ghost-endpoint");
-        let checks = checks.map(|check| check as &dyn model::Check);
+        let checks = swarm_checks::built_in().filter(|check| check.meta.id == "network/ghost-endpoint");
+        let checks = checks.map(|check| check as &dyn swarm_model::Check);
         let diagnosis = judge_swarm(checks, members, &Policy::default()).unwrap().1;
         diagnosis.findings.iter().map(|cause| cause.finding.summary.clone()).collect()
     };
@@ -131,8 +131,8 @@ fn a_record_on_a_worker_is_compared_with_the_tasks_of_the_manager() {
 /// What `swarm/different-swarms` reports about these members.
 fn different_swarms(bundles: &[&Bundle]) -> Vec<String> {
     let members = bundles.iter().map(|bundle| Member::of((*bundle).clone())).collect();
-    let checks = checks::built_in().filter(|check| check.meta.id == "swarm/different-swarms");
-    let checks = checks.map(|check| check as &dyn model::Check);
+    let checks = swarm_checks::built_in().filter(|check| check.meta.id == "swarm/different-swarms");
+    let checks = checks.map(|check| check as &dyn swarm_model::Check);
     let diagnosis = judge_swarm(checks, members, &Policy::default()).unwrap().1;
     diagnosis.all_findings().map(|finding| finding.summary.clone()).collect()
 }
@@ -158,8 +158,8 @@ fn a_host_of_another_swarm_is_a_finding() {
     let member = |path: &str| Member::of(folder_bundle(&folder.join(path)));
     let members =
         vec![member("one-manager/node1"), member("one-manager/node2"), member("three-managers/node2")];
-    let checks = checks::built_in().filter(|check| check.meta.id == "swarm/different-swarms");
-    let checks = checks.map(|check| check as &dyn model::Check);
+    let checks = swarm_checks::built_in().filter(|check| check.meta.id == "swarm/different-swarms");
+    let checks = checks.map(|check| check as &dyn swarm_model::Check);
     let diagnosis = judge_swarm(checks, members, &Policy::default()).unwrap().1;
     let found: Vec<_> = diagnosis.all_findings().map(|finding| finding.summary.as_str()).collect();
     assert_eq!(found.len(), 1, "{found:?}");

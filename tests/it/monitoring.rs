@@ -3,15 +3,6 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::support::{fixtures, folder_bundle, hide, scenario};
-use diagnosis::judge::{Diagnosis, Member};
-use diagnosis::policy::Policy;
-use diagnosis::why::explain;
-use diagnosis::{demo, diagnose};
-use examine::fleet::{Gathered, Missing};
-use facts::bundle::Bundle;
-use facts::connection::request::{Reply, Url};
-use facts::{Fact, FactGroup, GapReason};
-use notify::Notifier;
 use serde_json::Value;
 use std::cell::RefCell;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -19,8 +10,17 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
-use terminal::error::ExpectedError;
-use terminal::exit::FailOn;
+use swarm_diagnosis::judge::{Diagnosis, Member};
+use swarm_diagnosis::policy::Policy;
+use swarm_diagnosis::why::explain;
+use swarm_diagnosis::{demo, diagnose};
+use swarm_examine::fleet::{Gathered, Missing};
+use swarm_facts::bundle::Bundle;
+use swarm_facts::connection::request::{Reply, Url};
+use swarm_facts::{Fact, FactGroup, GapReason};
+use swarm_notify::Notifier;
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::FailOn;
 
 const PATIENCE: Duration = Duration::from_secs(60);
 
@@ -45,7 +45,7 @@ fn receiver(status: u16) -> (String, Receiver<String>) {
 }
 
 fn notifier(url: &str, state_dir: &Path) -> Notifier {
-    let options = options::Notify { urls: vec![url.to_owned()], ..Default::default() };
+    let options = swarm_options::Notify { urls: vec![url.to_owned()], ..Default::default() };
     Notifier::start(&options, FailOn::Warning, state_dir).unwrap()
 }
 
@@ -95,7 +95,7 @@ async fn a_cause_on_a_node_that_ssh_misses_is_not_resolved() {
         let missing = vec![Missing { node: Some(missing.into()), origin: "ssh".into(), why }];
         let gathered =
             Gathered { members: members.iter().copied().cloned().collect(), missing, reach: Vec::new() };
-        examine::all_nodes(gathered, &Policy::default()).unwrap()
+        swarm_examine::all_nodes(gathered, &Policy::default()).unwrap()
     };
     let [node1, node2] =
         ["three-managers/node1", "three-managers/node2"].map(|path| Member::of(healthy(path)));
@@ -146,10 +146,10 @@ fn a_url_that_wants_a_login_does_not_keep_the_outage_of_another_open() {
 #[test]
 fn the_output_of_a_service_with_secrets_stays_out_of_messages() {
     let Member { mut snapshot, manifest } = Member::of(crashing("fires-last-error"));
-    let without = diagnosis::judged(&snapshot, &manifest, &Policy::default());
+    let without = swarm_diagnosis::judged(&snapshot, &manifest, &Policy::default());
     let Fact::Seen(services) = &mut snapshot.services else { panic!("no services") };
     services.value.iter_mut().for_each(|service| service.secrets.push(("key".into(), "key".into())));
-    let with = diagnosis::judged(&snapshot, &manifest, &Policy::default());
+    let with = swarm_diagnosis::judged(&snapshot, &manifest, &Policy::default());
     for (run, has_secret) in [(without, false), (with, true)] {
         assert_eq!(events(CRASH, &[&run])[0].to_string().contains("FLAVOUR"), !has_secret);
         assert_eq!(run.notes.concat().contains("may contain mounted secrets"), has_secret);
@@ -163,7 +163,7 @@ fn messages_are_sent_without_a_usable_state_file() {
     let run = diagnose(&crashing("fires"));
     for (content, kept_as) in [("", "damaged"), (r#"{"format":2}"#, "json")] {
         let (folder, (url, bodies)) = (tempfile::tempdir().unwrap(), receiver(200));
-        let file = folder.path().join(format!("notified-{:.16}.json", os::sha256::of(&url)));
+        let file = folder.path().join(format!("notified-{:.16}.json", swarm_os::sha256::of(&url)));
         std::fs::write(&file, content).unwrap();
         // No folder can be made in place of a file.
         for state_dir in [&file, folder.path()] {
@@ -183,7 +183,7 @@ fn a_deleted_webhook_is_called_once_and_fails_the_test_message() {
     // A second try would come after 2 s.
     assert!(bodies.recv_timeout(Duration::from_secs(4)).is_err());
     for (url, is_accepted) in [(url, false), (receiver(200).0, true)] {
-        let options = options::Notify { urls: vec![url], notify_test: true, ..Default::default() };
+        let options = swarm_options::Notify { urls: vec![url], notify_test: true, ..Default::default() };
         assert_eq!(Notifier::start(&options, FailOn::Error, folder.path()).is_ok(), is_accepted);
     }
 }

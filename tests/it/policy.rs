@@ -1,15 +1,15 @@
 //! What ignores, baselines, selections and broken rules do to a diagnosis.
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use diagnosis::judge::{Diagnosis, Status, judge};
-use diagnosis::offline;
-use diagnosis::policy::{Baseline, Ignore, Policy, Selection};
-use facts::bundle::{Bundle, Manifest};
-use facts::{FactGroup, Source};
-use model::{Check, Confidence, Evidence, Findings, Meta, Severity, Subject};
-use rules::{Catalogue, TEMPLATE};
 use std::collections::BTreeMap;
 use std::path::Path;
+use swarm_diagnosis::judge::{Diagnosis, Status, judge};
+use swarm_diagnosis::offline;
+use swarm_diagnosis::policy::{Baseline, Ignore, Policy, Selection};
+use swarm_facts::bundle::{Bundle, Manifest};
+use swarm_facts::{FactGroup, Source};
+use swarm_model::{Check, Confidence, Evidence, Findings, Meta, Severity, Subject};
+use swarm_rules::{Catalogue, TEMPLATE};
 
 fn ignore(text: &str) -> Result<Ignore, String> {
     Ignore::parse(text, &Catalogue::default())
@@ -21,7 +21,7 @@ fn chosen(words: &[&str]) -> Result<Selection, String> {
 }
 
 fn meta(id: &str) -> &'static Meta {
-    &checks::built_in().find(|check| check.meta.id == id).unwrap().meta
+    &swarm_checks::built_in().find(|check| check.meta.id == id).unwrap().meta
 }
 
 /// A check with scripted findings.
@@ -30,11 +30,11 @@ struct Scripted(Meta, Vec<(Severity, Subject, &'static str)>);
 impl Scripted {
     fn new(
         id: &'static str,
-        causes: &'static [model::Str],
+        causes: &'static [swarm_model::Str],
         found: Vec<(Severity, Subject, &'static str)>,
     ) -> Self {
         let meta = meta(id);
-        Self(Meta { caused_by: causes.into(), role: model::Role::NONE, ..meta.clone() }, found)
+        Self(Meta { caused_by: causes.into(), role: swarm_model::Role::NONE, ..meta.clone() }, found)
     }
 }
 
@@ -43,7 +43,7 @@ impl Check for Scripted {
         &self.0
     }
 
-    fn judge(&self, _: &model::CheckContext<'_>, out: &mut Findings<'_>) {
+    fn judge(&self, _: &swarm_model::CheckContext<'_>, out: &mut Findings<'_>) {
         for (severity, subject, summary) in &self.1 {
             let source = Source {
                 need: FactGroup::Info,
@@ -56,7 +56,7 @@ impl Check for Scripted {
     }
 }
 
-const CAUSE: &[model::Str] = &[std::borrow::Cow::Borrowed("swarm/lost-quorum")];
+const CAUSE: &[swarm_model::Str] = &[std::borrow::Cow::Borrowed("swarm/lost-quorum")];
 
 fn node(name: &str) -> Subject {
     Subject::Node(name.into())
@@ -64,7 +64,7 @@ fn node(name: &str) -> Subject {
 
 fn judged(policy: &Policy, checks: &[Scripted]) -> Diagnosis {
     let manifest = Manifest {
-        schema: facts::bundle::SCHEMA.into(),
+        schema: swarm_facts::bundle::SCHEMA.into(),
         tool: "0.1.0".into(),
         host: "m1".into(),
         taken: "2026-03-01T03:12:44.5Z".parse().unwrap(),
@@ -74,8 +74,10 @@ fn judged(policy: &Policy, checks: &[Scripted]) -> Diagnosis {
         root: None,
         entries: Vec::new(),
     };
-    let snapshot =
-        facts::Snapshot::from_bundle(&Bundle { manifest: manifest.clone(), artifacts: BTreeMap::new() });
+    let snapshot = swarm_facts::Snapshot::from_bundle(&Bundle {
+        manifest: manifest.clone(),
+        artifacts: BTreeMap::new(),
+    });
     judge(checks.iter().map(|check| check as &dyn Check), &snapshot, &manifest, policy)
 }
 
@@ -143,7 +145,7 @@ fn a_cause_that_was_not_asked_for_is_shown_only_with_what_was() {
 }
 
 fn baseline(diagnosis: &Diagnosis) -> Policy {
-    use report::{Format as _, Json};
+    use swarm_report::{Format as _, Json};
     let mut report = Vec::new();
     Json.render(diagnosis, &mut report).unwrap();
     let file = tempfile::NamedTempFile::new().unwrap();

@@ -1,10 +1,10 @@
 //! Records which facts some code reads, from the trace events of `Fact::get`.
 
-use facts::FactGroup;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::sync::Once;
+use swarm_facts::FactGroup;
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::filter::Targets;

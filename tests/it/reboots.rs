@@ -3,15 +3,15 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::support::fixtures;
-use checks::what_if::Change;
-use diagnosis::judged;
-use facts::engine::{EngineProcess, UnitMistake, UnitMistakeKind};
-use facts::{Fact, SignedDuration, Snapshot};
-use model::{Check, CheckContext, Finding, Findings, Severity, Step};
+use swarm_checks::what_if::Change;
+use swarm_diagnosis::judged;
 use swarm_doctor::judge::Diagnosis;
 use swarm_doctor::policy::{Policy, Selection};
 use swarm_doctor::rules::Catalogue;
-use terminal::exit::{ExitCode, FailOn};
+use swarm_facts::engine::{EngineProcess, UnitMistake, UnitMistakeKind};
+use swarm_facts::{Fact, SignedDuration, Snapshot};
+use swarm_model::{Check, CheckContext, Finding, Findings, Severity, Step};
+use swarm_terminal::exit::{ExitCode, FailOn};
 
 fn examine(name: &str, edit: impl FnOnce(&mut Snapshot)) -> (Snapshot, Diagnosis) {
     let bundle = swarm_doctor::bundle::read(&fixtures().join(format!("servers/{name}.tar.zst"))).unwrap();

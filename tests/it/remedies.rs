@@ -16,8 +16,6 @@ mod unversioned;
 
 use crate::support::scenarios;
 use fake::{Failure, FakeSystem};
-use fix::sequence::{Outcome, Verification};
-use model::{FirewallChange, Step, Target};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io::ErrorKind;
@@ -25,6 +23,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 use swarm_doctor::fix::{Interrupts, Level, Plan, Signal, script};
+use swarm_fix::sequence::{Outcome, Verification};
+use swarm_model::{FirewallChange, Step, Target};
 use trial::trial;
 
 const RECEIPTS: &str = "/var/lib/swarm-doctor/receipts";
@@ -57,7 +57,7 @@ fn find_cases() -> Vec<Case> {
     let mut cases: BTreeMap<String, Case> = BTreeMap::new();
     for scenario in scenarios() {
         let diagnosis = swarm_doctor::examine::diagnose(&scenario.bundle);
-        let snapshot = facts::Snapshot::from_bundle(&scenario.bundle);
+        let snapshot = swarm_facts::Snapshot::from_bundle(&scenario.bundle);
         let files: Vec<_> = snapshot
             .hosts
             .iter()
@@ -102,8 +102,8 @@ fn extra() -> impl Iterator<Item = Case> {
         subnet: "10.99.0.0/24".into(),
         published: vec![(
             "web".into(),
-            vec![facts::service::PublishedPort {
-                protocol: Some(facts::host::Protocol::Tcp),
+            vec![swarm_facts::service::PublishedPort {
+                protocol: Some(swarm_facts::host::Protocol::Tcp),
                 published: 80,
                 target: 8080,
                 ingress: true,
@@ -321,7 +321,7 @@ fn the_script_of_every_fixture_is_valid_sh() {
             Ok(output) => {
                 assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
             }
-            Err(error) => return lab::skip(&format!("shellcheck does not start: {error}")),
+            Err(error) => return swarm_lab::skip(&format!("shellcheck does not start: {error}")),
         }
     }
 }

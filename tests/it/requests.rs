@@ -1,10 +1,10 @@
 //! The URLs and targets that users type, and which failed requests may be repeated behind a proxy.
 
-use diagnosis::demo;
-use diagnosis::why::{Question, State, explain};
-use facts::connection::Proxy::{Caddy, Haproxy, Nginx};
-use facts::connection::refusal::Failed;
-use facts::connection::request::{Reply, Url};
+use swarm_diagnosis::demo;
+use swarm_diagnosis::why::{Question, State, explain};
+use swarm_facts::connection::Proxy::{Caddy, Haproxy, Nginx};
+use swarm_facts::connection::refusal::Failed;
+use swarm_facts::connection::request::{Reply, Url};
 
 #[test]
 fn only_a_request_that_the_proxy_forwarded_is_repeated() {

@@ -18,9 +18,13 @@ fn report_after(edit: impl FnOnce(&mut Value)) -> String {
     let diagnosis = swarm_doctor::examine::diagnose(&bundle);
     assert!(diagnosis.all_findings().any(|finding| finding.check == check));
     // A consequence loses its remedy in a report, so the check is also asked alone.
-    let paused = checks::built_in().find(|built_in| built_in.meta.id == check).unwrap();
-    let mut out = model::Findings::new(&paused.meta);
-    model::Check::judge(paused, &model::CheckContext::new(&facts::Snapshot::from_bundle(&bundle)), &mut out);
+    let paused = swarm_checks::built_in().find(|built_in| built_in.meta.id == check).unwrap();
+    let mut out = swarm_model::Findings::new(&paused.meta);
+    swarm_model::Check::judge(
+        paused,
+        &swarm_model::CheckContext::new(&swarm_facts::Snapshot::from_bundle(&bundle)),
+        &mut out,
+    );
     let steps = &out.found[0].remedy.as_ref().unwrap().steps;
     format!("{} {:?}\n{}", steps[0].text(), steps[0].commands(), report(&bundle))
 }

@@ -6,9 +6,6 @@
 #![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark that prints what it measured")]
 
 use crate::support::{fixtures, folder_bundle};
-use facts::bundle::Bundle;
-use facts::{Snapshot, are_paired};
-use model::{CheckContext, Findings};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -18,6 +15,9 @@ use swarm_doctor::bundle::Writer;
 use swarm_doctor::examine::offline;
 use swarm_doctor::policy::Policy;
 use swarm_doctor::rules::Catalogue;
+use swarm_facts::bundle::Bundle;
+use swarm_facts::{Snapshot, are_paired};
+use swarm_model::{CheckContext, Findings};
 
 /// The number of nodes that no overlay reaches.
 const CUT_OFF: usize = 20;

@@ -9,6 +9,6 @@ fn shellcheck_accepts_the_scripts_of_the_lab() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/nifi");
     match Command::new("shellcheck").current_dir(folder).args(scripts).output() {
         Ok(output) => assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout)),
-        Err(error) => lab::skip(&format!("shellcheck does not start: {error}")),
+        Err(error) => swarm_lab::skip(&format!("shellcheck does not start: {error}")),
     }
 }

@@ -42,7 +42,7 @@ fn a_wrong_name_gets_the_right_one() {
 
 #[test]
 fn no_title_closes_the_block_of_markdown() {
-    use diagnosis::show::{Section, Sheet};
+    use swarm_diagnosis::show::{Section, Sheet};
     let section = Section { title: "/etc/```.conf".into(), rows: Vec::new(), omitted: 0, untrusted: true };
     let sheet =
         Sheet { kind: "service", name: "```".into(), taken: Default::default(), sections: vec![section] };

@@ -10,14 +10,14 @@
 )]
 
 use crate::support::scenarios;
-use facts::bundle::Manifest;
-use facts::host::{Address, ModuleState};
-use facts::service::{RestartCondition, Service};
-use facts::{Fact, FactGroup, Snapshot};
-use model::{Finding, ServiceChange, Severity, Step};
 use serde_json::Value;
 use swarm_doctor::judge::judge;
 use swarm_doctor::policy::Policy;
+use swarm_facts::bundle::Manifest;
+use swarm_facts::host::{Address, ModuleState};
+use swarm_facts::service::{RestartCondition, Service};
+use swarm_facts::{Fact, FactGroup, Snapshot};
+use swarm_model::{Finding, ServiceChange, Severity, Step};
 
 #[test]
 fn no_remedy_makes_another_check_fire() {
@@ -49,7 +49,7 @@ fn one_hostname_for_three_replicas_is_found_as_a_side_effect() {
             let (snapshot, manifest) =
                 (scaled(&Snapshot::from_bundle(&scenario.bundle), Some(3)), &scenario.bundle.manifest);
             let rename = |service: &Service| Step::UpdateService {
-                node: model::Target::AnyManager,
+                node: swarm_model::Target::AnyManager,
                 service: service.name.clone(),
                 text: String::new(),
                 changes: vec![ServiceChange::Hostname("member".into())],
@@ -130,7 +130,7 @@ fn apply(step: &Step, snapshot: &mut Snapshot) -> Option<()> {
         }
         Step::ActivateNode { id, .. } => {
             seen(&mut snapshot.nodes)?.iter_mut().find(|node| node.id.as_str() == id)?.availability =
-                facts::Availability::Active;
+                swarm_facts::Availability::Active;
         }
         Step::RecreateIngress { subnet, .. } => {
             seen(&mut host.networks)?.iter_mut().find(|network| network.ingress)?.subnets =

@@ -4,12 +4,12 @@
 
 use crate::isolated::doctor;
 use crate::support::fixtures;
-use facts::{Fact, SignedDuration, Snapshot, Timestamp};
 use jiff::tz::{TimeZone, offset};
 use serde_json::Value;
 use swarm_doctor::cli::Moment;
 use swarm_doctor::examine::members;
 use swarm_doctor::timeline::{Kind, Timeline, Window};
+use swarm_facts::{Fact, SignedDuration, Snapshot, Timestamp};
 
 /// What was done to the lab of `fixtures/timeline`, from when to when, and words of the cause or the effect.
 const INCIDENTS: [(Kind, &str, &str, &str, &str); 15] = [

@@ -2,8 +2,6 @@
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a wrong fixture must fail the test")]
 
-use facts::service::{Mount, RestartCondition, Service, Task};
-use facts::{Availability, Fact, NodeId, Snapshot, TaskState, Timestamp};
 use std::path::Path;
 use swarm_doctor::cli::Change;
 use swarm_doctor::examine::members;
@@ -11,6 +9,8 @@ use swarm_doctor::exit::{ExitCode, FailOn};
 use swarm_doctor::judge::Diagnosis;
 use swarm_doctor::policy::Policy;
 use swarm_doctor::what_if::predict;
+use swarm_facts::service::{Mount, RestartCondition, Service, Task};
+use swarm_facts::{Availability, Fact, NodeId, Snapshot, TaskState, Timestamp};
 
 fn predicted(base: &str, change: &Change, edit: impl FnOnce(&mut Snapshot)) -> Diagnosis {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/healthy").join(base);
@@ -194,7 +194,7 @@ fn advice(diagnosis: &Diagnosis) -> String {
     let mut all = Vec::new();
     for remedy in diagnosis.all_findings().filter_map(|finding| finding.remedy.as_ref()) {
         all.push(remedy.impact.to_string());
-        all.extend(remedy.steps.iter().flat_map(model::Step::commands));
+        all.extend(remedy.steps.iter().flat_map(swarm_model::Step::commands));
     }
     all.join("\n")
 }

@@ -3,16 +3,16 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::support::{fixtures, folder_bundle, scenario};
-use diagnosis::why::State;
-use facts::bundle::Bundle;
+use swarm_diagnosis::why::State;
 use swarm_doctor::bundle::read;
 use swarm_doctor::examine::diagnose_by;
 use swarm_doctor::policy::Policy;
 use swarm_doctor::why::explain;
+use swarm_facts::bundle::Bundle;
 
 fn hops(bundle: &Bundle, subject: &str) -> Vec<(State, String)> {
     let diagnosis = diagnose_by(bundle, &Policy::default());
-    let answer = explain(subject, None, &facts::Snapshot::from_bundle(bundle), &diagnosis).unwrap();
+    let answer = explain(subject, None, &swarm_facts::Snapshot::from_bundle(bundle), &diagnosis).unwrap();
     answer.hops.iter().map(|hop| (hop.state, format!("{}: {}", hop.what, hop.detail))).collect()
 }
 
@@ -54,7 +54,7 @@ fn a_host_that_several_settings_name_is_one_hop() {
 fn the_hop_of_the_cause_is_not_left_without_text() {
     let bundle = of_scenario("network/mesh-connection-refused", "fires");
     let diagnosis = diagnose_by(&bundle, &Policy::default());
-    let answer = explain(":8080", None, &facts::Snapshot::from_bundle(&bundle), &diagnosis).unwrap();
+    let answer = explain(":8080", None, &swarm_facts::Snapshot::from_bundle(&bundle), &diagnosis).unwrap();
     let mut text = Vec::new();
     swarm_doctor::report::why(&answer, swarm_doctor::report::Page::PLAIN.terminal, &mut text).unwrap();
     assert!(String::from_utf8(text).unwrap().contains("no; see the cause below"));

@@ -3,13 +3,13 @@
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::support::{fixtures, folder_bundle, healthy, scenarios};
-use facts::FactGroup;
-use facts::bundle::{ArtifactStatus, Bundle, Entry};
 use serde_json::{Value, json};
 use swarm_doctor::bundle::{Pseudonyms, read_from, withheld, write_to};
 use swarm_doctor::examine::{diagnose, together};
 use swarm_doctor::judge::{Diagnosis, Member, Status};
 use swarm_doctor::policy::Policy;
+use swarm_facts::FactGroup;
+use swarm_facts::bundle::{ArtifactStatus, Bundle, Entry};
 
 fn written(bundle: &Bundle) -> Bundle {
     let mut packed = Vec::new();
@@ -114,7 +114,7 @@ fn a_task_of_an_older_version_stays_one_if_only_a_withheld_value_differs() {
                 .map(|(id, value)| json!({"ID": id, "Spec": template(value)}))
         );
     });
-    let snapshot = facts::Snapshot::from_bundle(&written(&bundle));
+    let snapshot = swarm_facts::Snapshot::from_bundle(&written(&bundle));
     let digests: Vec<_> = snapshot.tasks.get().unwrap().iter().map(|task| task.template).collect();
     assert!(digests[0] == digests[1] && digests[1] != digests[2], "{digests:?}");
 }
@@ -147,7 +147,7 @@ fn pseudonyms_cover_values_files_logs_and_the_stack() {
 
 #[test]
 fn withholding_costs_no_live_remedy_its_commands() {
-    let steps = |diagnosis: &Diagnosis| -> Vec<model::Step> {
+    let steps = |diagnosis: &Diagnosis| -> Vec<swarm_model::Step> {
         diagnosis
             .all_findings()
             .flat_map(|finding| &finding.remedy)
@@ -191,9 +191,9 @@ fn only_usable_lines_are_stored_and_pseudonyms_keep_only_matched_words() {
         "d",
         "crocus",
     ];
-    let exited = facts::app::Exited { lines: lines.map(str::to_owned).into(), ..Default::default() };
-    let apps = facts::app::Apps { exited: vec![exited], ..Default::default() };
-    let client = facts::connection::Client {
+    let exited = swarm_facts::app::Exited { lines: lines.map(str::to_owned).into(), ..Default::default() };
+    let apps = swarm_facts::app::Apps { exited: vec![exited], ..Default::default() };
+    let client = swarm_facts::connection::Client {
         repeated: vec!["ERROR daisy".into()],
         errors: vec!["ERROR unused once".into()],
         ..Default::default()

@@ -4,12 +4,12 @@
 #![expect(clippy::unwrap_used, reason = "a broken page has to stop the test")]
 
 use crate::support::fixtures;
-use checks::built_in;
 use clap::CommandFactory;
 use regex::Regex;
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
+use swarm_checks::built_in;
 use swarm_doctor::cli::Cli;
 
 fn root() -> &'static Path {
@@ -99,7 +99,7 @@ fn no_text_for_users_has_a_banned_word() {
         let place = file.strip_prefix(root()).unwrap().display().to_string();
         texts.iter().for_each(|text| complaints(&place, text, &banned, &mut wrong));
     }
-    for row in catalogue::ErrorSource::ALL.iter().flat_map(|place| place.rows()) {
+    for row in swarm_catalogue::ErrorSource::ALL.iter().flat_map(|place| place.rows()) {
         complaints(&row.id, &[&*row.cause, &row.title, &row.remedy].join("\n"), &banned, &mut wrong);
     }
     let mut cli = Cli::command();

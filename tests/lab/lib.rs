@@ -7,12 +7,12 @@
 //!
 //! ```no_run
 //! # fn main() -> anyhow::Result<()> {
-//! let why = lab::missing();
+//! let why = swarm_lab::missing();
 //! if !why.is_empty() {
-//!     lab::skip(&why.join(", "));
+//!     swarm_lab::skip(&why.join(", "));
 //!     return Ok(());
 //! }
-//! let lab = lab::Lab::builder().managers(1).workers(2).up()?;
+//! let lab = swarm_lab::Lab::builder().managers(1).workers(2).up()?;
 //! lab.node("node1").docker(&["service", "create", "--no-resolve-image", "lab/busybox:1", "sleep", "1000"])?;
 //! # Ok(())
 //! # }

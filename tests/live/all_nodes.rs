@@ -2,9 +2,9 @@
 
 use crate::live::doctor::{Report, install, parsed, run_as};
 use crate::live::needs_a_lab;
-use lab::{Lab, Node};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+use swarm_lab::{Lab, Node};
 
 fn all_nodes(node: &Node, flags: &[&str]) -> Report {
     run_as(node, &[&["--all-nodes", "--via", "ssh"], flags].concat(), None)

@@ -3,10 +3,10 @@
 use crate::live::crash::{CALLS, kills};
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
-use bench::generated::restores::{Drill, Feature, LastChange, Programs};
-use lab::{Lab, Node};
 use std::path::PathBuf;
 use std::time::Duration;
+use swarm_bench::generated::restores::{Drill, Feature, LastChange, Programs};
+use swarm_lab::{Lab, Node};
 
 const FILE: &str = "/root/swarm.tar.zst";
 
@@ -130,7 +130,7 @@ fn a_swarm_comes_back_from_its_backup_on_another_host() {
     let script = "docker swarm update --autolock=true; echo s3cret | docker secret create password -; echo a | docker config create site -
         docker network create -d overlay app
         docker service create -q --no-resolve-image --name web --network app --secret password --config site $1 sleep 9999";
-    old.shell(script, &[lab::IMAGE]).unwrap();
+    old.shell(script, &[swarm_lab::IMAGE]).unwrap();
     let key = old.docker(&["swarm", "unlock-key", "-q"]).unwrap();
     let said = old.shell(r#"swarm-doctor backup -f "$1"; stat -c %a "$1""#, &[FILE]).unwrap();
     assert!(said.contains("unlock") && said.ends_with("600"), "{said}");
@@ -191,8 +191,11 @@ fn a_killed_backup_keeps_the_old_file_and_a_killed_restore_is_completed_by_the_n
     let lab = Lab::builder().managers(1).up().unwrap();
     let node = lab.node("node1");
     install(node);
-    node.shell("docker service create -d --no-resolve-image --name kept --replicas 0 $1", &[lab::IMAGE])
-        .unwrap();
+    node.shell(
+        "docker service create -d --no-resolve-image --name kept --replicas 0 $1",
+        &[swarm_lab::IMAGE],
+    )
+    .unwrap();
     let backup = format!("backup --force -f {FILE}");
     node.shell("swarm-doctor $1", &[&backup]).unwrap();
     let is_whole = |kill: &str| {

@@ -1,10 +1,10 @@
 //! A doctor that cannot read one of its sources never passes a broken server, and the shipped units take no source away.
 
 use crate::live::needs_a_lab;
-use lab::{Lab, Node, REGISTRY};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
+use swarm_lab::{Lab, Node, REGISTRY};
 
 /// nginx before a backend whose image comes from the registry. Only the file in the container says what nginx connects to.
 const SITE: &str = r#"
@@ -67,7 +67,7 @@ fn a_broken_server_never_passes_and_the_units_see_what_a_shell_sees() {
     let lab = Lab::builder().managers(1).workers(1).systemd(true).up().unwrap();
     let (manager, worker) = (lab.node("node1"), lab.node("node2"));
     lab.start_registry().unwrap();
-    bench::install_doctor(&lab, Path::new(env!("CARGO_BIN_EXE_swarm-doctor"))).unwrap();
+    swarm_bench::install_doctor(&lab, Path::new(env!("CARGO_BIN_EXE_swarm-doctor"))).unwrap();
     manager.import_packages("nginx", "nginx:1.22").unwrap();
     manager.shell(SITE, &[REGISTRY]).unwrap();
 

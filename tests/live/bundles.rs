@@ -2,7 +2,7 @@
 
 use crate::live::doctor::{install, run_as};
 use crate::live::needs_a_lab;
-use lab::Lab;
+use swarm_lab::Lab;
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
@@ -11,7 +11,7 @@ fn a_saved_bundle_gives_the_report_of_the_run_that_saved_it() {
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();
     let node = lab.node("node1");
     let create = ["service", "create", "-q", "--no-resolve-image", "--name", "web", "--hostname", "web"];
-    node.docker(&[&create[..], &["--replicas", "2", lab::IMAGE, "sleep", "100000"]].concat()).unwrap();
+    node.docker(&[&create[..], &["--replicas", "2", swarm_lab::IMAGE, "sleep", "100000"]].concat()).unwrap();
     install(node);
     // A fault, so that there is a finding.
     lab.node("node2").power_off().unwrap();

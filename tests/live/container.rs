@@ -2,8 +2,8 @@
 
 use crate::live::doctor::{Report, install, parsed, run};
 use crate::live::needs_a_lab;
-use lab::{Lab, Node};
 use std::path::Path;
+use swarm_lab::{Lab, Node};
 
 const IMAGE: &str = "lab/doctor:1";
 /// What --privileged gives, as far as an engine inside a lab may give it.

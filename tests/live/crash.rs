@@ -3,8 +3,8 @@
 
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
-use lab::{Lab, Node};
 use std::time::{Duration, Instant};
+use swarm_lab::{Lab, Node};
 
 /// System calls with which a fix changes files and processes: it is killed at the entry of each.
 pub(super) const CALLS: [&str; 11] = [
@@ -84,7 +84,7 @@ fn a_killed_fix_leaves_old_or_new_content_and_the_next_fix_completes_it() {
     let node = lab.node("node1");
     install(node);
     if node.exec(&["strace", "-V"]).is_ok_and(|output| !output.success()) {
-        lab::skip("no strace");
+        swarm_lab::skip("no strace");
         return;
     }
     let file = "/etc/docker/daemon.json";
@@ -166,7 +166,8 @@ fn a_killed_force_new_cluster_is_completed_by_the_next_fix() {
     let lab = Lab::builder().managers(2).up().unwrap();
     let (node, other) = (lab.node("node1"), lab.node("node2"));
     install(node);
-    let create = ["service", "create", "-q", "--detach", "--no-resolve-image", "--name", "kept", lab::IMAGE];
+    let create =
+        ["service", "create", "-q", "--detach", "--no-resolve-image", "--name", "kept", swarm_lab::IMAGE];
     node.docker(&[&create[..], &["sleep", "100000"]].concat()).unwrap();
     other.power_off().unwrap();
     let minute = Duration::from_secs(60);

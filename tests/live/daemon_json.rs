@@ -2,8 +2,8 @@
 
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
-use lab::{Engine, Lab, Node};
 use std::path::Path;
+use swarm_lab::{Engine, Lab, Node};
 
 const FILE: &str = "/etc/docker/daemon.json";
 

@@ -2,8 +2,8 @@
 
 use crate::live::doctor::{install, parsed};
 use crate::live::needs_a_lab;
-use lab::Lab;
 use serde_json::json;
+use swarm_lab::Lab;
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
@@ -16,8 +16,7 @@ fn only_the_last_deployment_counts() {
         [("sleep 999", 0, "1 of 1 tasks"), ("false", 1, "rolled back"), ("sleep 998", 0, "1 of 1 tasks")]
     {
         let deploy = json!({"endpoint_mode": "dnsrr", "update_config": {"failure_action": "rollback"}});
-        let web =
-            json!({"image": lab::IMAGE, "command": command, "stop_grace_period": "1s", "deploy": deploy});
+        let web = json!({"image": swarm_lab::IMAGE, "command": command, "stop_grace_period": "1s", "deploy": deploy});
         node.write_file("/stack.yml", json!({"version": "3.8", "services": {"web": web}}).to_string())
             .unwrap();
         node.shell("docker stack deploy --resolve-image never -c /stack.yml shop", &[]).unwrap();

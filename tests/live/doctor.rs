@@ -1,9 +1,9 @@
 //! Runs the doctor in a node and parses its report.
 
-use lab::Node;
 use serde_json::Value;
 use std::path::Path;
 use std::time::{Duration, Instant};
+use swarm_lab::Node;
 
 /// The result of a run.
 #[derive(Debug)]

@@ -2,8 +2,8 @@
 
 use crate::live::doctor::{Report, install, run};
 use crate::live::needs_a_lab;
-use lab::Lab;
 use std::time::Duration;
+use swarm_lab::Lab;
 
 fn assert_unreachable(report: &Report, words: &str) {
     assert_eq!(report.exit, 1);

@@ -1,8 +1,8 @@
 //! The subset of the fault bench that CI runs. `cargo xtask faults` runs all faults.
 
 use crate::live::needs_a_lab;
-use bench::{Bench, Fault, Outcome, Verdict, faults, table};
 use std::path::Path;
+use swarm_bench::{Bench, Fault, Outcome, Verdict, faults, table};
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]

@@ -2,7 +2,7 @@
 
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
-use lab::{Lab, Node};
+use swarm_lab::{Lab, Node};
 
 const OLD: &str = "{\n  \"live-restore\": true\n}\n";
 const FILE: &str = "/etc/docker/daemon.json";

@@ -3,8 +3,8 @@
 
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
-use lab::{Lab, Node};
 use std::time::Duration;
+use swarm_lab::{Lab, Node};
 
 const BUNDLE: &str = "/run/node2.tar.zst";
 
@@ -30,7 +30,8 @@ fn an_older_raft_log_is_refused_and_the_receipt_restores_the_previous_swarm() {
     install(node);
     install(other);
     let create = |on: &Node, name: &str| {
-        let words = ["service", "create", "-q", "--detach", "--no-resolve-image", "--name", name, lab::IMAGE];
+        let words =
+            ["service", "create", "-q", "--detach", "--no-resolve-image", "--name", name, swarm_lab::IMAGE];
         on.docker(&[&words[..], &["sleep", "100000"]].concat()).unwrap();
     };
     create(node, "early");
@@ -111,5 +112,5 @@ fn an_engine_whose_gossip_is_dead_in_the_new_cluster_is_restarted_and_the_root_c
     assert_eq!(starts() - before, 1, "{said}");
     assert!(listener().unwrap().contains("dockerd"), "{said}");
     node.docker(&["network", "create", "--driver", "overlay", "--attachable", "app"]).unwrap();
-    node.docker(&["run", "--rm", "--network", "app", lab::IMAGE, "true"]).unwrap();
+    node.docker(&["run", "--rm", "--network", "app", swarm_lab::IMAGE, "true"]).unwrap();
 }

@@ -2,12 +2,12 @@
 
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
-use facts::FactGroup;
-use facts::bundle::ArtifactStatus;
-use lab::{Lab, Node};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use swarm_doctor::bundle::read_from;
+use swarm_facts::FactGroup;
+use swarm_facts::bundle::ArtifactStatus;
+use swarm_lab::{Lab, Node};
 
 /// Options with long timeouts, so that a slow host does not change the result.
 const PATIENT: [&str; 3] = ["run", "--timeout", "30s"];
@@ -143,7 +143,7 @@ fn a_single_check_collects_only_what_it_needs() {
     let kinds = |words: &[&str]| -> BTreeSet<FactGroup> {
         ends(node, &[&PATIENT[..], words, &["--save", "/root/one.tar.zst"]].concat(), 0, "");
         let bundle = read_from(&node.read_file("/root/one.tar.zst").unwrap()[..]).unwrap();
-        let looked = |entry: &&facts::bundle::Entry| !matches!(&entry.status, ArtifactStatus::Failed { why } if !why.is_inconclusive());
+        let looked = |entry: &&swarm_facts::bundle::Entry| !matches!(&entry.status, ArtifactStatus::Failed { why } if !why.is_inconclusive());
         bundle.manifest.entries.iter().filter(looked).map(|entry| entry.need).collect()
     };
     let alone = kinds(&["host/disk-full"]);

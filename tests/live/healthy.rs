@@ -2,9 +2,9 @@
 
 use crate::live::doctor::{Report, install, run, run_as};
 use crate::live::needs_a_lab;
-use lab::Lab;
+use swarm_lab::Lab;
 
-fn assert_healthy(report: &Report, node: &lab::Node, peers: usize) {
+fn assert_healthy(report: &Report, node: &swarm_lab::Node, peers: usize) {
     assert_eq!(report.causes(), [""; 0], "{}: {:#}", node.name(), report.json["findings"]);
     assert_eq!(report.exit, 0, "{}: {:#}", node.name(), report.json);
     assert_eq!(report.stderr, "");
@@ -30,7 +30,7 @@ fn one_manager_and_two_workers_with_services() {
     ] {
         let common =
             ["service", "create", "-q", "-d", "--no-resolve-image", "--network", "app", "--name", name];
-        manager.docker(&[&common[..], &flags, &[lab::IMAGE, "sleep", "100000"]].concat()).unwrap();
+        manager.docker(&[&common[..], &flags, &[swarm_lab::IMAGE, "sleep", "100000"]].concat()).unwrap();
     }
     let limit = std::time::Duration::from_secs(60);
     let running = || {
@@ -71,9 +71,9 @@ fn a_single_node() {
 #[ignore = "live: cargo xtask live NAME"]
 fn managers_of_newer_engines() {
     needs_a_lab!();
-    let fetched = ["26.1.5", "28.5.2"].iter().all(|version| lab::Engine::find(version).is_ok());
+    let fetched = ["26.1.5", "28.5.2"].iter().all(|version| swarm_lab::Engine::find(version).is_ok());
     if !fetched {
-        lab::skip("engines 26.1.5 and 28.5.2 cannot be fetched here");
+        swarm_lab::skip("engines 26.1.5 and 28.5.2 cannot be fetched here");
         return;
     }
     let lab = Lab::builder().managers(3).engines(&["26.1.5", "28.5.2"]).up().unwrap();

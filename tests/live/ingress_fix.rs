@@ -2,8 +2,8 @@
 
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
-use lab::Lab;
 use std::time::Duration;
+use swarm_lab::Lab;
 
 /// Starts the fix, and stops its process when it has taken the port away. It then waits 5 s for a rollout.
 const HALFWAY: &str = r#"
@@ -26,7 +26,7 @@ fn the_ingress_fix_returns_each_port_after_a_kill_and_after_an_update() {
     let create =
         "docker service create -d --no-resolve-image --name shop --replicas 0 -p 8001:80 $1 sleep 9999
         ip addr add 10.0.0.200/24 dev eth0";
-    node.shell(create, &[lab::IMAGE]).unwrap();
+    node.shell(create, &[swarm_lab::IMAGE]).unwrap();
 
     let said = shell(&format!("{HALFWAY}; swarm-doctor run -o json; kill -KILL $!; wait"));
     assert!(!said.contains("change/fix-interrupted"), "a fix that still runs is no finding: {said}");

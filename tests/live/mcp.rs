@@ -4,8 +4,8 @@ use crate::live::doctor::{install, run};
 use crate::live::needs_a_lab;
 use crate::live::unchanged::{SNAPSHOT, same};
 use crate::mcp::converse;
-use lab::Lab;
 use serde_json::json;
+use swarm_lab::Lab;
 
 /// Each secret has the word `planted`.
 const SERVICE: &str = r#"

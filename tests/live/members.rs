@@ -3,8 +3,8 @@
 
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
-use lab::{Lab, Node};
 use std::time::Duration;
+use swarm_lab::{Lab, Node};
 
 const LIMIT: Duration = Duration::from_secs(120);
 
@@ -73,7 +73,7 @@ fn a_forced_new_cluster_keeps_its_services_and_the_managers_rejoin_by_themselves
     for flags in ["-d --name web", "-q --name api --constraint node.hostname==node1 --stop-grace-period 20s"]
     {
         let create = "docker service create --no-resolve-image --replicas 2 $1 $2 sleep 1000000";
-        node.shell(create, &[flags, lab::IMAGE]).unwrap();
+        node.shell(create, &[flags, swarm_lab::IMAGE]).unwrap();
     }
     for name in ["node2", "node3"] {
         lab.node(name).power_off().unwrap();

@@ -3,11 +3,11 @@
 
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
-use lab::{Lab, Node};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 use std::time::Duration;
+use swarm_lab::{Lab, Node};
 
 /// Bundles of nodes, copied to the host.
 struct Bundles(tempfile::TempDir);

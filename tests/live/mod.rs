@@ -43,9 +43,9 @@ mod vip_without_ipvs;
 /// Skips a test and prints the reason if no lab can run here.
 macro_rules! needs_a_lab {
     () => {
-        let why = lab::missing();
+        let why = swarm_lab::missing();
         if !why.is_empty() {
-            lab::skip(&why.join(", "));
+            swarm_lab::skip(&why.join(", "));
             return;
         }
     };

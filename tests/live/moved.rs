@@ -5,10 +5,10 @@
 use super::doctor::{install, run_as};
 use super::members::run_printed;
 use super::needs_a_lab;
-use lab::{Lab, Node};
 use serde_json::Value;
 use std::thread;
 use std::time::Duration;
+use swarm_lab::{Lab, Node};
 
 const LIMIT: Duration = Duration::from_secs(240);
 const STALE: &str = "swarm/stale-advertise-addr";
@@ -104,7 +104,10 @@ fn type_steps(lab: &Lab, finding: &Value, alternative: bool) -> String {
             let commands: Vec<_> =
                 step["commands"].as_array().unwrap().iter().filter_map(Value::as_str).collect();
             let at_terminal = "swarm-doctor() { hostname | script -qec \"NO_COLOR=1 COLUMNS=300 swarm-doctor $*\" /dev/null; }";
-            said += &run_script(node, &[bench::HOST_COMMANDS, at_terminal, &commands.join("\n")].join("\n"));
+            said += &run_script(
+                node,
+                &[swarm_bench::HOST_COMMANDS, at_terminal, &commands.join("\n")].join("\n"),
+            );
         }
     }
     said

@@ -2,9 +2,9 @@
 
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
-use lab::{Lab, Node};
 use serde_json::Value;
 use std::time::Duration;
+use swarm_lab::{Lab, Node};
 
 /// Takes one message a second of at most 2,000 characters, which is the stricter of each limit. It answers the first one slowly
 /// and with 429, and notes a sender that does not wait.
@@ -42,9 +42,9 @@ fn texts(node: &Node, command: &str, key: &str) -> String {
 #[ignore = "live: cargo xtask live NAME"]
 fn each_change_arrives_once_despite_a_restart_and_receivers_that_are_down() {
     needs_a_lab!();
-    let ntfy = match lab::from_conda("ntfy") {
+    let ntfy = match swarm_lab::from_conda("ntfy") {
         Ok(program) => program,
-        Err(error) => return lab::skip(&format!("{error:#}")),
+        Err(error) => return swarm_lab::skip(&format!("{error:#}")),
     };
     let lab = Lab::builder().managers(1).up().unwrap();
     let node = lab.node("node1");

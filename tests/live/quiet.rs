@@ -2,7 +2,7 @@
 
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
-use lab::Lab;
+use swarm_lab::Lab;
 
 /// A service that is only on ingress, one on an overlay, and failed tasks whose containers are gone. Nothing in the containers
 /// answers at the address of their name server.
@@ -36,7 +36,7 @@ fn a_run_asks_for_no_unknown_name_and_no_removed_container() {
     // Older engines do not log a question that fails.
     let bundle =
         swarm_doctor::bundle::read_from(&node.read_file("/root/quiet.tar.zst").unwrap()[..]).unwrap();
-    let snapshot = facts::Snapshot::from_bundle(&bundle);
+    let snapshot = swarm_facts::Snapshot::from_bundle(&bundle);
     let answers = snapshot.hosts[0]
         .containers
         .items()

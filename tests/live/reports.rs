@@ -3,8 +3,8 @@
 use crate::formats::consumers::Consumer;
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
-use lab::{Lab, Node};
 use std::time::{Duration, Instant};
+use swarm_lab::{Lab, Node};
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
@@ -43,7 +43,7 @@ fn one_run_in_a_broken_swarm_gives_valid_reports_in_all_formats() {
         assert!(report.contains("gossip-port-blocked"), "{name}: {report}");
         for consumer in consumers {
             match consumer.missing() {
-                Some(why) => lab::skip(&format!("{name}: {why}")),
+                Some(why) => swarm_lab::skip(&format!("{name}: {why}")),
                 None => match consumer.read(&report) {
                     Ok(()) => println!("{name}: {} bytes, accepted by {}", report.len(), consumer.name()),
                     Err(complaint) => panic!("{name}: {}: {complaint}", consumer.name()),

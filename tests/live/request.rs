@@ -2,8 +2,8 @@
 
 use crate::live::doctor::{Report, install, parsed};
 use crate::live::needs_a_lab;
-use lab::Lab;
 use std::time::Duration;
+use swarm_lab::Lab;
 
 /// nginx with a valid certificate on 8443 and an expired one on 9443, before a CGI program, a server of files and one whose
 /// queue of connections is full.

@@ -5,9 +5,9 @@ mod repeated;
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
 use clap::ValueEnum as _;
-use lab::{Lab, Node};
 use std::collections::BTreeMap;
 use swarm_doctor::cli::Format;
+use swarm_lab::{Lab, Node};
 
 /// Plants the secrets, and prints those that the engine generates.
 const PLANT: &str = r#"

@@ -2,11 +2,11 @@
 
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
-use lab::{Lab, Node};
 use std::io::Write as _;
 use std::process::{Child, ChildStdin, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+use swarm_lab::{Lab, Node};
 
 const FILE: &str = "/etc/docker/daemon.json";
 const OLD: &str = "{\n  \"live-restore\": true\n}\n";
@@ -72,7 +72,7 @@ fn each_answer_of_the_dialogue_has_its_effect() {
     let node = lab.node("node1");
     install(node);
     if !node.exec(&["script", "--version"]).is_ok_and(|output| output.success()) {
-        lab::skip("no script, which opens a terminal");
+        swarm_lab::skip("no script, which opens a terminal");
         return;
     }
     let history = || node.exec(&["swarm-doctor", "history"]).unwrap().stdout;
@@ -117,7 +117,7 @@ fn changes_between_the_plan_and_the_answer_lose_nothing() {
     let node = lab.node("node1");
     install(node);
     if !node.exec(&["script", "--version"]).is_ok_and(|output| output.success()) {
-        lab::skip("no script, which opens a terminal");
+        swarm_lab::skip("no script, which opens a terminal");
         return;
     }
     let history = || node.exec(&["swarm-doctor", "history"]).unwrap().stdout;

@@ -2,7 +2,7 @@
 
 use crate::live::doctor::{install, run, run_as};
 use crate::live::needs_a_lab;
-use lab::Lab;
+use swarm_lab::Lab;
 
 /// Prints everything that a run could change: files with size and time, namespaces, firewall rules, containers, networks,
 /// sysctls, links. Files that the engine writes continuously (raft, logs) are left out.
@@ -32,7 +32,7 @@ fn a_run_leaves_files_namespaces_rules_and_containers_as_they_were() {
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();
     let node = lab.node("node1");
     let create = ["service", "create", "-q", "--no-resolve-image", "--name", "web", "--publish", "8080:80"];
-    node.docker(&[&create[..], &["--mode", "global", lab::IMAGE, "sleep", "100000"]].concat()).unwrap();
+    node.docker(&[&create[..], &["--mode", "global", swarm_lab::IMAGE, "sleep", "100000"]].concat()).unwrap();
     install(node);
     // The first run may find pages and caches of the engine still being written.
     run(node);
@@ -81,7 +81,7 @@ fn a_script_from_bundles_fixes_only_the_nodes_on_which_it_runs() {
     install(manager);
     install(worker);
     worker.shell("echo 0 > /proc/sys/net/ipv4/ip_forward", &[]).unwrap();
-    let bundle = |node: &lab::Node| {
+    let bundle = |node: &swarm_lab::Node| {
         node.exec(&["swarm-doctor", "run", "--save", "/run/own.tar.zst"]).unwrap();
         node.read_file("/run/own.tar.zst").unwrap()
     };

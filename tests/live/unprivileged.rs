@@ -2,7 +2,7 @@
 
 use crate::live::doctor::{install, run_as};
 use crate::live::needs_a_lab;
-use lab::Lab;
+use swarm_lab::Lab;
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]

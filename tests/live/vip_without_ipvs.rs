@@ -2,16 +2,16 @@
 
 use crate::live::doctor::{install, run};
 use crate::live::needs_a_lab;
-use lab::Lab;
 use std::path::Path;
 use std::time::Duration;
+use swarm_lab::Lab;
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]
 fn an_unreachable_vip_is_a_consequence_of_missing_ipvs_and_its_tasks_answer() {
     needs_a_lab!();
     if Path::new("/proc/net/ip_vs").exists() || Path::new("/sys/module/ip_vs").exists() {
-        lab::skip("this kernel has IPVS");
+        swarm_lab::skip("this kernel has IPVS");
         return;
     }
     let lab = Lab::builder().managers(1).workers(1).up().unwrap();
@@ -20,7 +20,7 @@ fn an_unreachable_vip_is_a_consequence_of_missing_ipvs_and_its_tasks_answer() {
     let serve = ["httpd", "-f", "-p", "8080"];
     // Services of a stack have an underscore in their names.
     let create = ["service", "create", "-q", "--no-resolve-image", "--network", "app", "--mode", "global"];
-    manager.docker(&[&create[..], &["--name", "shop_web", lab::IMAGE], &serve].concat()).unwrap();
+    manager.docker(&[&create[..], &["--name", "shop_web", swarm_lab::IMAGE], &serve].concat()).unwrap();
     for node in lab.nodes() {
         install(node);
         let mut last = String::new();

@@ -17,7 +17,7 @@ pub use record::record;
 pub type Interface = std::collections::BTreeSet<String>;
 
 /// Runs the program with these arguments in the folder of a set.
-pub type Doctor<'a> = &'a dyn Fn(&[&str]) -> anyhow::Result<lab::Output>;
+pub type Doctor<'a> = &'a dyn Fn(&[&str]) -> anyhow::Result<swarm_lab::Output>;
 
 /// The channel whose state a set has in `notify/`.
 pub const NOTIFY_URL: &str = "http://127.0.0.1:9788/hook";

@@ -2,7 +2,7 @@
 
 use crate::{Interface, keys};
 use anyhow::Result;
-use lab::Node;
+use swarm_lab::Node;
 
 /// A fault of which each set has the receipt.
 #[derive(Clone, Copy, Debug)]

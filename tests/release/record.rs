@@ -2,9 +2,9 @@
 
 use crate::{FAULTS, help, live, offline};
 use anyhow::{Context as _, Result, ensure};
-use lab::{Lab, Node};
 use std::fs;
 use std::path::Path;
+use swarm_lab::{Lab, Node};
 
 /// Where the set is put together on the node.
 const SET: &str = "/root/set";

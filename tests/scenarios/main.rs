@@ -7,9 +7,7 @@
 #[path = "../it/support/mod.rs"]
 mod support;
 
-use facts::Snapshot;
 use libtest_mimic::{Arguments, Failed, Trial};
-use model::{BuiltIn, Check, CheckContext, Evidence, Finding, Findings};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs;
@@ -19,6 +17,8 @@ use swarm_doctor::examine::diagnose_by;
 use swarm_doctor::policy::{Policy, Selection};
 use swarm_doctor::report::{Format as _, Json};
 use swarm_doctor::rules::Catalogue;
+use swarm_facts::Snapshot;
+use swarm_model::{BuiltIn, Check, CheckContext, Evidence, Finding, Findings};
 
 /// The keys of a finding that are reviewed. The others repeat these for readers of older releases.
 const REVIEWED: [&str; 8] =
@@ -29,7 +29,7 @@ const LONG_WORD: usize = 20;
 
 fn main() -> ExitCode {
     let mut trials = Vec::new();
-    for check in checks::built_in() {
+    for check in swarm_checks::built_in() {
         let id: &str = &check.meta.id;
         for kind in folders(&fixtures().join(id)) {
             let folder = fixtures().join(id).join(&kind);

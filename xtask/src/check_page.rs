@@ -18,7 +18,7 @@ pub(crate) fn linked(line: &str, own: &str) -> String {
 
 fn link(word: &str, own: &str) -> Option<String> {
     if let Some(id) = word.strip_prefix('`').and_then(|word| word.strip_suffix('`')) {
-        let is_other = id != own && checks::built_in().any(|check| check.meta.id == id);
+        let is_other = id != own && swarm_checks::built_in().any(|check| check.meta.id == id);
         return is_other.then(|| format!("../{id}.md"));
     }
     let (name, number) = word.split_once('#')?;

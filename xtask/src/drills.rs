@@ -1,13 +1,13 @@
 //! `cargo xtask drills`: the options, and one line for each drill.
 
 use anyhow::{Result, ensure};
-use bench::generated::restores::{Drill, Programs};
 use clap::Args;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Instant;
+use swarm_bench::generated::restores::{Drill, Programs};
 
 #[derive(Args)]
 pub(crate) struct Drills {
@@ -35,7 +35,7 @@ pub(crate) struct Drills {
 
 impl Drills {
     pub(crate) fn run(self) -> Result<ExitCode> {
-        let missing = lab::missing();
+        let missing = swarm_lab::missing();
         ensure!(missing.is_empty(), "no lab can run here: {}", missing.join(", "));
         let restore = self.doctor.map_or_else(crate::faults::build, Ok)?;
         let backup = self.backup_with.unwrap_or_else(|| restore.clone());

@@ -1,6 +1,6 @@
 //! The page of the known errors, from the rows of the catalogue.
 
-use catalogue::{ErrorSource, KnownErrors, Row};
+use swarm_catalogue::{ErrorSource, KnownErrors, Row};
 
 /// `docs/errors.md`. Each row is shown with the values of its first sample.
 pub(crate) fn page() -> String {

@@ -1,11 +1,11 @@
 //! `cargo xtask faults`: the fault bench.
 
 use anyhow::{Context, Result, bail, ensure};
-use bench::{Bench, Fault, Outcome, Swarm, Verdict};
 use clap::Args;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
+use swarm_bench::{Bench, Fault, Outcome, Swarm, Verdict};
 
 #[derive(Args)]
 #[command(args_override_self = true)]
@@ -91,7 +91,7 @@ impl Faults {
                 results,
             );
         }
-        let missing = lab::missing();
+        let missing = swarm_lab::missing();
         ensure!(missing.is_empty(), "no lab can run here: {}", missing.join(", "));
         let failures = crate::target_directory().join("faults");
         let bench = Bench {
@@ -119,7 +119,7 @@ impl Faults {
     }
 
     fn selected(&self) -> Result<Vec<Fault>> {
-        let mut faults = bench::faults(&self.folder())?;
+        let mut faults = swarm_bench::faults(&self.folder())?;
         faults.retain(|fault| !self.ci || fault.ci);
         if !self.names.is_empty() {
             for name in &self.names {
@@ -157,7 +157,7 @@ fn broken(bench: &Bench, faults: Vec<Fault>, json: Option<&Path>) -> Result<Exit
             eprintln!("         from {}: {other}", outcome.from);
         }
     });
-    println!("{}", bench::table(&outcomes, 160));
+    println!("{}", swarm_bench::table(&outcomes, 160));
     if let Some(path) = json {
         let text = serde_json::to_string_pretty(&outcomes)?;
         std::fs::write(path, text).with_context(|| format!("failed to write {}", path.display()))?;
@@ -188,7 +188,7 @@ fn broken(bench: &Bench, faults: Vec<Fault>, json: Option<&Path>) -> Result<Exit
 }
 
 fn healthy(bench: &Bench, runs: usize) -> Result<ExitCode> {
-    let alarms = bench::healthy(bench, runs, |line| println!("{line}"))?;
+    let alarms = swarm_bench::healthy(bench, runs, |line| println!("{line}"))?;
     for alarm in &alarms {
         println!("false alarm: {alarm}");
     }
@@ -196,7 +196,8 @@ fn healthy(bench: &Bench, runs: usize) -> Result<ExitCode> {
 }
 
 fn churn(bench: &Bench, minutes: u64) -> Result<ExitCode> {
-    let (runs, alarms) = bench::churn(bench, Duration::from_secs(60 * minutes), |line| println!("{line}"))?;
+    let (runs, alarms) =
+        swarm_bench::churn(bench, Duration::from_secs(60 * minutes), |line| println!("{line}"))?;
     for alarm in &alarms {
         println!("not confirmed: {alarm}");
     }

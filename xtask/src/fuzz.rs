@@ -16,7 +16,7 @@ pub(crate) fn fuzz(target: Option<&str>, seconds: u64) -> anyhow::Result<()> {
             .args(arguments)
             .env("RUSTC_WORKSPACE_WRAPPER", crate::root().join("tests/fuzz/instrument"))
             .env("LIBFUZZER", &library)
-            .env(fuzz::SECONDS, seconds.to_string())
+            .env(swarm_fuzz::SECONDS, seconds.to_string())
             .stderr(Stdio::inherit());
         cargo.output().context("failed to start cargo")
     };

@@ -36,7 +36,7 @@ fn pages() -> anyhow::Result<BTreeMap<PathBuf, String>> {
     let mut index = String::from(
         "# Checks\n\nGenerated from the doc comments of the checks by `cargo xtask generate`. Checks of your own: [rules](../rules/README.md).\n\n",
     );
-    for check in checks::built_in() {
+    for check in swarm_checks::built_in() {
         let meta = &check.meta;
         let needs: Vec<_> = meta.needs.iter().map(|need| need.name()).collect();
         let mut page = format!("# {}\n\n*{}: {}*\n\n", meta.id, meta.severity.as_str(), meta.title);
@@ -44,7 +44,7 @@ fn pages() -> anyhow::Result<BTreeMap<PathBuf, String>> {
         explain.for_each(|line| page.push_str(&format!("{}\n", check_page::linked(line, &meta.id))));
         page.push_str(&check_page::example(&meta.id)?);
         page.push_str(&format!("\nReads: {}.\n", needs.join(", ")));
-        let broken: Vec<&str> = meta.role.broken().map(model::Condition::text).collect();
+        let broken: Vec<&str> = meta.role.broken().map(swarm_model::Condition::text).collect();
         if !broken.is_empty() {
             page.push_str(&format!(
                 "\n[Conditions](../../design/model.md) that it finds broken: {}.\n",

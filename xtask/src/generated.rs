@@ -1,15 +1,15 @@
 //! `cargo xtask faults --generate`: the options, and the table of grades.
 
 use anyhow::Result;
-use bench::Bench;
-use bench::generated::{Generate, Grade, Layer, Trial};
 use clap::Args;
-use model::Condition;
-use model::conditions::Layer as Model;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
+use swarm_bench::Bench;
+use swarm_bench::generated::{Generate, Grade, Layer, Trial};
+use swarm_model::Condition;
+use swarm_model::conditions::Layer as Model;
 
 #[derive(Args)]
 #[command(next_help_heading = "Generated faults")]
@@ -50,7 +50,8 @@ impl Generated {
     /// Runs the trials, if any are asked for.
     pub(crate) fn run(self, bench: &Bench, json: Option<&Path>) -> Result<Option<ExitCode>> {
         if let Some(minutes) = self.healthy_site {
-            let (runs, alarms) = bench::generated::site::soak(bench, Duration::from_secs(minutes * 60))?;
+            let (runs, alarms) =
+                swarm_bench::generated::site::soak(bench, Duration::from_secs(minutes * 60))?;
             alarms.iter().for_each(|alarm| println!("{alarm}"));
             println!("{} alarms in {runs} runs", alarms.len());
             return Ok(Some(if alarms.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }));
@@ -58,11 +59,11 @@ impl Generated {
         let Some(count) = self.generate else { return Ok(None) };
         if self.drains || self.deployments || self.reboots {
             let run = if self.drains {
-                bench::generated::drains
+                swarm_bench::generated::drains
             } else if self.reboots {
-                bench::generated::reboots
+                swarm_bench::generated::reboots
             } else {
-                bench::generated::deployments
+                swarm_bench::generated::deployments
             };
             let wrong = run(bench, count, self.seed, |line: &str| eprintln!("{line}"))?;
             wrong.iter().for_each(|line| println!("wrong: {line}"));
@@ -119,7 +120,8 @@ fn show(trial: &Result<Trial>) {
 
 /// The layers of faults that a check can be right about, by the conditions that it finds broken.
 fn layers_of(check: &str) -> Vec<Layer> {
-    let role = checks::built_in().find(|it| it.meta.id == check).map(|it| it.meta.role).unwrap_or_default();
+    let role =
+        swarm_checks::built_in().find(|it| it.meta.id == check).map(|it| it.meta.role).unwrap_or_default();
     let layers = |condition: Condition| match (condition, condition.layer()) {
         (Condition::ForwardRules, _) => vec![Layer::Engine, Layer::Underlay],
         (Condition::Reach, _) => vec![Layer::Service, Layer::Overlay],

@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, Subcommand, ValueEnum};
-use lab::{Engine, Lab, Node, SUITES};
+use swarm_lab::{Engine, Lab, Node, SUITES};
 
 use crate::vm;
 
@@ -121,8 +121,8 @@ impl Command {
 
 impl Up {
     fn run(self) -> Result<()> {
-        let missing = lab::missing();
-        let packages = lab::APT_PACKAGES.join(" ");
+        let missing = swarm_lab::missing();
+        let packages = swarm_lab::APT_PACKAGES.join(" ");
         ensure!(
             missing.is_empty(),
             "no lab can run here: {}; Debian's packages are: {packages}",
@@ -143,7 +143,7 @@ impl Up {
             lab.start_registry()?;
         }
         if let Some(doctor) = &self.doctor {
-            bench::install_doctor(&lab, doctor)?;
+            swarm_bench::install_doctor(&lab, doctor)?;
         }
         if self.ssh {
             lab.start_ssh()?;
@@ -194,7 +194,7 @@ fn exec(lab: &str, node: &str, words: &[String]) -> Result<ExitCode> {
 }
 
 fn status() -> Result<()> {
-    for name in lab::names()? {
+    for name in swarm_lab::names()? {
         match Lab::open(&name) {
             Ok(lab) => show(&lab),
             Err(error) => println!("{name}: {error:#}"),
@@ -208,7 +208,7 @@ fn down(name: &str, all: bool) -> Result<()> {
         return Lab::take_down(name);
     }
     let mut left = Vec::new();
-    for name in lab::names()? {
+    for name in swarm_lab::names()? {
         match Lab::take_down(&name) {
             Ok(()) => println!("{name} is down"),
             Err(error) => left.push(format!("{name}: {error:#}")),

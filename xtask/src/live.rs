@@ -8,7 +8,7 @@ use std::process::Stdio;
 pub(crate) fn live(part: &str) -> Result<()> {
     let cargo = || {
         let mut cargo = crate::cargo();
-        cargo.args(steady::PROGRAMS_WITH_LABS).arg("--ignored").env(lab::SKIPS, skips::file());
+        cargo.args(steady::PROGRAMS_WITH_LABS).arg("--ignored").env(swarm_lab::SKIPS, skips::file());
         cargo
     };
     // Benchmarks are ignored tests as well, so the text alone would select too much.

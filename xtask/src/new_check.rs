@@ -1,11 +1,11 @@
 //! `cargo xtask new-check`: a check with its fixtures, ready to fill in; and `record-fixture`: a bundle of a lab node.
 
 use anyhow::{Context, ensure};
-use lab::Lab;
 use std::fs;
 use std::process::Command;
+use swarm_lab::Lab;
 
-const CHECK: &str = r#"use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
+const CHECK: &str = r#"use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// TODO: the problem as a sentence.

@@ -4,7 +4,7 @@ use std::path::Path;
 
 pub(crate) fn record_release(name: &str, binary: &Path) -> anyhow::Result<()> {
     let folder = crate::root().join("fixtures/releases").join(name);
-    release::record(binary, &crate::root().join("docs/rules"), &folder)?;
+    swarm_release::record(binary, &crate::root().join("docs/rules"), &folder)?;
     println!("wrote {}", folder.display());
     Ok(())
 }

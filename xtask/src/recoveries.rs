@@ -1,13 +1,13 @@
 //! `cargo xtask recoveries`: the options, and one line for each recovery.
 
 use anyhow::{Result, ensure};
-use bench::generated::recoveries::Recovery;
 use clap::Args;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 use std::{fs, thread};
+use swarm_bench::generated::recoveries::Recovery;
 
 #[derive(Args)]
 pub(crate) struct Recoveries {
@@ -35,7 +35,7 @@ pub(crate) struct Recoveries {
 
 impl Recoveries {
     pub(crate) fn run(self) -> Result<ExitCode> {
-        let missing = lab::missing();
+        let missing = swarm_lab::missing();
         ensure!(missing.is_empty(), "no lab can run here: {}", missing.join(", "));
         let doctor = self.doctor.map_or_else(crate::faults::build, Ok)?;
         // In a node it is installed under its file name.

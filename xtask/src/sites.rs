@@ -1,12 +1,12 @@
 //! `cargo xtask faults --generate COUNT --site`: one line for each trial, and the table.
 
 use anyhow::Result;
-use bench::Bench;
-use bench::generated::Generate;
-use bench::generated::site::{Answer, Trial};
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::mpsc;
+use swarm_bench::Bench;
+use swarm_bench::generated::Generate;
+use swarm_bench::generated::site::{Answer, Trial};
 
 /// A line of the table: its text, whether it is about trials in which curl fails, and the answers that it counts.
 type Row = (&'static str, bool, fn(&Answer) -> bool);

@@ -50,7 +50,7 @@ fn ended<'a>(lines: &'a [String], how: &'a str) -> impl Iterator<Item = &'a str>
 pub(crate) fn run(arguments: &[&str]) -> anyhow::Result<Outcome> {
     let mut child = crate::cargo()
         .args(arguments)
-        .env(lab::SKIPS, crate::skips::file())
+        .env(swarm_lab::SKIPS, crate::skips::file())
         .stdout(Stdio::piped())
         .spawn()
         .with_context(|| format!("failed to start cargo {}", arguments.join(" ")))?;

@@ -63,7 +63,7 @@ pub(crate) fn test(all: bool, quick: bool) -> anyhow::Result<()> {
         return Ok(());
     }
     // A lab that remains after its tests is a leak: it is taken down, and this step fails.
-    let left = lab::sweep()?;
+    let left = swarm_lab::sweep()?;
     if !left.is_empty() {
         bail!("tests left labs behind: {}", left.join(", "));
     }
@@ -93,8 +93,8 @@ fn in_spare_time(all: bool) -> anyhow::Result<()> {
 
 /// Installs packages for the live tests and the format tests with apt. Without root, these tests are skipped with a reason.
 pub(crate) fn install(all: bool) -> anyhow::Result<()> {
-    let mut missing = lab::missing();
-    missing.extend(lab::missing_for_servers());
+    let mut missing = swarm_lab::missing();
+    missing.extend(swarm_lab::missing_for_servers());
     let readers = consumers::missing(all);
     missing.extend(readers.iter().map(|package| format!("no {package}")));
     if missing.is_empty() {
@@ -116,7 +116,7 @@ pub(crate) fn install(all: bool) -> anyhow::Result<()> {
     let policy = Policy::forbid_services()?;
     let done = apt(&["update"]).and_then(|_| {
         let mut install = vec!["install", "--no-install-recommends"];
-        install.extend_from_slice(&lab::APT_PACKAGES);
+        install.extend_from_slice(&swarm_lab::APT_PACKAGES);
         install.extend_from_slice(&readers);
         apt(&install)
     });

@@ -1,11 +1,11 @@
 //! `cargo xtask upstream DIR`: where the catalogue differs from a checkout of the engine's source.
 
 use anyhow::{Context, ensure};
-use catalogue::{ErrorSource, KnownErrors, Row};
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::ExitCode;
+use swarm_catalogue::{ErrorSource, KnownErrors, Row};
 
 /// The folders whose error lines concern a swarm.
 const OF_SWARM: [&str; 6] = [
@@ -117,7 +117,8 @@ fn missing_keys(sources: &Sources) -> anyhow::Result<Vec<String>> {
         };
         let keys =
             patterns.into_iter().flat_map(|it| it.captures_iter(text)).map(|found| found[1].to_owned());
-        missing.extend(keys.filter(|key| !checks::engine::is_daemon_option(key)).map(|key| (key, path)));
+        missing
+            .extend(keys.filter(|key| !swarm_checks::engine::is_daemon_option(key)).map(|key| (key, path)));
     }
     Ok(missing.into_iter().map(|(key, path)| format!("{key} ({path})")).collect())
 }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use clap::Args;
-use lab::Guest;
+use swarm_lab::Guest;
 
 use report::Report;
 

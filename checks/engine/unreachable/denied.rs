@@ -1,8 +1,8 @@
 //! The engine runs, and refuses this user or has a certificate that the doctor rejects.
 
-use facts::engine::EngineProcess;
-use facts::{Gap, Host, Sourced};
-use model::{Evidence, Findings, Severity};
+use swarm_facts::engine::EngineProcess;
+use swarm_facts::{Gap, Host, Sourced};
+use swarm_model::{Evidence, Findings, Severity};
 
 pub(super) fn denied(
     host: &Host,
@@ -13,7 +13,7 @@ pub(super) fn denied(
     let summary = "most swarm checks are incomplete because this user has no permission to access the engine";
     let finding = out.report(host, summary, Evidence::gap(gap));
     // The engine may work: what its log shows is no consequence of this.
-    finding.severity(Severity::Warning).role = model::conditions::Role::NONE;
+    finding.severity(Severity::Warning).role = swarm_model::conditions::Role::NONE;
     if let Some(engine) = engine
         && let Some(socket) = &engine.socket
     {

@@ -3,15 +3,15 @@
 use crate::engine::exit_cause::{containerd_cause, exit_cause};
 use crate::engine::exit_reason::own_containerd_crash;
 use crate::engine::panic::{frames, is_of_database, package};
-use catalogue::engine_version::EngineVersion;
-use catalogue::{ErrorSource, Kind, shows};
-use facts::log::{Level, Line, Log, Program};
-use facts::{Gap, Host, Sourced};
-use model::KnownRemedy as _;
-use model::engine::copied_log::is_copy;
-use model::engine::regressions::fixed_panic;
-use model::phrase::because;
-use model::{CheckContext, Condition, Confidence, Evidence, Finding, Findings, Step, Subject};
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_catalogue::{ErrorSource, Kind, shows};
+use swarm_facts::log::{Level, Line, Log, Program};
+use swarm_facts::{Gap, Host, Sourced};
+use swarm_model::KnownRemedy as _;
+use swarm_model::engine::copied_log::is_copy;
+use swarm_model::engine::regressions::fixed_panic;
+use swarm_model::phrase::because;
+use swarm_model::{CheckContext, Condition, Confidence, Evidence, Finding, Findings, Step, Subject};
 
 /// Reports how dockerd ended, with the line that shows it.
 pub(super) fn report_exit<'f>(

@@ -1,9 +1,9 @@
 //! dockerd runs, and does not answer.
 
-use facts::engine::{EngineProcess, Process};
-use facts::log::{Line, Log};
-use facts::{Gap, GapReason, Host, SignedDuration, Sourced};
-use model::{Evidence, Findings};
+use swarm_facts::engine::{EngineProcess, Process};
+use swarm_facts::log::{Line, Log};
+use swarm_facts::{Gap, GapReason, Host, SignedDuration, Sourced};
+use swarm_model::{Evidence, Findings};
 
 pub(super) fn hung(
     host: &Host,

@@ -4,12 +4,12 @@ use super::exited::{failed, panicked, report_exit};
 use crate::engine::exit_reason::{
     ExitReason, blocking_containerd_exit, containerd_exit, exit_reason, is_outdated,
 };
-use catalogue::{Kind, shows};
-use facts::engine::{EngineProcess, EngineService};
-use facts::log::{Line, Log, Program};
-use facts::{Gap, Host, Sourced};
-use model::engine_history::{idle_since_boot, start_limit};
-use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject};
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::engine::{EngineProcess, EngineService};
+use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::{Gap, Host, Sourced};
+use swarm_model::engine_history::{idle_since_boot, start_limit};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject};
 
 pub(super) fn not_installed(host: &Host, gap: &Gap, engine: &Sourced<EngineProcess>, out: &mut Findings<'_>) {
     out.report(host, "this host has no engine", Evidence::gap(gap))

@@ -1,13 +1,13 @@
 //! Reports rules that drop the ARP packets of other nodes. Without ARP a node does not learn the MAC address of another one.
 
-use facts::Host;
-use facts::firewall::{Chain, Expr, Family, Hook, Rule, Table, Verdict};
-use facts::host::NeighbourState;
-use model::links::reachability::{Reach, by_peer};
-use model::phrase::joined;
-use model::remedy::shell_quote;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 use std::net::IpAddr;
+use swarm_facts::Host;
+use swarm_facts::firewall::{Chain, Expr, Family, Hook, Rule, Table, Verdict};
+use swarm_facts::host::NeighbourState;
+use swarm_model::links::reachability::{Reach, by_peer};
+use swarm_model::phrase::joined;
+use swarm_model::remedy::shell_quote;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 /// The rule or policy that drops ARP packets.
 struct Dropped<'a> {

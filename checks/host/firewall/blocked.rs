@@ -3,22 +3,22 @@
 use super::remedy::{BlockingRule, firewall_remedy, nft_chain};
 use super::required_flow::{FlowKind, Port, RequiredFlow};
 use super::rule_owner::{RuleOwner, render};
-use facts::firewall::{Direction, Location, Outcome, Ruleset, conditions, evaluate};
-use facts::host::{NeighbourState, Protocol};
-use facts::link::{self, Peer};
-use facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
-use facts::{Gap, Host, NodeName, Sourced};
-use model::links::open_port::allow;
-use model::links::overlay_echo::{OverlayEcho, by_node};
-use model::links::reachability::{Reach, by_peer};
-use model::phrase::{counted, joined};
-use model::remedies::forget_flows::forget_flows;
-use model::remedy::shell_quote;
-use model::{
+use std::collections::{BTreeMap, BTreeSet};
+use swarm_facts::firewall::{Direction, Location, Outcome, Ruleset, conditions, evaluate};
+use swarm_facts::host::{NeighbourState, Protocol};
+use swarm_facts::link::{self, Peer};
+use swarm_facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
+use swarm_facts::{Gap, Host, NodeName, Sourced};
+use swarm_model::links::open_port::allow;
+use swarm_model::links::overlay_echo::{OverlayEcho, by_node};
+use swarm_model::links::reachability::{Reach, by_peer};
+use swarm_model::phrase::{counted, joined};
+use swarm_model::remedies::forget_flows::forget_flows;
+use swarm_model::remedy::shell_quote;
+use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, FirewallChange, Flow, Severity, Step,
     Subject, Target,
 };
-use std::collections::{BTreeMap, BTreeSet};
 
 /// What rules do with a flow.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,7 +1,7 @@
 //! Which firewall rules the engine keeps.
 
-use facts::firewall::{Expr, Family, Ruleset, Table, Verdict};
-use facts::{Gap, Host};
+use swarm_facts::firewall::{Expr, Family, Ruleset, Table, Verdict};
+use swarm_facts::{Gap, Host};
 
 /// Where the engine keeps its rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,13 +1,13 @@
 //! The packets that a node forwards between its containers on overlay networks and the outside.
 
-use facts::firewall::{Direction, Expr, Flow, Link, Packet, Ruleset, Xt};
-use facts::host::{Address, Interface, Protocol};
-use facts::network::MeshPort;
-use facts::{Gap, Host};
-use model::links::local_addresses::OUTSIDE;
-use model::networks::gateway_bridge::GATEWAY;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
+use swarm_facts::firewall::{Direction, Expr, Flow, Link, Packet, Ruleset, Xt};
+use swarm_facts::host::{Address, Interface, Protocol};
+use swarm_facts::network::MeshPort;
+use swarm_facts::{Gap, Host};
+use swarm_model::links::local_addresses::OUTSIDE;
+use swarm_model::networks::gateway_bridge::GATEWAY;
 
 const HTTPS: u16 = 443;
 

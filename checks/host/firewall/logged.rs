@@ -1,16 +1,16 @@
 //! Packets of the swarm that the firewall of a node blocked and logged.
 
-use catalogue::{Kind, shows};
-use facts::host::{Address, Protocol};
-use facts::log::{Line, Log, Program};
-use facts::{Host, SignedDuration, Sourced};
-use model::freshness;
-use model::links::gossip::gossip_members::joined_addr;
-use model::links::local_addresses::is_private;
-use model::links::open_port::{Direction, open_port};
-use model::{CheckContext, Confidence, Evidence, Findings, Flow, Subject};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::host::{Address, Protocol};
+use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::{Host, SignedDuration, Sourced};
+use swarm_model::freshness;
+use swarm_model::links::gossip::gossip_members::joined_addr;
+use swarm_model::links::local_addresses::is_private;
+use swarm_model::links::open_port::{Direction, open_port};
+use swarm_model::{CheckContext, Confidence, Evidence, Findings, Flow, Subject};
 
 /// The last packet must not be older than this: firewalls log a few packets a minute at most.
 const MAX_PACKET_AGE: SignedDuration = freshness::PERIODIC;

@@ -3,15 +3,15 @@
 use super::engine_rules::has_chain;
 use super::forwarding::{Forwarding, on_bridge, published};
 use super::rule_owner::render;
-use facts::firewall::{
-    Direction, Expr, Link, Load, Location, Outcome, Packet, Ruleset, Xt, evaluate, evaluate_before_routing,
-};
-use facts::host::{Interface, Protocol};
-use facts::{Gap, Host};
-use model::CheckContext;
-use model::networks::gateway_bridge::working;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use swarm_facts::firewall::{
+    Direction, Expr, Link, Load, Location, Outcome, Packet, Ruleset, Xt, evaluate, evaluate_before_routing,
+};
+use swarm_facts::host::{Interface, Protocol};
+use swarm_facts::{Gap, Host};
+use swarm_model::CheckContext;
+use swarm_model::networks::gateway_bridge::working;
 
 /// A published port, with its service.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]

@@ -2,14 +2,14 @@
 
 use super::required_flow::{FlowKind, Port};
 use super::rule_owner::{BanProgram, RuleOwner};
-use facts::NodeName;
-use facts::firewall::{Condition, Field, Location, Rule, Ruleset, conditions};
-use facts::host::Protocol;
-use model::links::senders::{Sender, iptables_accept};
-use model::remedy::shell_quote;
-use model::{Effect, FirewallChange, Step};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use swarm_facts::NodeName;
+use swarm_facts::firewall::{Condition, Field, Location, Rule, Ruleset, conditions};
+use swarm_facts::host::Protocol;
+use swarm_model::links::senders::{Sender, iptables_accept};
+use swarm_model::remedy::shell_quote;
+use swarm_model::{Effect, FirewallChange, Step};
 
 /// A rule or policy, and the flows that it blocks.
 pub(in crate::host) struct BlockingRule<'a> {

@@ -1,15 +1,15 @@
 //! The packets that must pass between a swarm node and the other nodes.
 
-use facts::firewall::{Direction, Flow, Link, Packet};
-use facts::host::{Interface, Neighbour, Protocol, Route, mac_bytes};
-use facts::link::Peer;
-use facts::overlay::{DataPlane, Overlay};
-use facts::swarm::{GOSSIP_PORT, LocalState, MANAGER_PORT, SwarmState, saved_ip};
-use facts::{Gap, Host, Snapshot, peers_of};
-use model::links::senders::Sender;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
+use swarm_facts::firewall::{Direction, Flow, Link, Packet};
+use swarm_facts::host::{Interface, Neighbour, Protocol, Route, mac_bytes};
+use swarm_facts::link::Peer;
+use swarm_facts::overlay::{DataPlane, Overlay};
+use swarm_facts::swarm::{GOSSIP_PORT, LocalState, MANAGER_PORT, SwarmState, saved_ip};
+use swarm_facts::{Gap, Host, Snapshot, peers_of};
+use swarm_model::links::senders::Sender;
 
 /// A port with its protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,8 +19,8 @@ pub(in crate::host) struct Port {
 }
 
 impl Port {
-    pub(in crate::host) fn flow(self) -> model::Flow {
-        model::Flow { protocol: self.protocol, port: self.number }
+    pub(in crate::host) fn flow(self) -> swarm_model::Flow {
+        swarm_model::Flow { protocol: self.protocol, port: self.number }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Which tool owns a rule, and so with which command it is changed.
 
-use facts::firewall::{Family, Location, Ruleset};
-use model::remedy::shell_quote;
+use swarm_facts::firewall::{Family, Location, Ruleset};
+use swarm_model::remedy::shell_quote;
 
 /// The tool that a rule belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,10 +1,10 @@
 //! Whether the packets of containers leave the node with its own address.
 
 use super::engine_rules::tables;
-use facts::firewall::{Expr, Field, Rule, Ruleset, Table, conditions};
-use facts::host::Address;
-use facts::network::Network;
-use model::networks::gateway_bridge::GATEWAY;
+use swarm_facts::firewall::{Expr, Field, Rule, Ruleset, Table, conditions};
+use swarm_facts::host::Address;
+use swarm_facts::network::Network;
+use swarm_model::networks::gateway_bridge::GATEWAY;
 
 /// The IPv4 subnet of docker_gwbridge for which no rule does NAT, if the engine creates such a rule.
 pub(in crate::host) fn without_nat(networks: &[Network], rules: &Ruleset) -> Option<Address> {

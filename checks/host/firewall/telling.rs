@@ -1,7 +1,7 @@
 //! The rules that a reader of `show` needs, out of the hundreds that a node has.
 
 use super::rule_owner::render;
-use facts::firewall::{Expr, Family, Location, Ruleset, Verdict};
+use swarm_facts::firewall::{Expr, Family, Location, Ruleset, Verdict};
 
 /// Policies and rules for IPv4 that drop, reject or translate, and after them the operator's own rules that accept.
 pub fn telling_rules(rules: &Ruleset) -> Vec<String> {

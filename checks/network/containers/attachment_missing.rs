@@ -1,13 +1,13 @@
-use catalogue::engine_version::EngineVersion;
-use catalogue::{Kind, shows};
-use facts::Host;
-use facts::service::{Service, Task};
-use facts::swarm::Node;
-use model::freshness;
-use model::networks::address_demand::Demand;
-use model::placement::satisfies;
-use model::tasks::task_slots::slots;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::Host;
+use swarm_facts::service::{Service, Task};
+use swarm_facts::swarm::Node;
+use swarm_model::freshness;
+use swarm_model::networks::address_demand::Demand;
+use swarm_model::placement::satisfies;
+use swarm_model::tasks::task_slots::slots;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
 
 check! {
     /// A task is rejected without a network attachment, although the network has free addresses.

@@ -1,7 +1,7 @@
-use facts::{Availability, Host};
-use model::freshness;
-use model::members::refused_requests::{is_no_older, refused_requests};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Target};
+use swarm_facts::{Availability, Host};
+use swarm_model::freshness;
+use swarm_model::members::refused_requests::{is_no_older, refused_requests};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Target};
 
 check! {
     /// A container outside of a service got no address on an overlay network in time.

@@ -1,6 +1,6 @@
-use facts::Host;
-use model::networks::gateway_bridge::{GATEWAY, ensure_set_up};
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
+use swarm_facts::Host;
+use swarm_model::networks::gateway_bridge::{GATEWAY, ensure_set_up};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 check! {
     /// A bridge that the engine created for a network is missing or down.

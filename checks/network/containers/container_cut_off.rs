@@ -1,9 +1,9 @@
-use facts::Host;
-use facts::container::{Container, Netns};
-use facts::host::{Interface, Route};
-use facts::network::Network;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 use std::net::IpAddr;
+use swarm_facts::Host;
+use swarm_facts::container::{Container, Netns};
+use swarm_facts::host::{Interface, Route};
+use swarm_facts::network::Network;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// The container of a running task has lost an interface, an address, a network or a route.

@@ -1,13 +1,13 @@
 use crate::host::firewall::rule_owner::{removal, render};
-use facts::Host;
-use facts::container::{Container, DnsAnswer, Netns, dns_query};
-use facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
-use facts::host::{Protocol, Route};
-use model::links::local_addresses::OUTSIDE;
-use model::paths::listening::deaf;
-use model::paths::{ClientService, Server, callers};
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 use std::net::IpAddr;
+use swarm_facts::Host;
+use swarm_facts::container::{Container, DnsAnswer, Netns, dns_query};
+use swarm_facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
+use swarm_facts::host::{Protocol, Route};
+use swarm_model::links::local_addresses::OUTSIDE;
+use swarm_model::paths::listening::deaf;
+use swarm_model::paths::{ClientService, Server, callers};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// A firewall rule inside a container drops connections that the swarm needs.

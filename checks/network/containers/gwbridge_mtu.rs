@@ -1,7 +1,7 @@
-use facts::Host;
-use facts::firewall::{Expr, Ruleset};
-use model::networks::gateway_bridge::{GATEWAY, working};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity};
+use swarm_facts::Host;
+use swarm_facts::firewall::{Expr, Ruleset};
+use swarm_model::networks::gateway_bridge::{GATEWAY, working};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity};
 
 check! {
     /// Tasks use a larger MTU than docker_gwbridge, or than the interface of the default route.

@@ -1,10 +1,10 @@
-use facts::network::Network;
-use facts::{Host, Timestamp};
-use model::freshness;
-use model::members::refused_requests::{is_no_older, refused_requests};
-use model::remedies::remove_network::{about_services, create_again_in_use};
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 use std::collections::BTreeSet;
+use swarm_facts::network::Network;
+use swarm_facts::{Host, Timestamp};
+use swarm_model::freshness;
+use swarm_model::members::refused_requests::{is_no_older, refused_requests};
+use swarm_model::remedies::remove_network::{about_services, create_again_in_use};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// A container outside of a service was refused on an overlay that is not attachable.

@@ -1,8 +1,8 @@
-use facts::Host;
-use facts::host::Interface;
-use model::networks::gateway_bridge::{GATEWAY, working};
-use model::remedies::unmanage::unmanage;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, shell_quote};
+use swarm_facts::Host;
+use swarm_facts::host::Interface;
+use swarm_model::networks::gateway_bridge::{GATEWAY, working};
+use swarm_model::remedies::unmanage::unmanage;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, shell_quote};
 
 check! {
     /// The veth interface of a task, or of the ingress load balancer, is down on the node, no forwarding port of docker_gwbridge, or has a

@@ -1,12 +1,12 @@
-use facts::network::Network;
-use facts::service::Task;
-use facts::{Host, NodeName, Sourced, TaskState};
-use model::links::gossip::service_discovery::{
+use std::collections::{BTreeMap, BTreeSet};
+use swarm_facts::network::Network;
+use swarm_facts::service::Task;
+use swarm_facts::{Host, NodeName, Sourced, TaskState};
+use swarm_model::links::gossip::service_discovery::{
     Expected, addresses, by_service, forgets_failed_nodes, has_record, lasted, settled_overlays,
 };
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
-use std::collections::{BTreeMap, BTreeSet};
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target};
 
 check! {
     /// A running task is missing in the service discovery of a node.
@@ -134,6 +134,6 @@ fn report(
     );
 }
 
-fn node<'a>(missing: &Missing<'_>, expected: &Expected<'a>) -> Option<&'a facts::swarm::Node> {
+fn node<'a>(missing: &Missing<'_>, expected: &Expected<'a>) -> Option<&'a swarm_facts::swarm::Node> {
     expected.ready_node(missing.task.node.as_ref())
 }

@@ -1,12 +1,12 @@
-use facts::network::{EndpointRecord, Network};
-use facts::{Gap, Host, NodeName, Sourced, TaskState};
-use model::links::gossip::service_discovery::{
-    Expected, PROPAGATION_GRACE, is_live, lasted, settled_overlays,
-};
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use swarm_facts::network::{EndpointRecord, Network};
+use swarm_facts::{Gap, Host, NodeName, Sourced, TaskState};
+use swarm_model::links::gossip::service_discovery::{
+    Expected, PROPAGATION_GRACE, is_live, lasted, settled_overlays,
+};
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 
 check! {
     /// Service discovery of a node still has the endpoint of a task that does not exist any more.

@@ -1,8 +1,8 @@
-use catalogue::{Kind, match_signature};
-use facts::log::{Line, Program};
-use facts::{Host, SignedDuration};
-use model::freshness;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_catalogue::{Kind, match_signature};
+use swarm_facts::log::{Line, Program};
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::freshness;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// Gossip of a node has reported connectivity issues for several minutes.

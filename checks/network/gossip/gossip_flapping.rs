@@ -1,9 +1,9 @@
-use facts::Host;
-use facts::log::{Line, Program};
-use model::freshness;
-use model::links::gossip::gossip_members::addresses;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 use std::collections::BTreeMap;
+use swarm_facts::Host;
+use swarm_facts::log::{Line, Program};
+use swarm_model::freshness;
+use swarm_model::links::gossip::gossip_members::addresses;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 check! {
     /// Gossip declares a node failed again and again.

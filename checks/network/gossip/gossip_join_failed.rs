@@ -1,18 +1,18 @@
-use catalogue::{Kind, first_sign};
-use facts::join_progress::since_gossip_start;
-use facts::log::{Line, Log};
-use facts::swarm::GOSSIP_PORT;
-use facts::{Host, NodeName, SignedDuration, Sourced, Timestamp};
-use model::links::gossip::gossip_keys::undecrypted;
-use model::links::gossip::gossip_members::{event, joined_addr};
-use model::links::open_port::{Direction, allow, open_port, run_on_peer};
-use model::links::reachability::by_peer;
-use model::members::moved_manager::addresses;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Subject};
 use regex::Regex;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::LazyLock;
+use swarm_catalogue::{Kind, first_sign};
+use swarm_facts::join_progress::since_gossip_start;
+use swarm_facts::log::{Line, Log};
+use swarm_facts::swarm::GOSSIP_PORT;
+use swarm_facts::{Host, NodeName, SignedDuration, Sourced, Timestamp};
+use swarm_model::links::gossip::gossip_keys::undecrypted;
+use swarm_model::links::gossip::gossip_members::{event, joined_addr};
+use swarm_model::links::open_port::{Direction, allow, open_port, run_on_peer};
+use swarm_model::links::reachability::by_peer;
+use swarm_model::members::moved_manager::addresses;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Subject};
 
 check! {
     /// The engine logs that gossip cannot reach another node, and no probe contradicts it.
@@ -183,7 +183,7 @@ impl Failure<'_> {
         let at = |line: &Line| line.at.map_or_else(|| "an unknown time".to_owned(), |at| format!("{at:.0}"));
         match self.times {
             1 => format!("once, at {}", at(self.last)),
-            times => format!("{} since {}", model::phrase::times(times), at(self.first)),
+            times => format!("{} since {}", swarm_model::phrase::times(times), at(self.first)),
         }
     }
 }

@@ -1,7 +1,7 @@
-use facts::join_progress::JoinProgress;
-use facts::swarm::{GOSSIP_PORT, LocalState};
-use facts::{Host, SignedDuration};
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::join_progress::JoinProgress;
+use swarm_facts::swarm::{GOSSIP_PORT, LocalState};
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The node is an active member of its swarm, and its engine has not started gossip.

@@ -1,8 +1,8 @@
-use catalogue::{Kind, match_signature};
-use facts::Host;
-use facts::log::{Line, Program};
-use model::freshness;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_catalogue::{Kind, match_signature};
+use swarm_facts::Host;
+use swarm_facts::log::{Line, Program};
+use swarm_model::freshness;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// Gossip of a node receives more than it can process, and drops messages.

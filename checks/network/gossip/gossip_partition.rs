@@ -1,13 +1,13 @@
-use facts::network::Network;
-use facts::service::Task;
-use facts::swarm::Node;
-use facts::{Host, Sourced};
-use model::links::gossip::service_discovery::{
+use std::collections::BTreeMap;
+use swarm_facts::network::Network;
+use swarm_facts::service::Task;
+use swarm_facts::swarm::Node;
+use swarm_facts::{Host, Sourced};
+use swarm_model::links::gossip::service_discovery::{
     Expected, addresses, forgets_failed_nodes, has_record, settled_overlays,
 };
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
-use std::collections::BTreeMap;
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// Gossip of a node does not know another node that is Ready and runs tasks on the same network.

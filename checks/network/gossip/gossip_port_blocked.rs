@@ -1,10 +1,10 @@
-use facts::link::{Outcome, Probe};
-use facts::swarm::{GOSSIP_PORT, LocalState};
-use facts::{GapReason, Host, Sourced};
-use model::links::blocked_port::report;
-use model::links::gossip::gossip_datagrams;
-use model::links::reachability::{by_peer, engine_runs, note_untested};
-use model::{CheckContext, CheckResult, Findings};
+use swarm_facts::link::{Outcome, Probe};
+use swarm_facts::swarm::{GOSSIP_PORT, LocalState};
+use swarm_facts::{GapReason, Host, Sourced};
+use swarm_model::links::blocked_port::report;
+use swarm_model::links::gossip::gossip_datagrams;
+use swarm_model::links::reachability::{by_peer, engine_runs, note_untested};
+use swarm_model::{CheckContext, CheckResult, Findings};
 
 check! {
     /// The gossip port of another node is not reachable from this node, by TCP or by UDP.

@@ -1,12 +1,12 @@
-use catalogue::engine_version::EngineVersion;
-use facts::join_progress::since_start;
-use facts::log::{BULK_SYNC, Line, Program};
-use facts::{Host, NodeName, SignedDuration, Timestamp};
-use model::freshness;
-use model::links::gossip::gossip_members::addresses;
-use model::links::open_port::{Direction, open_port, run_on_peer};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Step, Subject};
 use std::collections::BTreeMap;
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_facts::join_progress::since_start;
+use swarm_facts::log::{BULK_SYNC, Line, Program};
+use swarm_facts::{Host, NodeName, SignedDuration, Timestamp};
+use swarm_model::freshness;
+use swarm_model::links::gossip::gossip_members::addresses;
+use swarm_model::links::open_port::{Direction, open_port, run_on_peer};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Step, Subject};
 
 check! {
     /// Another node does not answer when gossip of this node sends it its tables.
@@ -98,7 +98,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         }
         // A rule of this node would be a finding of its own.
         let mut remedy =
-            open_port(host.name.clone(), Flow::tcp(facts::swarm::GOSSIP_PORT), Direction::In, host);
+            open_port(host.name.clone(), Flow::tcp(swarm_facts::swarm::GOSSIP_PORT), Direction::In, host);
         remedy.steps =
             std::iter::once(run_on_peer(name)).chain(remedy.steps.into_iter().map(Step::instead)).collect();
         finding.remedy(remedy);

@@ -1,8 +1,8 @@
-use facts::Host;
-use facts::join_progress::since_start;
-use facts::log::{Line, Log};
-use facts::network::Network;
-use model::{CheckContext, CheckResult, Evidence, Findings, Target};
+use swarm_facts::Host;
+use swarm_facts::join_progress::since_start;
+use swarm_facts::log::{Line, Log};
+use swarm_facts::network::Network;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Target};
 
 check! {
     /// The ingress network was removed from the swarm, and this node still has it.

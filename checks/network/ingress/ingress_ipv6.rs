@@ -1,6 +1,6 @@
-use facts::Host;
-use facts::host::Owner;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_facts::host::Owner;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// Connections to a published port ended at dockerd instead of the routing mesh, as those over IPv6 do.

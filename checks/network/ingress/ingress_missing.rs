@@ -1,12 +1,14 @@
-use catalogue::{Kind, first_sign};
-use facts::join_progress::JoinProgress;
-use facts::log::Line;
-use facts::network::Network;
-use facts::swarm::LocalState;
-use facts::{GapReason, Host, SignedDuration, Sourced};
-use model::members::join_evidence::{message, progress};
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject};
+use swarm_catalogue::{Kind, first_sign};
+use swarm_facts::join_progress::JoinProgress;
+use swarm_facts::log::Line;
+use swarm_facts::network::Network;
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{GapReason, Host, SignedDuration, Sourced};
+use swarm_model::members::join_evidence::{message, progress};
+use swarm_model::phrase::joined;
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step, Subject,
+};
 
 check! {
     /// The ingress network is missing, so that no port is published through the ingress routing mesh.
@@ -126,7 +128,7 @@ fn worker(host: &Host, ctx: &CheckContext<'_>, first: Evidence, out: &mut Findin
     let summary = "this worker has no ingress network";
     // A step that is absent from the log proves nothing where lines are missing.
     if join.error.is_none() && join.missing.is_some() {
-        facts::log::Log::gap_since(log, join.reached.and_then(|(_, line)| line.at))?;
+        swarm_facts::log::Log::gap_since(log, join.reached.and_then(|(_, line)| line.at))?;
     }
     let finding = match (join.error, join.missing, join.reached) {
         (Some(line), _, _) => {

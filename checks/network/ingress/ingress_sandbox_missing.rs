@@ -1,9 +1,9 @@
-use facts::join_progress::since_start;
-use facts::log::{Line, Log, has_part};
-use facts::network::Network;
-use facts::{Host, Sourced};
-use model::freshness;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_facts::join_progress::since_start;
+use swarm_facts::log::{Line, Log, has_part};
+use swarm_facts::network::Network;
+use swarm_facts::{Host, Sourced};
+use swarm_model::freshness;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// This node has an endpoint on the ingress network, and the namespace of the ingress load balancer is missing.
@@ -80,7 +80,7 @@ fn report<'f>(
     networks: &Sourced<Vec<Network>>,
     first: Evidence,
     out: &'f mut Findings<'_>,
-) -> &'f mut model::Finding {
+) -> &'f mut swarm_model::Finding {
     let summary = format!(
         "published ports do not answer because the ingress namespace {SANDBOX} is missing on {}",
         host.name

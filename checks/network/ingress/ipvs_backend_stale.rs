@@ -1,8 +1,8 @@
 use super::{at_rest, inside};
-use facts::Host;
-use facts::balancer::{Difference, Sandbox};
-use model::phrase::join_names;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_facts::balancer::{Difference, Sandbox};
+use swarm_model::phrase::join_names;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// The IPVS table of a load balancer on a node has a backend without a task, or lacks a running task.

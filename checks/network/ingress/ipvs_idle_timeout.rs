@@ -1,7 +1,7 @@
-use facts::TaskState;
-use facts::service::Service;
-use model::apps::workload::holds_idle_connections;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Target};
+use swarm_facts::TaskState;
+use swarm_facts::service::Service;
+use swarm_model::apps::workload::holds_idle_connections;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Target};
 
 check! {
     /// Idle connections to a database through its VIP end after 15 minutes.

@@ -1,10 +1,10 @@
 use super::inside;
-use facts::Host;
-use facts::balancer::Sandbox;
-use facts::host::Interface;
-use facts::network::Network;
-use model::networks::gateway_bridge::{ensure_set_up, working};
-use model::{CheckContext, CheckResult, Evidence, Findings, shell_quote};
+use swarm_facts::Host;
+use swarm_facts::balancer::Sandbox;
+use swarm_facts::host::Interface;
+use swarm_facts::network::Network;
+use swarm_model::networks::gateway_bridge::{ensure_set_up, working};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, shell_quote};
 
 check! {
     /// An interface in the network namespace of a load balancer is down or has no address, or its default route is missing.

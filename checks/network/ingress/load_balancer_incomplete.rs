@@ -1,9 +1,9 @@
 use super::{at_rest, inside};
-use facts::Host;
-use facts::balancer::{Rules, Sandbox};
-use facts::host::{Listener, Protocol};
-use facts::network::{Network, VirtualServer};
-use model::{CheckContext, CheckResult, Evidence, Findings, shell_quote};
+use swarm_facts::Host;
+use swarm_facts::balancer::{Rules, Sandbox};
+use swarm_facts::host::{Listener, Protocol};
+use swarm_facts::network::{Network, VirtualServer};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, shell_quote};
 
 check! {
     /// A load balancer lacks an address, a firewall rule or a setting that the engine made for a service.

@@ -1,13 +1,13 @@
-use facts::balancer::Sandbox;
-use facts::container::Connect;
-use facts::link::Outcome;
-use facts::network::{MeshPort, Network};
-use facts::{Host, SignedDuration, TaskState};
-use model::links::gossip::service_discovery::lasted;
-use model::paths::listening::{ListenerMismatch, deaf};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject, Target};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use swarm_facts::balancer::Sandbox;
+use swarm_facts::container::Connect;
+use swarm_facts::link::Outcome;
+use swarm_facts::network::{MeshPort, Network};
+use swarm_facts::{Host, SignedDuration, TaskState};
+use swarm_model::links::gossip::service_discovery::lasted;
+use swarm_model::paths::listening::{ListenerMismatch, deaf};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Severity, Subject, Target};
 
 check! {
     /// A task refuses the connections that the routing mesh makes for a published port.
@@ -81,7 +81,11 @@ fn refused<'a>(
 }
 
 /// Whether something was reported.
-fn judge(refusal: Refusal<'_>, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> Result<bool, facts::Gap> {
+fn judge(
+    refusal: Refusal<'_>,
+    ctx: &CheckContext<'_>,
+    out: &mut Findings<'_>,
+) -> Result<bool, swarm_facts::Gap> {
     let Refusal { host, port: MeshPort { service, published, target }, addr, evidence } = refusal;
     let Some(task) = ctx
         .snapshot

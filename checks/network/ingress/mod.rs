@@ -11,9 +11,9 @@ pub(super) mod load_balancer_incomplete;
 pub(super) mod mesh_connection_refused;
 pub(super) mod vip_unreachable;
 
-use facts::balancer::Sandbox;
-use model::networks::balancers::{at_rest, is_unused};
-use model::shell_quote;
+use swarm_facts::balancer::Sandbox;
+use swarm_model::networks::balancers::{at_rest, is_unused};
+use swarm_model::shell_quote;
 
 /// The beginning of a command that runs in the namespace.
 fn inside(sandbox: &Sandbox) -> String {

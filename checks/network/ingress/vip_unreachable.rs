@@ -1,12 +1,12 @@
-use facts::container::{Connect, Container, Netns};
-use facts::host::ModuleState;
-use facts::link::Outcome;
-use facts::{Host, Sourced};
-use model::phrase::joined;
-use model::remedy::shell_quote;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use swarm_facts::container::{Connect, Container, Netns};
+use swarm_facts::host::ModuleState;
+use swarm_facts::link::Outcome;
+use swarm_facts::{Host, Sourced};
+use swarm_model::phrase::joined;
+use swarm_model::remedy::shell_quote;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Target};
 
 check! {
     /// The VIP of a service does not answer, while its tasks answer at their own addresses.

@@ -1,9 +1,11 @@
-use facts::Host;
-use model::links::overlay_echo::{NodeEchoes, by_node, data_path_addr, is_on_underlay, is_up, without_entry};
-use model::links::reachability::by_peer;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use swarm_facts::Host;
+use swarm_model::links::overlay_echo::{
+    NodeEchoes, by_node, data_path_addr, is_on_underlay, is_up, without_entry,
+};
+use swarm_model::links::reachability::by_peer;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 check! {
     /// This node does not reach the address to which the overlay packets for another node go.

@@ -1,11 +1,11 @@
-use catalogue::{Kind, shows};
-use facts::firewall::{Expr, Hook, Ruleset};
-use facts::join_progress::since_start;
-use facts::log::{Line, Log};
-use facts::overlay::Overlay;
-use facts::{Host, Sourced};
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::firewall::{Expr, Hook, Ruleset};
+use swarm_facts::join_progress::since_start;
+use swarm_facts::log::{Line, Log};
+use swarm_facts::overlay::Overlay;
+use swarm_facts::{Host, Sourced};
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 check! {
     /// The packets of an encrypted overlay leave this node without encryption.
@@ -48,7 +48,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
 
 /// Whether another node answers over the overlay.
 fn passes_packets(overlay: &Overlay) -> bool {
-    overlay.data_plane.as_ref().is_ok_and(|plane| plane.peers.iter().any(facts::overlay::Peer::answers))
+    overlay.data_plane.as_ref().is_ok_and(|plane| plane.peers.iter().any(swarm_facts::overlay::Peer::answers))
 }
 
 /// Whether a rule for outgoing packets sets a mark. The value of the mark is not in the facts.

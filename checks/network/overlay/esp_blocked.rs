@@ -1,14 +1,14 @@
-use catalogue::{Kind, shows};
-use facts::log::{Line, Log};
-use facts::overlay::EchoPath;
-use facts::{Host, NodeName};
-use model::links::extent::{ends, grouped};
-use model::links::open_port::{self, open_on_the_way, run_on_peer};
-use model::links::overlay_echo::{
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::log::{Line, Log};
+use swarm_facts::overlay::EchoPath;
+use swarm_facts::{Host, NodeName};
+use swarm_model::links::extent::{ends, grouped};
+use swarm_model::links::open_port::{self, open_on_the_way, run_on_peer};
+use swarm_model::links::overlay_echo::{
     JOIN_GRACE, Joins, NodeEchoes, OverlayEcho, REJOIN_GRACE, by_node, is_up, probed_overlays,
 };
-use model::links::reachability::by_peer;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Subject};
+use swarm_model::links::reachability::by_peer;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Remedy, Subject};
 
 check! {
     /// Packets of an encrypted overlay do not pass between two nodes, while packets of other overlays do.
@@ -116,7 +116,7 @@ fn remedy(host: &Host, to: Option<&NodeName>, path: Option<EchoPath>, no_keys: b
         let steps = std::iter::once(here).chain(to).map(|node| step!("network/load-esp-modules", node));
         return remedy!("network/load-esp", here).then(steps);
     }
-    let esp = model::Flow { protocol: facts::host::Protocol::Esp, port: 0 };
+    let esp = swarm_model::Flow { protocol: swarm_facts::host::Protocol::Esp, port: 0 };
     let allow = |node: &NodeName| step!("network/allow-esp", node).running(open_port::allow(esp, host));
     // Packets are captured before the rules for incoming ones: where none arrives, this node drops nothing.
     let own = (path != Some(EchoPath::Lost)).then(|| allow(here));

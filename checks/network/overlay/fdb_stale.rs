@@ -1,19 +1,19 @@
-use catalogue::{Kind, match_signature};
-use facts::host::mac_bytes;
-use facts::join_progress::since_start;
-use facts::log::Line;
-use facts::network::Network;
-use facts::overlay::{DataPlane, Overlay};
-use facts::{Host, NodeName, SignedDuration, Sourced};
-use model::freshness;
-use model::links::overlay_echo::{
-    Joins, OverlayEcho, data_path_addr, is_on_underlay, is_up, probed_overlays, without_entry,
-};
-use model::links::reachability::by_peer;
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
+use swarm_catalogue::{Kind, match_signature};
+use swarm_facts::host::mac_bytes;
+use swarm_facts::join_progress::since_start;
+use swarm_facts::log::Line;
+use swarm_facts::network::Network;
+use swarm_facts::overlay::{DataPlane, Overlay};
+use swarm_facts::{Host, NodeName, SignedDuration, Sourced};
+use swarm_model::freshness;
+use swarm_model::links::overlay_echo::{
+    Joins, OverlayEcho, data_path_addr, is_on_underlay, is_up, probed_overlays, without_entry,
+};
+use swarm_model::links::reachability::by_peer;
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject, Target};
 
 check! {
     /// The kernel of this node has no forwarding entry for another node or a task on an overlay, or has one with an address

@@ -1,10 +1,10 @@
 use crate::host::firewall::rule_owner::{removal, render};
-use facts::Host;
-use facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
-use facts::host::Protocol;
-use facts::network::Network;
-use facts::overlay::{EngineNamespaces, IdleInterface};
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
+use swarm_facts::Host;
+use swarm_facts::firewall::{Direction, Link, Outcome, Packet, evaluate};
+use swarm_facts::host::Protocol;
+use swarm_facts::network::Network;
+use swarm_facts::overlay::{EngineNamespaces, IdleInterface};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// In the namespace of an overlay network an interface is down, off the bridge or has a small MTU, or a rule drops packets.

@@ -1,7 +1,7 @@
-use facts::Host;
-use model::links::overlay_echo::{NodeEchoes, OverlayEcho, by_node, underlay};
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_model::links::overlay_echo::{NodeEchoes, OverlayEcho, by_node, underlay};
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// ICMP passes over the overlays of this node and TCP does not: the network interface computes wrong TCP checksums.

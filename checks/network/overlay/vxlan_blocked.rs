@@ -1,17 +1,17 @@
-use facts::overlay::EchoPath;
-use facts::swarm::DATA_PATH_PORT;
-use facts::{Host, NodeName};
-use model::links::open_port::{Direction, open_on_the_way, open_port};
-use model::links::overlay_echo::{
+use std::collections::BTreeSet;
+use swarm_facts::overlay::EchoPath;
+use swarm_facts::swarm::DATA_PATH_PORT;
+use swarm_facts::{Host, NodeName};
+use swarm_model::links::open_port::{Direction, open_on_the_way, open_port};
+use swarm_model::links::overlay_echo::{
     JOIN_GRACE, Joins, NodeEchoes, OverlayEcho, REJOIN_GRACE, by_node, data_path_addr, is_on_underlay, is_up,
     probed_overlays, underlay,
 };
-use model::links::reachability::{Reach, by_peer};
-use model::remedies::forget_flows::forget_flows;
-use model::{
+use swarm_model::links::reachability::{Reach, by_peer};
+use swarm_model::remedies::forget_flows::forget_flows;
+use swarm_model::{
     CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Flow, Remedy, Step, Subject, Target,
 };
-use std::collections::BTreeSet;
 
 check! {
     /// Overlay packets do not pass between this node and another node, although the other host is reachable.

@@ -1,11 +1,11 @@
-use facts::join_progress::since_start;
-use facts::log::{Line, Log};
-use facts::network::Network;
-use facts::overlay::{EngineNamespaces, VxlanDevice};
-use facts::{Host, SignedDuration, Sourced};
-use model::freshness;
-use model::remedy::shell_quote;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Severity, Step};
+use swarm_facts::join_progress::since_start;
+use swarm_facts::log::{Line, Log};
+use swarm_facts::network::Network;
+use swarm_facts::overlay::{EngineNamespaces, VxlanDevice};
+use swarm_facts::{Host, SignedDuration, Sourced};
+use swarm_model::freshness;
+use swarm_model::remedy::shell_quote;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Severity, Step};
 
 check! {
     /// A VXLAN device that does not belong to the overlay has its VNI, so that the engine cannot create the overlay.

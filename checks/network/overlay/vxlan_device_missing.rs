@@ -1,6 +1,6 @@
-use facts::network::Network;
-use facts::{Host, SignedDuration};
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject};
+use swarm_facts::network::Network;
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
 
 check! {
     /// An overlay network has tasks on this node, and its namespace has no VXLAN device that is up.

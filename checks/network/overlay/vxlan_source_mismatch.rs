@@ -1,12 +1,12 @@
-use facts::host::{Address, Interface, Route};
-use facts::overlay::{Echo, Overlay};
-use facts::swarm::{Node, NodeState};
-use facts::{Gap, Host, Sourced};
-use model::links::overlay_echo::probed_overlays;
-use model::links::overlay_echo::{NodeEchoes, accepted_source, by_node, data_path_addr};
-use model::remedies::rejoin::rejoin;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 use std::net::IpAddr;
+use swarm_facts::host::{Address, Interface, Route};
+use swarm_facts::overlay::{Echo, Overlay};
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_facts::{Gap, Host, Sourced};
+use swarm_model::links::overlay_echo::probed_overlays;
+use swarm_model::links::overlay_echo::{NodeEchoes, accepted_source, by_node, data_path_addr};
+use swarm_model::remedies::rejoin::rejoin;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 check! {
     /// The VXLAN packets of a node leave from another address than the address that the swarm knows for the node.

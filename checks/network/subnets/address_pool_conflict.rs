@@ -1,15 +1,15 @@
-use catalogue::{Kind, shows};
-use facts::host::{Address, Route};
-use facts::log::{Line, Program};
-use facts::network::Network;
-use facts::{Gap, Host, Sourced};
-use model::freshness;
-use model::networks::free_subnet::free_subnet;
-use model::remedies::larger_subnet::with_subnet;
-use model::remedies::remove_network::{create_again_in_use, save_and_remove};
-use model::tasks::present::{got_to_its_image, starts_tasks_again};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Step, Target};
 use std::net::Ipv4Addr;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::host::{Address, Route};
+use swarm_facts::log::{Line, Program};
+use swarm_facts::network::Network;
+use swarm_facts::{Gap, Host, Sourced};
+use swarm_model::freshness;
+use swarm_model::networks::free_subnet::free_subnet;
+use swarm_model::remedies::larger_subnet::with_subnet;
+use swarm_model::remedies::remove_network::{create_again_in_use, save_and_remove};
+use swarm_model::tasks::present::{got_to_its_image, starts_tasks_again};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Finding, Findings, Remedy, Step, Target};
 
 check! {
     /// The engine of this node cannot create a network for a task, because its subnet is in use on the node.

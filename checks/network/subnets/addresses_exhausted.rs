@@ -1,11 +1,11 @@
-use catalogue::{Kind, shows};
-use facts::service::{Service, Task};
-use facts::{Host, SignedDuration, TaskState};
-use model::freshness;
-use model::networks::address_demand::{Demand, uses};
-use model::phrase::joined;
-use model::remedies::larger_subnet::larger_subnet;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::service::{Service, Task};
+use swarm_facts::{Host, SignedDuration, TaskState};
+use swarm_model::freshness;
+use swarm_model::networks::address_demand::{Demand, uses};
+use swarm_model::phrase::joined;
+use swarm_model::remedies::larger_subnet::larger_subnet;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// An overlay has fewer addresses than its tasks, services and nodes need.

@@ -1,8 +1,8 @@
-use facts::Host;
-use model::networks::address_demand::Demand;
-use model::phrase::joined;
-use model::remedies::larger_subnet::larger_subnet;
-use model::{CheckContext, CheckResult, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_model::networks::address_demand::Demand;
+use swarm_model::phrase::joined;
+use swarm_model::remedies::larger_subnet::larger_subnet;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings};
 
 check! {
     /// An overlay has only a few free addresses.

@@ -1,13 +1,13 @@
-use facts::network::Network;
-use facts::service::{Service, Task};
-use facts::{NetworkId, NodeName, Sourced};
-use model::links::gossip::service_discovery::is_live;
-use model::networks::network_names::network_name;
-use model::remedies::rejoin::{rejoin_manager, rejoin_worker};
-use model::remedies::remove_network::save_and_remove;
-use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use swarm_facts::network::Network;
+use swarm_facts::service::{Service, Task};
+use swarm_facts::{NetworkId, NodeName, Sourced};
+use swarm_model::links::gossip::service_discovery::is_live;
+use swarm_model::networks::network_names::network_name;
+use swarm_model::remedies::rejoin::{rejoin_manager, rejoin_worker};
+use swarm_model::remedies::remove_network::save_and_remove;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject, Target};
 
 check! {
     /// Two tasks, or a task and a VIP, have the same address on one network.
@@ -183,7 +183,7 @@ fn report(
     let texts: Vec<String> = holders.iter().map(|holder| holder.text(ctx)).collect();
     let summary = format!(
         "{addr} on {network} is assigned {}, to {}",
-        model::phrase::times(holders.len()),
+        swarm_model::phrase::times(holders.len()),
         texts.join(" and ")
     );
     let assigned = |holder: &Holder<'_>| format!("{}: {addr} on {network}", holder.text(ctx));

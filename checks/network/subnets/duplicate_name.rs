@@ -1,9 +1,9 @@
-use facts::Host;
-use facts::network::Network;
-use model::remedies::remove_network::save_and_remove;
-use model::remedy::shell_quote;
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject};
 use std::collections::BTreeMap;
+use swarm_facts::Host;
+use swarm_facts::network::Network;
+use swarm_model::remedies::remove_network::save_and_remove;
+use swarm_model::remedy::shell_quote;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity, Subject};
 
 check! {
     /// Several networks have the same name.

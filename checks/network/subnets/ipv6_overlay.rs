@@ -1,8 +1,8 @@
-use facts::host::Address;
-use facts::network::Network;
-use model::remedies::remove_network::{about_services, create_again_in_use};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Target};
 use std::collections::BTreeSet;
+use swarm_facts::host::Address;
+use swarm_facts::network::Network;
+use swarm_model::remedies::remove_network::{about_services, create_again_in_use};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Target};
 
 check! {
     /// An overlay network of the swarm has an IPv6 subnet.

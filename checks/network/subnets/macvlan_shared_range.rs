@@ -1,9 +1,9 @@
-use facts::TaskState;
-use facts::network::Network;
-use facts::service::{Service, Task};
-use model::remedies::remove_network::save_and_remove;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 use std::collections::BTreeSet;
+use swarm_facts::TaskState;
+use swarm_facts::network::Network;
+use swarm_facts::service::{Service, Task};
+use swarm_model::remedies::remove_network::save_and_remove;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// A macvlan or ipvlan network of the swarm assigns addresses on several nodes from the same range.

@@ -1,9 +1,9 @@
-use catalogue::engine_version::EngineVersion;
-use facts::network::Network;
-use facts::{Host, SignedDuration};
-use model::networks::free_subnet::free_subnet;
-use model::remedies::remove_network::create_again_in_use;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject, Target};
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_facts::network::Network;
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::networks::free_subnet::free_subnet;
+use swarm_model::remedies::remove_network::create_again_in_use;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject, Target};
 
 check! {
     /// The swarm assigned no subnet to a network, so that no task on the network ever starts.
@@ -55,8 +55,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             .collect();
         let log = host.log.get();
         let logged = log.iter().find_map(|log| {
-            let of_network =
-                |line: &&facts::log::Line| line.message.contains(&format!("for network {}", network.id));
+            let of_network = |line: &&swarm_facts::log::Line| {
+                line.message.contains(&format!("for network {}", network.id))
+            };
             Some((log, log.lines.iter().rev().find(of_network)?))
         });
         let error = logged.and_then(|(_, line)| line.fields.get("error"));

@@ -1,12 +1,12 @@
-use catalogue::engine_version::EngineVersion;
-use facts::host::{Address, Interface};
-use facts::network::Network;
-use facts::service::Service;
-use facts::{Host, Sourced};
-use model::networks::free_subnet::free_subnet;
-use model::remedies::remove_network::{about_services, create_again_in_use, save_and_remove};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step};
 use std::net::IpAddr;
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_facts::host::{Address, Interface};
+use swarm_facts::network::Network;
+use swarm_facts::service::Service;
+use swarm_facts::{Host, Sourced};
+use swarm_model::networks::free_subnet::free_subnet;
+use swarm_model::remedies::remove_network::{about_services, create_again_in_use, save_and_remove};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Severity, Step};
 
 check! {
     /// The subnet of a Docker network overlaps a network of this host.

@@ -1,12 +1,12 @@
-use facts::gossip_capture::{Gossip, GossipCapture, PeerCapture};
-use facts::overlay::EchoPath;
-use facts::swarm::GOSSIP_PORT;
-use facts::{GapReason, Host, Sourced};
-use model::links::open_port::run_on_peer;
-use model::links::overlay_echo::{NodeEchoes, by_node};
-use model::links::reachability::{Reach, by_peer};
-use model::{CheckContext, CheckResult, Evidence, Finding, Findings, Subject};
 use std::net::IpAddr;
+use swarm_facts::gossip_capture::{Gossip, GossipCapture, PeerCapture};
+use swarm_facts::overlay::EchoPath;
+use swarm_facts::swarm::GOSSIP_PORT;
+use swarm_facts::{GapReason, Host, Sourced};
+use swarm_model::links::open_port::run_on_peer;
+use swarm_model::links::overlay_echo::{NodeEchoes, by_node};
+use swarm_model::links::reachability::{Reach, by_peer};
+use swarm_model::{CheckContext, CheckResult, Evidence, Finding, Findings, Subject};
 
 check! {
     /// Packets from another node arrive at this node, and packets from this node do not arrive there.

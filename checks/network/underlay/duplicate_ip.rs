@@ -1,10 +1,10 @@
-use facts::Host;
-use facts::host::Address;
-use model::links::local_addresses::{is_beside_own, is_hidden_by_bridge};
-use model::remedies::rejoin::rejoin;
-use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use swarm_facts::Host;
+use swarm_facts::host::Address;
+use swarm_model::links::local_addresses::{is_beside_own, is_hidden_by_bridge};
+use swarm_model::remedies::rejoin::rejoin;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Subject};
 
 check! {
     /// An interface of this node has the IP address of another node.

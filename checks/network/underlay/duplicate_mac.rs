@@ -1,8 +1,8 @@
-use facts::Host;
-use facts::host::Neighbour;
-use model::links::reachability::by_peer;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 use std::collections::BTreeMap;
+use swarm_facts::Host;
+use swarm_facts::host::Neighbour;
+use swarm_model::links::reachability::by_peer;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 check! {
     /// Two nodes on one network have the same MAC address.

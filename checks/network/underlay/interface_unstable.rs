@@ -1,9 +1,9 @@
-use catalogue::{Kind, first_sign};
-use facts::log::{Line, Program};
-use facts::{Host, SignedDuration};
-use model::freshness;
-use model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 use std::collections::BTreeMap;
+use swarm_catalogue::{Kind, first_sign};
+use swarm_facts::log::{Line, Program};
+use swarm_facts::{Host, SignedDuration};
+use swarm_model::freshness;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Severity};
 
 check! {
     /// A network interface (NIC) of this node loses its link, or hangs and is reset, again and again.
@@ -89,7 +89,7 @@ fn carries_the_swarm(host: &Host, name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use facts::parse::log::{Reading, read};
+    use swarm_facts::parse::log::{Reading, read};
 
     #[test]
     fn reads_the_messages_of_drivers() {

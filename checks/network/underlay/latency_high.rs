@@ -1,6 +1,6 @@
-use facts::Host;
-use model::links::bursts::{Affected, report};
-use model::{CheckContext, CheckResult, Findings, Severity, paths};
+use swarm_facts::Host;
+use swarm_model::links::bursts::{Affected, report};
+use swarm_model::{CheckContext, CheckResult, Findings, Severity, paths};
 
 check! {
     /// Packets between this node and another node take so long that gossip or raft times out.

@@ -1,13 +1,13 @@
-use facts::Host;
-use facts::link::{Outcome, Peer};
-use facts::swarm::{LocalState, Node};
-use model::links::blocked_port::report;
-use model::links::reachability::{Reach, by_peer, note_untested};
-use model::members::node_entries::replacement;
-use model::remedies::rejoin::was_manager;
-use model::remedies::retry_join::join_again;
-use model::{CheckContext, CheckResult, Findings, Remedy};
 use std::collections::BTreeMap;
+use swarm_facts::Host;
+use swarm_facts::link::{Outcome, Peer};
+use swarm_facts::swarm::{LocalState, Node};
+use swarm_model::links::blocked_port::report;
+use swarm_model::links::reachability::{Reach, by_peer, note_untested};
+use swarm_model::members::node_entries::replacement;
+use swarm_model::remedies::rejoin::was_manager;
+use swarm_model::remedies::retry_join::join_again;
+use swarm_model::{CheckContext, CheckResult, Findings, Remedy};
 
 check! {
     /// The manager port of another node is not reachable from this node, although its host is.

@@ -1,12 +1,12 @@
-use facts::errno::{EINVAL, ENETUNREACH};
-use facts::host::{Address, Interface, PolicyRule, Route, RouteKind};
-use facts::link::Outcome;
-use facts::{Host, NodeName};
-use model::links::reachability::{Reach, by_peer};
-use model::phrase::joined;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use swarm_facts::errno::{EINVAL, ENETUNREACH};
+use swarm_facts::host::{Address, Interface, PolicyRule, Route, RouteKind};
+use swarm_facts::link::Outcome;
+use swarm_facts::{Host, NodeName};
+use swarm_model::links::reachability::{Reach, by_peer};
+use swarm_model::phrase::joined;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Remedy, Subject};
 
 check! {
     /// This node has no route to other nodes: an interface is down, a route is missing, rejects the packets or leads elsewhere.

@@ -1,12 +1,12 @@
-use facts::Host;
-use facts::host::Interface;
-use facts::network::Network;
-use facts::overlay::{Limit, Overlay};
-use model::links::extent::{ends, grouped};
-use model::links::open_port::run_on_peer;
-use model::links::overlay_echo::{NodeEchoes, OverlayEcho, by_node, probed_overlays, underlay};
-use model::remedies::remove_network::{about_services, create_again_in_use};
-use model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Target};
+use swarm_facts::Host;
+use swarm_facts::host::Interface;
+use swarm_facts::network::Network;
+use swarm_facts::overlay::{Limit, Overlay};
+use swarm_model::links::extent::{ends, grouped};
+use swarm_model::links::open_port::run_on_peer;
+use swarm_model::links::overlay_echo::{NodeEchoes, OverlayEcho, by_node, probed_overlays, underlay};
+use swarm_model::remedies::remove_network::{about_services, create_again_in_use};
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Remedy, Severity, Step, Target};
 
 check! {
     /// Small overlay packets pass between two nodes, and packets of the overlay's MTU do not.

@@ -1,15 +1,15 @@
-use facts::errno::EHOSTUNREACH;
-use facts::host::{Neighbour, NeighbourState};
-use facts::join_progress::since_start;
-use facts::link::Outcome;
-use facts::log::Line;
-use facts::swarm::GOSSIP_PORT;
-use facts::{GapReason, Host};
-use model::links::reachability::{Reach, by_peer, engine_runs, is_in_gossip, note_untested};
-use model::members::managers::Managers;
-use model::remedies::rejoin::join_command;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Subject};
 use std::net::SocketAddr;
+use swarm_facts::errno::EHOSTUNREACH;
+use swarm_facts::host::{Neighbour, NeighbourState};
+use swarm_facts::join_progress::since_start;
+use swarm_facts::link::Outcome;
+use swarm_facts::log::Line;
+use swarm_facts::swarm::GOSSIP_PORT;
+use swarm_facts::{GapReason, Host};
+use swarm_model::links::reachability::{Reach, by_peer, engine_runs, is_in_gossip, note_untested};
+use swarm_model::members::managers::Managers;
+use swarm_model::remedies::rejoin::join_command;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Subject};
 
 check! {
     /// Another node of the swarm answers on none of its swarm ports.

@@ -1,7 +1,7 @@
-use facts::Host;
-use facts::host::NeighbourState;
-use model::links::reachability::by_peer;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
+use swarm_facts::Host;
+use swarm_facts::host::NeighbourState;
+use swarm_model::links::reachability::by_peer;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 check! {
     /// The kernel has a permanent neighbour entry for another node, and no host answers at that MAC address.

@@ -1,10 +1,10 @@
-use facts::host::{Listener, Owner, Protocol};
-use facts::join_progress::since_gossip_start;
-use facts::log::Line;
-use facts::swarm::{GOSSIP_PORT, LocalState};
-use facts::{Gap, Host};
-use model::engine::copied_log::is_copy;
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Severity};
+use swarm_facts::host::{Listener, Owner, Protocol};
+use swarm_facts::join_progress::since_gossip_start;
+use swarm_facts::log::Line;
+use swarm_facts::swarm::{GOSSIP_PORT, LocalState};
+use swarm_facts::{Gap, Host};
+use swarm_model::engine::copied_log::is_copy;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Flow, Severity};
 
 check! {
     /// Another program listens on a port that swarm needs.
@@ -82,7 +82,7 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
         engine?;
         let source = listeners.source.clone();
         let what = "the owner of a socket is visible to root only".to_owned();
-        return Err(Gap { source, why: facts::GapReason::Denied { what } });
+        return Err(Gap { source, why: swarm_facts::GapReason::Denied { what } });
     }
     Ok(())
 }

@@ -1,9 +1,9 @@
-use facts::Gap;
-use facts::host::Protocol;
-use facts::service::PublishedPort;
-use facts::swarm::GOSSIP_PORT;
-use model::links::swarm_ports::is_swarm_port;
-use model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target, port_option};
+use swarm_facts::Gap;
+use swarm_facts::host::Protocol;
+use swarm_facts::service::PublishedPort;
+use swarm_facts::swarm::GOSSIP_PORT;
+use swarm_model::links::swarm_ports::is_swarm_port;
+use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject, Target, port_option};
 
 check! {
     /// A service publishes a port that the swarm itself uses.

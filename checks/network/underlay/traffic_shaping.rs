@@ -1,7 +1,7 @@
-use facts::Host;
-use facts::host::{Interface, NeighbourState};
-use model::links::table::{Path, paths};
-use model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
+use swarm_facts::Host;
+use swarm_facts::host::{Interface, NeighbourState};
+use swarm_model::links::table::{Path, paths};
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings};
 
 check! {
     /// A queueing discipline of the interface drops or delays the packets to all other nodes.
@@ -58,7 +58,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
             format!("the queueing discipline {qdisc} of {name} drops or delays packets to every other node"),
             Evidence::value(interfaces, format!("{name} has the queueing discipline {qdisc}")),
         );
-        through.iter().flat_map(|path| path.evidence(host)).fold(&mut *finding, model::Finding::with);
+        through.iter().flat_map(|path| path.evidence(host)).fold(&mut *finding, swarm_model::Finding::with);
         finding.confidence(Confidence::Medium).remedy(remedy!("network/remove-traffic-limit", host, name));
     }
     Ok(())

@@ -1,10 +1,10 @@
 //! A path that the user of a program may not use: a config, or one of the image.
 
 use super::Reason;
-use facts::service::{ConfigFile, Service};
-use model::service_edit::mounted;
-use model::{Claim, Target, shell_quote};
 use std::path::Path;
+use swarm_facts::service::{ConfigFile, Service};
+use swarm_model::service_edit::mounted;
+use swarm_model::{Claim, Target, shell_quote};
 
 /// Folders that the engine fills, and not the image.
 const OF_ENGINE: [&str; 5] = ["/dev", "/proc", "/run", "/sys", "/var/run"];

@@ -1,10 +1,10 @@
 //! The mounted file or config that an unknown error of a program names.
 
-use facts::service::Service;
-use model::remedy::shell_quote;
-use model::tasks::exit_output::is_error;
-use model::tasks::mounted_files::print_lines;
-use model::{Claim, Remedy, Target};
+use swarm_facts::service::Service;
+use swarm_model::remedy::shell_quote;
+use swarm_model::tasks::exit_output::is_error;
+use swarm_model::tasks::mounted_files::print_lines;
+use swarm_model::{Claim, Remedy, Target};
 
 /// Sends the operator to the place that the last errors name, where the file comes from the node or from the swarm.
 pub(in crate::service) fn correct_file(lines: &[String], service: &Service, node: &Target) -> Option<Remedy> {

@@ -1,10 +1,10 @@
 //! Errors that name what the last update of their service changed.
 
 use super::Reason;
-use facts::service::{Changed, Service};
-use model::CheckContext;
-use model::remedies::roll_back::roll_back;
-use model::tasks::last_update::SuspectUpdate;
+use swarm_facts::service::{Changed, Service};
+use swarm_model::CheckContext;
+use swarm_model::remedies::roll_back::roll_back;
+use swarm_model::tasks::last_update::SuspectUpdate;
 
 /// The update that took away the file or the variable which the program misses.
 pub(super) fn removed(missing: &str, service: &Service) -> Option<Reason> {

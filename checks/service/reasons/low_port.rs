@@ -1,9 +1,9 @@
 //! Why a program may not listen on a port below 1024. From 20.10 on the engine allows that to each user of a container.
 
 use super::Reason;
-use facts::service::Service;
-use model::networks::network_names::network_name;
-use model::{CheckContext, Target};
+use swarm_facts::service::Service;
+use swarm_model::networks::network_names::network_name;
+use swarm_model::{CheckContext, Target};
 
 pub(super) fn reason(service: &Service, ctx: &CheckContext<'_>) -> Reason {
     let name = &service.name;

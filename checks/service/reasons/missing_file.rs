@@ -1,13 +1,13 @@
 //! Why a file is not in a container: it is at another path, or a mount covers it.
 
 use super::Reason;
-use catalogue::claim::{Claim, Writer};
-use catalogue::quote::field;
-use facts::service::Service;
-use model::remedy::shell_quote;
-use model::service_edit::rights;
-use model::{Step, Target};
 use std::path::Path;
+use swarm_catalogue::claim::{Claim, Writer};
+use swarm_catalogue::quote::field;
+use swarm_facts::service::Service;
+use swarm_model::remedy::shell_quote;
+use swarm_model::service_edit::rights;
+use swarm_model::{Step, Target};
 
 /// A single file that the swarm puts into the containers.
 struct Given {

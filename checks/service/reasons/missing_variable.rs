@@ -1,10 +1,10 @@
 //! Why a program lacks a variable: it has another name, it is in a file, or another service of the stack has it.
 
 use super::Reason;
-use facts::service::Service;
-use model::remedies::spec_value;
-use model::tasks::exit_output::Explained;
-use model::{CheckContext, Step, Target};
+use swarm_facts::service::Service;
+use swarm_model::remedies::spec_value;
+use swarm_model::tasks::exit_output::Explained;
+use swarm_model::{CheckContext, Step, Target};
 
 /// `None` where the service sets it, or where its value is empty, which `service/value-lost` reports.
 pub(super) fn reason(cause: &Explained<'_>, service: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {

@@ -15,12 +15,12 @@ mod underscore;
 pub(super) use given_file::correct_file;
 pub(super) use needed_service::{Needed, needed};
 
-use catalogue::Kind;
-use catalogue::claim::Writer;
-use facts::service::Service;
-use model::paths::ClientService;
-use model::tasks::exit_output::Explained;
-use model::{CheckContext, Remedy};
+use swarm_catalogue::Kind;
+use swarm_catalogue::claim::Writer;
+use swarm_facts::service::Service;
+use swarm_model::paths::ClientService;
+use swarm_model::tasks::exit_output::Explained;
+use swarm_model::{CheckContext, Remedy};
 
 /// The reason for an error.
 pub(super) struct Reason {

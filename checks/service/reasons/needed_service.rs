@@ -1,12 +1,12 @@
 //! The service behind a host that a program reports as unreachable.
 
-use catalogue::Kind;
-use facts::service::{Service, Task};
-use facts::{Sourced, TaskState, Timestamp};
-use model::apps::configured_hosts::configured_hosts;
-use model::tasks::exit_output::Explained;
-use model::{CheckContext, Evidence, Remedy, Target};
 use std::net::IpAddr;
+use swarm_catalogue::Kind;
+use swarm_facts::service::{Service, Task};
+use swarm_facts::{Sourced, TaskState, Timestamp};
+use swarm_model::apps::configured_hosts::configured_hosts;
+use swarm_model::tasks::exit_output::Explained;
+use swarm_model::{CheckContext, Evidence, Remedy, Target};
 
 /// A service that another one needs.
 pub(in crate::service) struct Needed<'a> {

@@ -1,15 +1,15 @@
 //! Why a server refuses the password or the token of a service.
 
 use super::Reason;
-use facts::connection::Origin;
-use facts::hidden::is_password;
-use facts::service::Service;
-use model::apps::workload::{base_name, is_stateful};
-use model::paths::{ClientService, Server};
-use model::remedies::spec_value;
-use model::remedy::shell_quote;
-use model::tasks::exit_output::Explained;
-use model::{CheckContext, Target};
+use swarm_facts::connection::Origin;
+use swarm_facts::hidden::is_password;
+use swarm_facts::service::Service;
+use swarm_model::apps::workload::{base_name, is_stateful};
+use swarm_model::paths::{ClientService, Server};
+use swarm_model::remedies::spec_value;
+use swarm_model::remedy::shell_quote;
+use swarm_model::tasks::exit_output::Explained;
+use swarm_model::{CheckContext, Target};
 
 /// The database that refuses the login. `None` also where its name leads to several services.
 pub(super) fn server<'a>(

@@ -1,11 +1,11 @@
 //! Data that was damaged because the old and the new task of an update both wrote to it.
 
 use super::Reason;
-use facts::TaskState;
-use facts::service::{Mount, Service, base_name};
-use model::tasks::exit_output::Explained;
-use model::{CheckContext, Step, Target};
 use std::path::Path;
+use swarm_facts::TaskState;
+use swarm_facts::service::{Mount, Service, base_name};
+use swarm_model::tasks::exit_output::Explained;
+use swarm_model::{CheckContext, Step, Target};
 
 pub(super) fn reason(cause: &Explained<'_>, service: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
     let is_shared = service.update_config.start_first && service.previous_image.is_some();

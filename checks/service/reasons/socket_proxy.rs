@@ -1,9 +1,9 @@
 //! The service through which a program without the engine's socket asks the engine.
 
 use super::Reason;
-use facts::TaskState;
-use facts::service::{Service, Task};
-use model::{CheckContext, Target};
+use swarm_facts::TaskState;
+use swarm_facts::service::{Service, Task};
+use swarm_model::{CheckContext, Target};
 
 pub(super) fn reason(client: &Service, ctx: &CheckContext<'_>) -> Option<Reason> {
     let has_socket = Service::mounts_engine_socket;

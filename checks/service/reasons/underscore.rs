@@ -1,9 +1,9 @@
 //! Which client calls a server by a name with an underscore, which is no valid host name.
 
 use super::Reason;
-use facts::service::Service;
-use model::CheckContext;
-use model::paths::{Trace, callers, readdress};
+use swarm_facts::service::Service;
+use swarm_model::CheckContext;
+use swarm_model::paths::{Trace, callers, readdress};
 
 pub(super) fn reason<'a>(server: &'a Service, ctx: &CheckContext<'a>) -> Option<Reason> {
     callers(ctx, |_, _| ()).iter().find_map(|caller| {

@@ -1,11 +1,11 @@
 //! Follows a failure to the last service that fails.
 
 use super::{Symptom, usage_of};
-use facts::SignedDuration;
-use facts::usage::{Gauge, Resource};
-use model::CheckContext;
-use model::apps::workload::is_stateful;
-use model::paths::{ClientService, Server};
+use swarm_facts::SignedDuration;
+use swarm_facts::usage::{Gauge, Resource};
+use swarm_model::CheckContext;
+use swarm_model::apps::workload::is_stateful;
+use swarm_model::paths::{ClientService, Server};
 
 /// Through how many services a failure is followed.
 const LONGEST: usize = 5;

@@ -1,11 +1,11 @@
 //! A limit that a task has reached, and how to raise it.
 
 use super::{Hypothesis, Symptom};
-use catalogue::quote::field;
-use facts::NodeName;
-use facts::usage::{Gauge, Resource, Usage};
-use model::phrase::bytes;
-use model::{CheckContext, Remedy, Step, Target, shell_quote};
+use swarm_catalogue::quote::field;
+use swarm_facts::NodeName;
+use swarm_facts::usage::{Gauge, Resource, Usage};
+use swarm_model::phrase::bytes;
+use swarm_model::{CheckContext, Remedy, Step, Target, shell_quote};
 
 /// What the examined tasks of a service use, each with its node.
 pub fn usage_of<'a>(

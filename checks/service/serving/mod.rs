@@ -16,13 +16,13 @@ pub use pointer::point;
 pub use route::unrouted;
 
 use super::reasons::reason;
-use catalogue::claim::Writer;
-use facts::service::{Service, base_name};
-use model::paths::ClientService;
-use model::remedies::roll_back::{has_way_back, reverts, roll_back};
-use model::tasks::exit_output::{explained, is_error, last_error};
-use model::tasks::last_update::main_edits;
-use model::{CheckContext, Confidence, Finding, Remedy, Target};
+use swarm_catalogue::claim::Writer;
+use swarm_facts::service::{Service, base_name};
+use swarm_model::paths::ClientService;
+use swarm_model::remedies::roll_back::{has_way_back, reverts, roll_back};
+use swarm_model::tasks::exit_output::{explained, is_error, last_error};
+use swarm_model::tasks::last_update::main_edits;
+use swarm_model::{CheckContext, Confidence, Finding, Remedy, Target};
 use waiting::{timing_out, waiting};
 
 /// How requests fail.

@@ -1,8 +1,8 @@
 //! A task that gets more connections than its program accepts.
 
 use super::{Hypothesis, raise, state, usage_of};
-use facts::usage::Resource;
-use model::{CheckContext, Target};
+use swarm_facts::usage::Resource;
+use swarm_model::{CheckContext, Target};
 
 /// `client` is the service whose connections go unanswered, where it is known.
 pub fn overload(name: &str, client: Option<&str>, ctx: &CheckContext<'_>) -> Option<Hypothesis> {

@@ -1,12 +1,12 @@
 //! Adds to the finding of another check which setting of its service is behind it.
 
 use super::{answering, setting};
-use facts::connection::sockets;
-use model::paths::ClientService;
-use model::remedies::roll_back::{has_way_back, or_roll_back, roll_back, rollback_in};
-use model::tasks::exit_output::is_error;
-use model::tasks::last_update::main_edits;
-use model::{CheckContext, Finding, Risk};
+use swarm_facts::connection::sockets;
+use swarm_model::paths::ClientService;
+use swarm_model::remedies::roll_back::{has_way_back, or_roll_back, roll_back, rollback_in};
+use swarm_model::tasks::exit_output::is_error;
+use swarm_model::tasks::last_update::main_edits;
+use swarm_model::{CheckContext, Finding, Risk};
 
 /// Names the setting or the server that the error of the service points to, and the values that its last update changed.
 /// `is_refused` says that it refused the connection.

@@ -2,12 +2,12 @@
 
 use super::super::traefik_proxy::Traefik;
 use super::{Hypothesis, without_time};
-use facts::connection::request::{Routed, Routing, Url};
-use facts::connection::router::Router;
-use facts::service::Service;
-use model::paths::ClientService;
-use model::{CheckContext, Effect, Step, Target, shell_quote};
 use strsim::levenshtein;
+use swarm_facts::connection::request::{Routed, Routing, Url};
+use swarm_facts::connection::router::Router;
+use swarm_facts::service::Service;
+use swarm_model::paths::ClientService;
+use swarm_model::{CheckContext, Effect, Step, Target, shell_quote};
 
 /// How many letters of a host in a rule may be wrong.
 const TYPOS: usize = 2;

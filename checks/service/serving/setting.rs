@@ -1,11 +1,11 @@
 //! The setting that an error quotes. The error is only a claim, so nothing from it goes into a command.
 
-use facts::connection::{FileLine, quoted};
-use facts::service::{Changed, Service};
-use model::CheckContext;
-use model::paths::ClientService;
-use model::tasks::last_update::changed_files;
 use std::path::Path;
+use swarm_facts::connection::{FileLine, quoted};
+use swarm_facts::service::{Changed, Service};
+use swarm_model::CheckContext;
+use swarm_model::paths::ClientService;
+use swarm_model::tasks::last_update::changed_files;
 
 pub(super) struct Suspect {
     /// The variable, the mount or the file.

@@ -1,10 +1,10 @@
 //! What a slow service waits for, by its open connections.
 
 use super::{chain, usage_of};
-use facts::connection::Error;
-use facts::usage::Connections;
-use model::CheckContext;
-use model::paths::{ClientService, Server};
+use swarm_facts::connection::Error;
+use swarm_facts::usage::Connections;
+use swarm_model::CheckContext;
+use swarm_model::paths::{ClientService, Server};
 
 /// The server to which a slow service has the most connections open.
 fn busiest<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<(&'a str, &'a Connections)> {

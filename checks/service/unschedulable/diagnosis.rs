@@ -1,16 +1,16 @@
 //! Which requirement of a service no node meets, and the commands that change that.
 
-use catalogue::{Kind, first_sign};
-use facts::service::{PublishedPort, Service, Task};
-use facts::swarm::Node;
-use facts::{Availability, NodeName, TaskState};
-use model::phrase::join_names;
-use model::placement::{Constraint, closed_because, fits_platform, is_open, satisfies};
-use model::port_option::{free_port, published};
-use model::remedies::host_mode::publish_in_host_mode;
-use model::remedies::remove_service::save_and_remove;
-use model::remedy::shell_quote;
-use model::{Remedy, Risk, ServiceChange, Step, Target};
+use swarm_catalogue::{Kind, first_sign};
+use swarm_facts::service::{PublishedPort, Service, Task};
+use swarm_facts::swarm::Node;
+use swarm_facts::{Availability, NodeName, TaskState};
+use swarm_model::phrase::join_names;
+use swarm_model::placement::{Constraint, closed_because, fits_platform, is_open, satisfies};
+use swarm_model::port_option::{free_port, published};
+use swarm_model::remedies::host_mode::publish_in_host_mode;
+use swarm_model::remedies::remove_service::save_and_remove;
+use swarm_model::remedy::shell_quote;
+use swarm_model::{Remedy, Risk, ServiceChange, Step, Target};
 
 /// Why the scheduler finds no node, and what to do about it.
 pub(super) struct Diagnosis {

@@ -1,12 +1,12 @@
 //! The ways in which a value gets damaged between the stack file and the program, and how each is repaired.
 
-use facts::connection::traefik_rule;
-use facts::hidden::{ValueFlaw, is_password};
-use facts::service::Service;
-use model::Severity;
-use model::remedies::spec_value;
-use model::remedy::shell_quote;
-use model::workloads::variables::Mistake;
+use swarm_facts::connection::traefik_rule;
+use swarm_facts::hidden::{ValueFlaw, is_password};
+use swarm_facts::service::Service;
+use swarm_model::Severity;
+use swarm_model::remedies::spec_value;
+use swarm_model::remedy::shell_quote;
+use swarm_model::workloads::variables::Mistake;
 
 /// What stands in the place of a secret.
 const REDACTED: &str = "***";

@@ -1,12 +1,12 @@
 //! Addresses under pseudonyms. Two that share their first bits share them afterwards, and within a subnet that is known
 //! the rest stays: what was in a subnet is in it still, its network address is one, and subnets that overlapped overlap.
 
-use facts::Snapshot;
-use facts::bundle::Bundle;
 use ipnet::Ipv4Net;
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use swarm_facts::Snapshot;
+use swarm_facts::bundle::Bundle;
 
 /// Larger ones are pools, whose subnets stay distinct.
 const LARGEST: u8 = 12;
@@ -231,7 +231,7 @@ mod tests {
     fn known(subnets: &[&str]) -> Addresses {
         let mut addresses = Addresses::default();
         for subnet in subnets {
-            let subnet: facts::host::Address = subnet.parse().unwrap();
+            let subnet: swarm_facts::host::Address = subnet.parse().unwrap();
             addresses.subnet(subnet.addr, subnet.prefix);
         }
         addresses

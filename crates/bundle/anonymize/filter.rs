@@ -1,9 +1,9 @@
 //! Addresses in firewall rules, where they are bytes in registers and keys of sets.
 
 use super::addresses::Addresses;
-use facts::firewall::{Bytes, Expr, Family, Load, Net, Ruleset, Xt};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
+use swarm_facts::firewall::{Bytes, Expr, Family, Load, Net, Ruleset, Xt};
 
 /// The rules with other addresses; nothing where they cannot be read.
 pub(super) fn replaced(content: &[u8], addresses: &Addresses) -> Option<Vec<u8>> {

@@ -1,10 +1,10 @@
 //! Hosts that are no part of the swarm: in hosts files, and by their form in any text.
 
-use facts::Snapshot;
-use facts::bundle::Bundle;
-use redaction::{is_domain, is_ordinary, is_plain};
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
+use swarm_facts::Snapshot;
+use swarm_facts::bundle::Bundle;
+use swarm_redaction::{is_domain, is_ordinary, is_plain};
 
 /// Domains that identify no one, and that checks or the messages of the engine name.
 const PUBLIC: [&str; 13] = [

@@ -10,11 +10,11 @@ mod output;
 
 use super::withhold::note_changes;
 use addresses::Addresses;
-use facts::artifact::{self, Artifact as _};
-use facts::bundle::{ArtifactStatus, Bundle};
-use facts::{FactGroup, GapReason, NodeName};
 use names::Names;
 use serde_json::Value;
+use swarm_facts::artifact::{self, Artifact as _};
+use swarm_facts::bundle::{ArtifactStatus, Bundle};
+use swarm_facts::{FactGroup, GapReason, NodeName};
 
 /// Below these members of an object stand names as keys.
 const KEYED_BY_NAME: [&str; 10] = [
@@ -48,7 +48,7 @@ impl Pseudonyms {
 
     /// Learns the names and the subnets of a bundle.
     pub fn learn(&mut self, bundle: &Bundle) {
-        let snapshot = facts::Snapshot::from_bundle(bundle);
+        let snapshot = swarm_facts::Snapshot::from_bundle(bundle);
         self.names.learn(bundle, &snapshot);
         self.addresses.learn(bundle, &snapshot);
     }
@@ -73,7 +73,7 @@ impl Pseudonyms {
         let before = bundle
             .artifacts
             .contains_key(artifact::Stack::PATH)
-            .then(|| facts::Snapshot::from_bundle(&bundle));
+            .then(|| swarm_facts::Snapshot::from_bundle(&bundle));
         let manifest = &mut bundle.manifest;
         manifest.host = NodeName(self.text(manifest.host.as_str()));
         manifest.root = manifest.root.as_deref().map(|root| self.text(root));

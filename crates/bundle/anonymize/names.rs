@@ -2,12 +2,12 @@
 
 use super::hosts;
 use crate::withhold::{hosts_in_values, is_setting};
-use facts::app::PROGRAMS;
-use facts::bundle::Bundle;
-use facts::stack::{Kind, Stack};
-use facts::{FactGroup, Snapshot};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use swarm_facts::app::PROGRAMS;
+use swarm_facts::bundle::Bundle;
+use swarm_facts::stack::{Kind, Stack};
+use swarm_facts::{FactGroup, Snapshot};
 
 /// Common names, and words that the doctor matches: they identify no one, and they must stay where they have their literal
 /// meaning.
@@ -324,10 +324,10 @@ impl Names {
                     self.domains.insert(domain.to_owned());
                     in_domains.push((name, host, domain));
                 }
-                Some(_) if redaction::is_domain(name) => drop(self.domains.insert(name.clone())),
-                _ => {
-                    hosts.extend(name.split('.').filter(|it| !redaction::is_ordinary(it)).map(str::to_owned))
-                }
+                Some(_) if swarm_redaction::is_domain(name) => drop(self.domains.insert(name.clone())),
+                _ => hosts.extend(
+                    name.split('.').filter(|it| !swarm_redaction::is_ordinary(it)).map(str::to_owned),
+                ),
             }
         }
         let kinds = [
@@ -361,7 +361,7 @@ impl Names {
             all.insert(name, whole);
         }
         // `SHOP_URL` names the service shop; `DB_HOST` names nothing.
-        for (name, pseudonym) in all.clone().iter().filter(|(name, _)| !redaction::is_ordinary(name)) {
+        for (name, pseudonym) in all.clone().iter().filter(|(name, _)| !swarm_redaction::is_ordinary(name)) {
             for capitals in [name.to_uppercase(), name.to_uppercase().replace('-', "_")] {
                 all.entry(capitals).or_insert_with(|| pseudonym.to_uppercase());
             }

@@ -1,13 +1,13 @@
 //! Of what applications wrote, an anonymized bundle keeps only the words that a check matched.
 
 use crate::withhold::{drop_unused, hosts_in_values, names, note_changes};
-use facts::bundle::Bundle;
-use facts::messages::{OF_PROGRAMS, edit_under};
-use facts::{FactGroup, Snapshot};
-use model::program_output::matched_words;
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use swarm_facts::bundle::Bundle;
+use swarm_facts::messages::{OF_PROGRAMS, edit_under};
+use swarm_facts::{FactGroup, Snapshot};
+use swarm_model::program_output::matched_words;
 
 /// Takes all other words out, and notes the results that change by it.
 pub(super) fn keep_matched_words(bundle: &mut Bundle) {

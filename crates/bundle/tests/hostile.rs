@@ -68,11 +68,11 @@ fn bottomless_json_is_only_malformed() {
     let deep = [b"{\"schema\":".as_slice(), &vec![b'['; 1 << 20]].concat();
     assert!(refused(&[("swarm-doctor/manifest.json", &deep)]).contains("malformed"));
     let mut bundle = read_from(&packed(&[("swarm-doctor/manifest.json", ONE)])[..]).unwrap();
-    for entry in diagnosis::demo::without_leader().unwrap().manifest.entries {
+    for entry in swarm_diagnosis::demo::without_leader().unwrap().manifest.entries {
         bundle.artifacts.insert(entry.artifact.clone(), vec![b'['; 1 << 20]);
         bundle.manifest.entries.push(entry);
     }
-    diagnosis::diagnose(&bundle);
+    swarm_diagnosis::diagnose(&bundle);
 }
 
 #[test]
@@ -153,7 +153,7 @@ fn damage_of_any_kind_is_survived() {
                 taken += 1;
                 // A diagnosis of a damaged bundle ends as well. Only one in 20, because it is slow.
                 if taken % 20 == 0 {
-                    diagnosis::diagnose(&bundle);
+                    swarm_diagnosis::diagnose(&bundle);
                 }
             }
             Err(what) => {

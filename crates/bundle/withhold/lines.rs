@@ -1,9 +1,9 @@
 //! Of what applications wrote, a bundle stores only the lines that a diagnosis can use.
 
-use facts::artifact::{self, Artifact};
-use facts::bundle::Bundle;
-use model::program_output::{usable_errors, usable_last_lines};
 use serde_json::Value;
+use swarm_facts::artifact::{self, Artifact};
+use swarm_facts::bundle::Bundle;
+use swarm_model::program_output::{usable_errors, usable_last_lines};
 
 /// Drops all other lines.
 pub(crate) fn drop_unused(bundle: &mut Bundle) {
@@ -21,7 +21,9 @@ pub(crate) fn drop_unused(bundle: &mut Bundle) {
             .flatten()
             .filter_map(|detail| detail.get_mut("output")?.as_array_mut())
         {
-            output.retain(|folded| folded["line"].as_str().is_some_and(model::tasks::exit_output::is_error));
+            output.retain(|folded| {
+                folded["line"].as_str().is_some_and(swarm_model::tasks::exit_output::is_error)
+            });
         }
     });
     edit::<artifact::Clients>(bundle, |clients| {

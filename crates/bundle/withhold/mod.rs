@@ -9,15 +9,15 @@ pub(super) use lines::drop_unused;
 pub use results::leave_unknown;
 pub(super) use results::note_changes;
 
-use facts::Snapshot;
-use facts::app::PROGRAMS;
-use facts::artifact::{self, Artifact as _};
-use facts::bundle::{Bundle, Entry};
-use facts::json_strings::edited;
-use facts::redact::{edit_text, is_stack_file};
-use facts::stack::MOUNTED_FILES;
-use redaction::{Harmless, Withheld};
 use std::collections::BTreeSet;
+use swarm_facts::Snapshot;
+use swarm_facts::app::PROGRAMS;
+use swarm_facts::artifact::{self, Artifact as _};
+use swarm_facts::bundle::{Bundle, Entry};
+use swarm_facts::json_strings::edited;
+use swarm_facts::redact::{edit_text, is_stack_file};
+use swarm_facts::stack::MOUNTED_FILES;
+use swarm_redaction::{Harmless, Withheld};
 use values::Values;
 
 /// The bundle as it is written: without the values that may be secrets, and with a note on each result that depends on one.
@@ -26,7 +26,7 @@ pub fn withheld(bundle: &Bundle) -> Bundle {
     let mut stored = bundle.clone();
     let Values { harmless, shown, .. } = withhold_values(&mut stored, &before);
     let words = shown.remaining(harmless.withheld().clone());
-    facts::messages::edit_all(&mut stored, &|_| !words.is_empty(), &|text| words.mask(text));
+    swarm_facts::messages::edit_all(&mut stored, &|_| !words.is_empty(), &|text| words.mask(text));
     drop_unused(&mut stored);
     let differs =
         |entry: &&Entry| bundle.artifacts.get(&entry.artifact) != stored.artifacts.get(&entry.artifact);
@@ -67,7 +67,7 @@ fn withhold_values(bundle: &mut Bundle, snapshot: &Snapshot) -> Values {
         values.everywhere = name == artifact::DaemonJson::PATH;
         let of_programs = [artifact::Apps::PATH, artifact::EngineProcess::PATH].contains(&name);
         if is_stack_file(name) {
-            edit_text(content, |text| facts::parse::withhold_compose(text, &mut values.harmless));
+            edit_text(content, |text| swarm_facts::parse::withhold_compose(text, &mut values.harmless));
             values.shown.note(&[], &String::from_utf8_lossy(content), None);
         } else if name.starts_with(MOUNTED_FILES) {
             let mut entries = bundle.manifest.entries.iter();

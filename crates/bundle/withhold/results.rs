@@ -1,11 +1,11 @@
 //! Results that depend on a withheld value. The writer judges with and without the values and notes each difference in the
 //! manifest; on such a bundle the check is unknown instead of wrong.
 
-use facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest};
-use facts::{FactGroup, Gap, GapReason, Snapshot, Source};
-use model::{Check, CheckContext, Findings, Severity, Subject};
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use swarm_facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest};
+use swarm_facts::{FactGroup, Gap, GapReason, Snapshot, Source};
+use swarm_model::{Check, CheckContext, Findings, Severity, Subject};
 
 /// How the path of a note begins. The check and a number follow, and the origin is the subject.
 const NOTES: &str = "withheld/";
@@ -23,7 +23,8 @@ pub(crate) fn note_changes(
     }
     let after = Snapshot::from_bundle(stored);
     let (before, after) = (CheckContext::new(before), CheckContext::new(&after));
-    for check in checks::built_in().filter(|check| check.meta.needs.iter().any(|need| changed.contains(need)))
+    for check in
+        swarm_checks::built_in().filter(|check| check.meta.needs.iter().any(|need| changed.contains(need)))
     {
         let (before, after) = (results(check, &before, renamed), results(check, &after, &str::to_owned));
         let subjects: BTreeSet<_> =

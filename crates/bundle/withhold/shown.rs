@@ -1,9 +1,9 @@
 //! What a written bundle shows anyway. The name of a volume is not taken out of messages because a variable has it too.
 
-use facts::json_strings::Editor;
-use facts::messages::{OF_ENGINE, OF_PROGRAMS};
-use redaction::Withheld;
 use std::collections::BTreeSet;
+use swarm_facts::json_strings::Editor;
+use swarm_facts::messages::{OF_ENGINE, OF_PROGRAMS};
+use swarm_redaction::Withheld;
 
 #[derive(Default)]
 pub(super) struct Shown {

@@ -1,10 +1,10 @@
 //! Where values stand in the artifacts that are JSON.
 
 use super::shown::Shown;
-use facts::connection::{Error, has_failure};
-use facts::json_strings::Editor;
-use redaction::Harmless;
 use std::collections::BTreeMap;
+use swarm_facts::connection::{Error, has_failure};
+use swarm_facts::json_strings::Editor;
+use swarm_redaction::Harmless;
 
 /// Objects and lists of named values, as the engine's API and daemon.json call them.
 const NAMED_VALUE_KEYS: [&str; 15] = [

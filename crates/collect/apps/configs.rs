@@ -3,9 +3,9 @@
 use crate::Session;
 use crate::join_all;
 use crate::swarm_config::config;
-use facts::app::{App, Program, Settings};
-use facts::{GapReason, ServiceId, artifact};
 use std::collections::BTreeMap;
+use swarm_facts::app::{App, Program, Settings};
+use swarm_facts::{GapReason, ServiceId, artifact};
 
 /// The most services whose configs are read.
 const MAX_SERVICES: usize = 32;

@@ -4,12 +4,12 @@ use super::log;
 use crate::Session;
 use crate::engine_api::is_container_gone;
 use crate::join_all;
-use facts::app::Exited;
-use facts::artifact;
-use facts::service::Task;
-use facts::{SignedDuration, TaskState};
 use std::collections::BTreeMap;
 use std::time::Duration;
+use swarm_facts::app::Exited;
+use swarm_facts::artifact;
+use swarm_facts::service::Task;
+use swarm_facts::{SignedDuration, TaskState};
 
 /// The most tasks whose output is read.
 const MAX_TASKS: usize = 4;
@@ -24,7 +24,7 @@ const LOG_TIMEOUT: Duration = Duration::from_millis(1500);
 pub(super) async fn exited(session: &Session, here: &[Exited]) -> Vec<Exited> {
     let tasks = session.fact::<artifact::Tasks>().await;
     let (Ok(tasks), Ok(engine)) = (tasks.get(), session.engine().await) else { return Vec::new() };
-    let now = facts::Timestamp::now().as_second();
+    let now = swarm_facts::Timestamp::now().as_second();
     let is_recent =
         |task: &&Task| task.since.is_some_and(|since| now - since.as_second() < MAX_CRASH_AGE.as_secs());
     let mut crashed: BTreeMap<_, Vec<&Task>> = BTreeMap::new();

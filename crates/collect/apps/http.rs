@@ -1,16 +1,16 @@
 //! HTTP requests to NiFi, from inside the network namespace that this thread is in.
 
 use crate::{join_all, sockets, tls, why};
-use facts::GapReason;
-use facts::app::{Config, HttpProbe, Reply, Resolved};
-use facts::container::Container;
-use facts::host::Protocol;
 use reqwest::Client;
 use reqwest::header::HOST;
 use std::error::Error;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
+use swarm_facts::GapReason;
+use swarm_facts::app::{Config, HttpProbe, Reply, Resolved};
+use swarm_facts::container::Container;
+use swarm_facts::host::Protocol;
 use tracing::debug;
 
 /// The timeout of one request.
@@ -199,7 +199,7 @@ fn words(error: &reqwest::Error) -> String {
 
 /// The innermost error, without the number of an errno.
 fn describe_cause(error: &(dyn Error + 'static)) -> String {
-    let innermost = os::error_chain::innermost(error);
+    let innermost = swarm_os::error_chain::innermost(error);
     match innermost.downcast_ref::<io::Error>().and_then(io::Error::raw_os_error) {
         Some(code) => nix::Error::from_raw(code).desc().to_owned(),
         None => innermost.to_string(),

@@ -2,11 +2,11 @@
 
 use crate::log_driver::{LogConfig, is_removed};
 use crate::{Session, filters};
-use facts::app::{App, Exited, LABEL, Program, Settings, setting_names};
-use facts::bundle::ArtifactStatus;
-use facts::{ContainerId, FactGroup, GapReason, SignedDuration, Timestamp};
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
+use swarm_facts::app::{App, Exited, LABEL, Program, Settings, setting_names};
+use swarm_facts::bundle::ArtifactStatus;
+use swarm_facts::{ContainerId, FactGroup, GapReason, SignedDuration, Timestamp};
 
 /// How long ago a container may have exited to show its service as it is now: a task is restarted within seconds, and
 /// what exited before that may have been another version.

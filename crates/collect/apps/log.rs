@@ -2,10 +2,10 @@
 
 use super::inspected::Inspected;
 use crate::Session;
-use catalogue::{Kind, is_about_member, shows};
-use facts::GapReason;
-use facts::app::Program;
 use std::collections::BTreeSet;
+use swarm_catalogue::{Kind, is_about_member, shows};
+use swarm_facts::GapReason;
+use swarm_facts::app::Program;
 
 /// How many of the last lines are read.
 const TAIL: u32 = 300;

@@ -11,14 +11,14 @@ mod log;
 use super::{Artifact, ArtifactLocation, Session, netns, spawn_detached};
 use crate::join_at_most;
 use crate::log_driver::is_removed;
-use facts::app::{App, Apps, Config, Program, Resolved, version};
-use facts::artifact::{self, Artifact as _};
-use facts::container::{Container, HostsFile};
-use facts::{FactGroup, GapReason, SignedDuration};
 use futures_util::stream::{self, StreamExt};
 use inspected::Inspected;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use swarm_facts::app::{App, Apps, Config, Program, Resolved, version};
+use swarm_facts::artifact::{self, Artifact as _};
+use swarm_facts::container::{Container, HostsFile};
+use swarm_facts::{FactGroup, GapReason, SignedDuration};
 
 /// The most containers that are examined.
 const MAX_CONTAINERS: usize = 32;
@@ -172,7 +172,7 @@ async fn published(session: &Session, app: &App) -> Vec<http::Published> {
     let service =
         services.get().ok().and_then(|services| services.iter().find(|service| service.id == app.service));
     let Some((node, service)) = node.zip(service) else { return Vec::new() };
-    let port = |port: &facts::service::PublishedPort| http::Published {
+    let port = |port: &swarm_facts::service::PublishedPort| http::Published {
         node,
         published: port.published,
         target: port.target,
@@ -186,7 +186,7 @@ fn inside(
     program: &Program,
     config: &Config,
     published: &[http::Published],
-) -> Result<(Vec<Resolved>, Vec<facts::app::HttpProbe>), GapReason> {
+) -> Result<(Vec<Resolved>, Vec<swarm_facts::app::HttpProbe>), GapReason> {
     let process = netns::Process::open(container)?;
     process.enter()?;
     let names = resolved(container, config)?;

@@ -1,14 +1,14 @@
 //! The names of the swarm as this node knows them, so that no other name is sent to a DNS server.
 
 use crate::Session;
-use facts::artifact;
-use facts::connection::{Client, Dependency, Origin};
-use facts::container::Attachment;
-use facts::network::{EndpointRecord, Network};
-use facts::service::Service;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use swarm_facts::artifact;
+use swarm_facts::connection::{Client, Dependency, Origin};
+use swarm_facts::container::Attachment;
+use swarm_facts::network::{EndpointRecord, Network};
+use swarm_facts::service::Service;
 
 /// Managers without a leader list no services, and take long to say so.
 const SERVICES_WITHIN: Duration = Duration::from_millis(700);
@@ -94,7 +94,7 @@ impl Directory {
 
     /// The services that a container with this image forwards to by their labels: Traefik's.
     pub(super) fn routes_of(&self, image: &str, client: &Client) -> Vec<Dependency> {
-        if facts::service::base_name(image) != "traefik" {
+        if swarm_facts::service::base_name(image) != "traefik" {
             return Vec::new();
         }
         let others = self.services.iter().filter(|service| service.name != client.service);

@@ -9,16 +9,16 @@ use crate::engine_api::is_container_gone;
 use crate::log_driver::{ensure_readable, is_removed};
 use crate::swarm_config::config;
 use crate::{Session, join_all, spawn_detached};
-use facts::connection::{
-    self, Client, Line, Proxy, add_failures, announced, errors, loopback_line, of_files,
-};
-use facts::service::{Service, Task};
-use facts::swarm::NodeState;
-use facts::{NodeId, SignedDuration, TaskState, Timestamp, artifact};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 use std::time::Duration;
+use swarm_facts::connection::{
+    self, Client, Line, Proxy, add_failures, announced, errors, loopback_line, of_files,
+};
+use swarm_facts::service::{Service, Task};
+use swarm_facts::swarm::NodeState;
+use swarm_facts::{NodeId, SignedDuration, TaskState, Timestamp, artifact};
 
 /// The most services that are read; those whose task is the newest come first.
 const MAX_SERVICES: usize = 32;

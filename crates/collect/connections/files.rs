@@ -2,12 +2,12 @@
 
 use super::inspected::{Inspected, Mount};
 use crate::netns::Process;
-use facts::connection::{
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use swarm_facts::connection::{
     AnonymousVolume, Client, Dependency, Origin, PROXY_FILES, Proxy, includes, is_settings_file,
     traefik_files, traefik_options, traefik_routes,
 };
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
 
 /// The most files of a container that are read, and the most names in a folder.
 const MAX_FILES: usize = 128;
@@ -46,7 +46,7 @@ pub(super) fn anonymous_volume(process: &Process, inspected: &Inspected) -> Opti
 pub(super) fn upstreams(process: &Process) -> Vec<Dependency> {
     of_proxies(process)
         .iter()
-        .flat_map(|(proxy, files)| facts::connection::upstreams(*proxy, files))
+        .flat_map(|(proxy, files)| swarm_facts::connection::upstreams(*proxy, files))
         .collect()
 }
 
@@ -73,7 +73,7 @@ pub(super) fn of_proxies(process: &Process) -> Vec<(Proxy, Vec<(String, String)>
 
 /// The servers in the files of a Traefik with these options.
 pub(super) fn traefik_upstreams(process: &Process, options: &[String]) -> Vec<Dependency> {
-    facts::connection::upstreams(Proxy::Traefik, &of_traefik_routes(process, options))
+    swarm_facts::connection::upstreams(Proxy::Traefik, &of_traefik_routes(process, options))
 }
 
 /// The paths and texts of those files.
@@ -98,7 +98,8 @@ pub(super) fn traefik(
     variable: impl Fn(&str) -> Option<String>,
     read: impl Fn(&str) -> Option<String>,
 ) -> Option<(String, Vec<String>)> {
-    let paths = (facts::service::base_name(image) == "traefik").then(|| traefik_files(args, variable))?;
+    let paths =
+        (swarm_facts::service::base_name(image) == "traefik").then(|| traefik_files(args, variable))?;
     paths.into_iter().find_map(|path| read(&path).map(|text| (path.clone(), traefik_options(&path, &text))))
 }
 

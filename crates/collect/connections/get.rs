@@ -1,14 +1,14 @@
 //! One GET to one address. It asks no DNS server, follows no redirect, carries no credentials and keeps no body.
 
 use crate::{millis, tls};
-use facts::GapReason;
-use facts::connection::request::{Exchange, Reply, Url};
 use reqwest::header::HOST;
 use reqwest::{Client, Response};
 use std::error::Error;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
+use swarm_facts::GapReason;
+use swarm_facts::connection::request::{Exchange, Reply, Url};
 use tracing::debug;
 
 /// The most bytes of a body that are read. That many have shown that full-size packets pass.

@@ -4,14 +4,14 @@ use super::directory::Directory;
 use crate::netns::{Process, ask};
 use crate::probe::tcp;
 use crate::{join_all, sockets, why};
-use facts::GapReason;
-use facts::connection::{Client, Dependency, Error, Failure, Origin, Probe};
-use facts::container::{Attachment, Connect, HostsFile};
-use facts::host::Listener;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
+use swarm_facts::GapReason;
+use swarm_facts::connection::{Client, Dependency, Error, Failure, Origin, Probe};
+use swarm_facts::container::{Attachment, Connect, HostsFile};
+use swarm_facts::host::Listener;
 
 /// The most dependencies of a container that are probed, those with a failure first.
 const MAX_PROBES: usize = 32;

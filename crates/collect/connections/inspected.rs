@@ -2,10 +2,10 @@
 
 use crate::Session;
 use crate::log_driver::LogConfig;
-use facts::connection::Client;
-use facts::{FactGroup, GapReason, Timestamp, artifact};
 use serde::Deserialize;
 use std::collections::BTreeMap;
+use swarm_facts::connection::Client;
+use swarm_facts::{FactGroup, GapReason, Timestamp, artifact};
 
 /// A container as the engine inspects it.
 #[derive(Default, Deserialize)]

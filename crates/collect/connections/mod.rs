@@ -17,14 +17,6 @@ use crate::engine_api::running;
 use crate::join_at_most;
 use crate::log_driver::is_removed;
 pub(crate) use directory::Directory;
-use facts::connection::{
-    Client, Dependency, Line, Origin, add_failures, errors, has_any_error, loopback_line, of_files,
-    of_settings, quoted_setting, sockets,
-};
-use facts::container::Attachment;
-use facts::host::{Listener, Protocol};
-use facts::swarm::LocalState;
-use facts::{ContainerId, GapReason, artifact};
 use inspected::{Endpoint, existing_tag, inspected, is_image_id};
 use output::{failures, output};
 use serde::Deserialize;
@@ -32,6 +24,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use swarm_facts::connection::{
+    Client, Dependency, Line, Origin, add_failures, errors, has_any_error, loopback_line, of_files,
+    of_settings, quoted_setting, sockets,
+};
+use swarm_facts::container::Attachment;
+use swarm_facts::host::{Listener, Protocol};
+use swarm_facts::swarm::LocalState;
+use swarm_facts::{ContainerId, GapReason, artifact};
 
 /// The most containers that are examined: one for each service, and each plain one.
 const MAX_CLIENTS: usize = 64;
@@ -216,7 +216,7 @@ async fn examine(
             files::traefik(&inspected.config.image, args, variable, |path| files::text(&process, path));
         let options = client.traefik.as_ref().map_or(args, |(_, options)| options);
         client.dependencies.extend(files::traefik_upstreams(&process, options));
-        let hosts = facts::parse::hosts_file(&inside::text(&process, "etc/hosts"));
+        let hosts = swarm_facts::parse::hosts_file(&inside::text(&process, "etc/hosts"));
         let listeners = inside::listeners(&process);
         // The files that are read after this only add detail to an error that the output shows.
         client.unread_inside = process.failure().or_else(|| listeners.as_ref().err().cloned());

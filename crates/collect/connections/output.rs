@@ -2,9 +2,9 @@
 
 use super::inspected::Inspected;
 use crate::Session;
-use facts::connection::{Client, Line, MAX_FAILURE_AGE, access, errors, errors_since};
-use facts::{GapReason, SignedDuration, Timestamp};
 use std::time::Duration;
+use swarm_facts::connection::{Client, Line, MAX_FAILURE_AGE, access, errors, errors_since};
+use swarm_facts::{GapReason, SignedDuration, Timestamp};
 
 /// How many of the last lines of a container are read.
 pub(super) const LAST_LINES: u32 = 100;

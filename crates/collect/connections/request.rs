@@ -8,19 +8,19 @@ use super::get::{Answered, get};
 use super::inspected::inspected;
 use crate::netns::Process;
 use crate::{Artifact, ArtifactLocation, Session, join_all, spawn_detached, why};
-use facts::connection::refusal::Failed;
-use facts::connection::request::{Backend, Request, Routing, Url};
-use facts::connection::router::Router;
-use facts::connection::{Client, Dependency, Origin, Proxy, nginx_route};
-use facts::container::Container;
-use facts::host::Protocol;
-use facts::service::PublishedPort;
-use facts::swarm::{Node, NodeState};
-use facts::{FactGroup, GapReason, NodeName, Snapshot, TaskState, artifact};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
+use swarm_facts::connection::refusal::Failed;
+use swarm_facts::connection::request::{Backend, Request, Routing, Url};
+use swarm_facts::connection::router::Router;
+use swarm_facts::connection::{Client, Dependency, Origin, Proxy, nginx_route};
+use swarm_facts::container::Container;
+use swarm_facts::host::Protocol;
+use swarm_facts::service::PublishedPort;
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_facts::{FactGroup, GapReason, NodeName, Snapshot, TaskState, artifact};
 
 /// How long the published port may take to answer.
 const FRONT_LIMIT: Duration = Duration::from_secs(10);
@@ -105,7 +105,7 @@ async fn send(session: &Session, url: &Url) -> Result<Request, GapReason> {
     }
     let Entrance { other_node, service, .. } = entrance;
     let BehindProxy { backends, routing, is_held_back } = behind;
-    let digest = os::sha256::of(url.to_string());
+    let digest = swarm_os::sha256::of(url.to_string());
     Ok(Request { digest, other_node, service, front: answered.exchange, backends, routing, is_held_back })
 }
 
@@ -138,7 +138,7 @@ impl<'a> Entrance<'a> {
         // A web server in front of the swarm may trust requests from the loopback address.
         let is_web_server = [80, 443].contains(&port)
             && !self.addr.is_loopback()
-            && facts::connection::sockets(host.listeners.items())
+            && swarm_facts::connection::sockets(host.listeners.items())
                 .any(|socket| socket.port == port && socket.addr.is_unspecified());
         self.container.is_some() || is_web_server
     }
@@ -146,7 +146,7 @@ impl<'a> Entrance<'a> {
     fn find(
         url: &Url,
         snapshot: &'a Snapshot,
-        peers: &[facts::link::Peer],
+        peers: &[swarm_facts::link::Peer],
         serving: Option<IpAddr>,
     ) -> Result<Self, GapReason> {
         let not_here = |reason: &str| GapReason::NotApplicable { reason: reason.to_owned() };
@@ -258,7 +258,7 @@ async fn look_behind(
         let failed = Failed { url: &inside, reply, length };
         let (mut routing, mut may_be_refused) = (None, false);
         for (proxy, files) in files::of_proxies(&process) {
-            upstreams.extend(facts::connection::upstreams(proxy, &files));
+            upstreams.extend(swarm_facts::connection::upstreams(proxy, &files));
             may_be_refused |= failed.may_be_refused_by(proxy, &files);
             if proxy == Proxy::Nginx {
                 routing = routing.or_else(|| nginx_route(&files, &inside, &mut upstreams));
@@ -270,8 +270,8 @@ async fn look_behind(
             files::traefik(&inspected.config.image, args, variable, |path| files::text(&process, path));
         let options = traefik.as_ref().map_or(args, |(_, options)| options);
         let route_files = files::of_traefik_routes(&process, options);
-        upstreams.extend(facts::connection::upstreams(Proxy::Traefik, &route_files));
-        if facts::service::base_name(&inspected.config.image) == "traefik" || !route_files.is_empty() {
+        upstreams.extend(swarm_facts::connection::upstreams(Proxy::Traefik, &route_files));
+        if swarm_facts::service::base_name(&inspected.config.image) == "traefik" || !route_files.is_empty() {
             let settings = [options, inspected.config.env.as_deref().unwrap_or_default()].concat();
             may_be_refused |= failed.may_be_refused_by_traefik(&settings, directory.services(), &route_files);
         }

@@ -4,12 +4,12 @@ use crate::connections::Directory;
 use crate::netns::Process;
 use crate::swarm_config::config;
 use crate::{Session, spawn_detached};
-use facts::container::Container;
-use facts::detail::File;
-use facts::service::Service;
-use redaction::Harmless;
 use similar::{ChangeTag, TextDiff};
 use std::time::Duration;
+use swarm_facts::container::Container;
+use swarm_facts::detail::File;
+use swarm_facts::service::Service;
+use swarm_redaction::Harmless;
 
 const MAX_FILES: usize = 6;
 const MAX_BYTES: usize = 64 << 10;
@@ -74,7 +74,7 @@ fn note_changes(file: &mut File, old: &str, new: &str, harmless_old: &str) {
 fn mounted(process: &Process) -> Vec<(String, String)> {
     let of_swarm = process.swarm_files();
     let paths = process.local_mounts().into_iter().map(|(path, _)| path);
-    let paths = paths.filter(|path| facts::app::is_settings(path) && !of_swarm.contains(path));
+    let paths = paths.filter(|path| swarm_facts::app::is_settings(path) && !of_swarm.contains(path));
     let read = |path: String| {
         let text = String::from_utf8(process.file(path.trim_start_matches('/')).ok()??).ok()?;
         (text.len() <= MAX_BYTES).then_some((path, text))

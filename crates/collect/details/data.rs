@@ -2,12 +2,12 @@
 
 use crate::netns::Process;
 use crate::{Session, filters, spawn_detached};
-use facts::container::Container;
-use facts::detail::Unmounted;
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use swarm_facts::container::Container;
+use swarm_facts::detail::Unmounted;
 
 /// A folder with one of these in its path holds nothing that is meant to last.
 const TRANSIENT: [&str; 12] =

@@ -4,12 +4,12 @@ use crate::Session;
 use crate::engine_api::is_container_gone;
 use crate::join_all;
 use crate::log_driver::ensure_readable;
-use facts::connection::Line;
-use facts::container::Container;
-use facts::detail::{Folded, folded};
-use facts::service::{Service, Task};
-use facts::{TaskState, artifact};
 use std::time::Duration;
+use swarm_facts::connection::Line;
+use swarm_facts::container::Container;
+use swarm_facts::detail::{Folded, folded};
+use swarm_facts::service::{Service, Task};
+use swarm_facts::{TaskState, artifact};
 
 const LAST_LINES: u32 = 300;
 const MAX_TASKS: usize = 3;

@@ -6,8 +6,8 @@ mod log;
 
 use crate::connections::Directory;
 use crate::{Artifact, ArtifactLocation, Session, join_all};
-use facts::artifact;
-use facts::detail::Detail;
+use swarm_facts::artifact;
+use swarm_facts::detail::Detail;
 
 /// The most services that are read.
 const MAX_SERVICES: usize = 8;

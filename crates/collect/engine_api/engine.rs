@@ -8,7 +8,6 @@ use bollard::errors::Error;
 use bollard::query_parameters::{DownloadFromContainerOptionsBuilder, LogsOptions, LogsOptionsBuilder};
 use bollard::{API_DEFAULT_VERSION, BollardRequest, Docker};
 use bytes::Bytes;
-use facts::GapReason;
 use futures_util::future::BoxFuture;
 use futures_util::{Stream, StreamExt, TryStreamExt};
 use hyper::Method;
@@ -20,6 +19,7 @@ use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
+use swarm_facts::GapReason;
 
 /// Timeout of the first request on a host with free CPU time.
 const CONNECT_DEADLINE: Duration = Duration::from_secs(1);
@@ -297,7 +297,7 @@ fn timed(last: u32) -> LogsOptions {
 async fn text(log: impl Stream<Item = Result<LogOutput, Error>>, most: usize) -> Result<String, Error> {
     let output = log.try_take_while(|piece| ready(Ok(!is_engine_error(piece))));
     let log = whole(output.map_ok(LogOutput::into_bytes), most).await?;
-    Ok(facts::parse::log::without_colours(&String::from_utf8_lossy(&log)).into_owned())
+    Ok(swarm_facts::parse::log::without_colours(&String::from_utf8_lossy(&log)).into_owned())
 }
 
 /// The end of what a program wrote. If the engine breaks off, the newest lines are missing, so that is an error.

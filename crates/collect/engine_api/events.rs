@@ -1,10 +1,10 @@
 //! The past events of the engine, for the timeline.
 
 use super::{Artifact, ArtifactLocation, Session};
-use facts::events::{Event, Events, KEPT};
-use facts::{GapReason, Timestamp, artifact};
 use serde::Deserialize;
 use std::collections::BTreeMap;
+use swarm_facts::events::{Event, Events, KEPT};
+use swarm_facts::{GapReason, Timestamp, artifact};
 
 /// The attributes that are kept, each with `.old` and `.new`.
 const CHANGES: [&str; 5] = ["state", "availability", "role", "updatestate", "replicas"];

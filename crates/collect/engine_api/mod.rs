@@ -10,14 +10,14 @@ mod tests;
 
 use super::{Artifact, ArtifactLocation, Session};
 use crate::join_at_most;
-use facts::bundle::ArtifactStatus;
-use facts::engine::Ping;
-use facts::service::{Service, Task};
-use facts::{Fact, FactGroup, GapReason, artifact};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
+use swarm_facts::bundle::ArtifactStatus;
+use swarm_facts::engine::Ping;
+use swarm_facts::service::{Service, Task};
+use swarm_facts::{Fact, FactGroup, GapReason, artifact};
 
 pub use engine::Engine;
 pub(super) use events::events;

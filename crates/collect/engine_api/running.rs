@@ -2,9 +2,9 @@
 
 use super::filters;
 use crate::Session;
-use facts::GapReason;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use swarm_facts::GapReason;
 
 const PATH: &str = "/containers/json";
 const TASK_LABEL: &str = "com.docker.swarm.task.id";

@@ -312,7 +312,7 @@ async fn missed(session: &Session, need: FactGroup) -> GapReason {
 
 #[test]
 fn a_forbidden_socket_is_denied() {
-    lab::unprivileged(|| {
+    swarm_lab::unprivileged(|| {
         let directory = tempfile::tempdir().unwrap();
         let _listener = std::os::unix::net::UnixListener::bind(directory.path().join("closed")).unwrap();
         let closed = directory.path().join("closed");

@@ -5,7 +5,6 @@ use crate::tls::Unverified;
 use crate::{spawn_detached, why};
 use bollard::BollardRequest;
 use bytes::Bytes;
-use facts::GapReason;
 use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt, Limited};
 use hyper::header::{HOST, HeaderMap, HeaderValue};
@@ -16,6 +15,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use swarm_facts::GapReason;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
 use tokio_rustls::TlsConnector;
@@ -186,7 +186,7 @@ fn unanswered(asked: &str, error: &hyper::Error) -> GapReason {
     if error.is_parse() {
         return malformed(asked, error);
     }
-    let what = os::error_chain::innermost(error);
+    let what = swarm_os::error_chain::innermost(error);
     GapReason::Unreachable { what: format!("{asked}: {what}") }
 }
 

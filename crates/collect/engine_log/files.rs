@@ -3,13 +3,13 @@
 use super::below::{Root, is_absent};
 use super::tail::{self, Kept};
 use super::{Artifact, ArtifactLocation, Span, artifact, broken, gap, mebibytes, why};
-use facts::parse::log::without_echoes;
-use facts::{FactGroup, GapReason, Timestamp};
 use flate2::read::MultiGzDecoder;
 use jiff::SignedDuration;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
+use swarm_facts::parse::log::without_echoes;
+use swarm_facts::{FactGroup, GapReason, Timestamp};
 
 /// The most that is kept of all files.
 const MAX_IN_ALL: usize = 24 << 20;

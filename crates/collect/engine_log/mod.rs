@@ -13,15 +13,15 @@ mod tail;
 
 use super::{Artifact, ArtifactLocation, Session, spawn_detached, why};
 use below::Root;
-use catalogue::{Kind, shows};
-use facts::bundle::{ArtifactStatus, Bundle};
-use facts::log::Program;
-use facts::parse::log::{Reading, read};
-use facts::{FactGroup, GapReason, Timestamp};
 use jiff::SignedDuration;
 use std::io;
 use std::path::Path;
 use std::time::Instant;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::bundle::{ArtifactStatus, Bundle};
+use swarm_facts::log::Program;
+use swarm_facts::parse::log::{Reading, read};
+use swarm_facts::{FactGroup, GapReason, Timestamp};
 
 /// The time span to read, and what is needed to parse timestamps.
 #[derive(Clone, Copy, Debug)]

@@ -1,8 +1,6 @@
 //! The end of a log file: as many of its last lines as are wanted, at a cost that grows with the time span and not with the file.
 
 use super::mebibytes;
-use facts::Timestamp;
-use facts::parse::log::{Folder, Reading, fold, read, select, written};
 use jiff::SignedDuration;
 use std::fs::File;
 use std::io::{self, Read};
@@ -11,6 +9,8 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::thread;
 use std::time::Instant;
+use swarm_facts::Timestamp;
+use swarm_facts::parse::log::{Folder, Reading, fold, read, select, written};
 
 /// The most that is kept of one file.
 pub(super) const MAX_KEPT: usize = 8 << 20;

@@ -1,10 +1,10 @@
 use super::*;
-use facts::bundle::ArtifactStatus;
 use flate2::write::GzEncoder;
 use std::fs::File;
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
+use swarm_facts::bundle::ArtifactStatus;
 
 /// A machine whose file system begins in a directory of its own.
 struct Machine(tempfile::TempDir);
@@ -132,7 +132,7 @@ fn gives_one_reason_where_there_is_no_log() {
 
 #[test]
 fn puts_what_is_forbidden_before_what_is_not_there() {
-    lab::unprivileged(|| {
+    swarm_lab::unprivileged(|| {
         let machine = Machine::new();
         machine.file("var/log/syslog", 1, NEW.as_bytes());
         let closed = std::os::unix::fs::PermissionsExt::from_mode(0o000);

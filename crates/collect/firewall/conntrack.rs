@@ -6,14 +6,14 @@
 use super::attributes::{Attributes, ip};
 use super::message::{Message, TooShort};
 use crate::{Artifact, ArtifactLocation, Session, modules, netlink};
-use facts::log::BULK_SYNC;
-use facts::swarm::GOSSIP_PORT;
-use facts::{FactGroup, GapReason, artifact};
 use netlink_packet_core::{NetlinkDeserializable, NetlinkHeader};
 use netlink_sys::protocols::NETLINK_NETFILTER;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::IpAddr;
+use swarm_facts::log::BULK_SYNC;
+use swarm_facts::swarm::GOSSIP_PORT;
+use swarm_facts::{FactGroup, GapReason, artifact};
 
 /// `NFNL_SUBSYS_CTNETLINK` with `IPCTNL_MSG_CT_GET`.
 const GET: u16 = 1 << 8 | 1;

@@ -3,7 +3,7 @@
 use super::attributes::Attributes;
 use super::uapi::*;
 use super::xt;
-use facts::firewall::{Bytes, Expr, Fib, Load, Op, Verdict};
+use swarm_facts::firewall::{Bytes, Expr, Fib, Load, Op, Verdict};
 
 /// The expressions of a rule. An iptables match becomes one expression for each of its tests.
 pub(super) fn expressions(list: Attributes<'_>, v6: bool) -> Vec<Expr> {

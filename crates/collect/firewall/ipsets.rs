@@ -4,10 +4,10 @@ use super::attributes::{Attributes, ip};
 use super::message::Message;
 use super::uapi::*;
 use crate::netlink::dump;
-use facts::firewall::{Expr, IpSet, Member, Part, Reach, Table, Xt};
 use ipnet::IpNet;
 use netlink_sys::protocols::NETLINK_NETFILTER;
 use std::io;
+use swarm_facts::firewall::{Expr, IpSet, Member, Part, Reach, Table, Xt};
 
 /// `NFNL_SUBSYS_IPSET` with `IPSET_CMD_LIST`.
 const LIST: u16 = 6 << 8 | 7;

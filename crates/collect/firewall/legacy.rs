@@ -4,11 +4,11 @@
 
 use super::attributes::{ip, text};
 use super::xt;
-use facts::firewall::{Base, Chain, Expr, Family, Hook, Net, Rule, Table, Verdict, Xt};
 use socket2::{Domain, Protocol, Socket, Type};
 use std::collections::BTreeMap;
 use std::os::fd::AsRawFd;
 use std::{fs, io};
+use swarm_facts::firewall::{Base, Chain, Expr, Family, Hook, Net, Rule, Table, Verdict, Xt};
 
 /// `IPT_SO_GET_INFO` and `IP6T_SO_GET_INFO`, `..._GET_ENTRIES`.
 const GET_INFO: libc::c_int = 64;

@@ -14,10 +14,10 @@ mod uapi;
 mod xt;
 
 use super::{Artifact, Session, modules, why};
-use facts::firewall::{Expr, Family, Ruleset, Table, Verdict};
-use facts::{GapReason, artifact};
 use std::time::Duration;
 use std::{io, thread};
+use swarm_facts::firewall::{Expr, Family, Ruleset, Table, Verdict};
+use swarm_facts::{GapReason, artifact};
 
 pub(super) use conntrack::gossip_clients;
 

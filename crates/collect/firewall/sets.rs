@@ -4,7 +4,7 @@ use super::attributes::Attributes;
 use super::expressions::verdict;
 use super::message::Message;
 use super::uapi::*;
-use facts::firewall::{Bytes, Element, Set};
+use swarm_facts::firewall::{Bytes, Element, Set};
 
 /// How many elements of one set are stored. Longer sets are block lists, which say nothing about ports.
 const MAX_ELEMENTS: usize = 20_000;

@@ -6,9 +6,9 @@ use super::message::Message;
 use super::sets::decode_set;
 use super::uapi::*;
 use crate::netlink::dump;
-use facts::firewall::{Base, Chain, Family, Hook, Rule, Table};
 use netlink_sys::protocols::NETLINK_NETFILTER;
 use std::io;
+use swarm_facts::firewall::{Base, Chain, Family, Hook, Rule, Table};
 
 /// How often the rules are read if they keep changing meanwhile.
 const MAX_ATTEMPTS: u32 = 4;

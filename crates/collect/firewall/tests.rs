@@ -2,14 +2,16 @@
 //! namespaces.
 
 use super::*;
-use facts::firewall::{Base, Chain, Direction, Expr, Flow, Hook, Link, Outcome, Packet, Rule, evaluate};
-use facts::host::Protocol;
 use nix::sched::{CloneFlags, unshare};
 use std::io::Write as _;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::process::{Command, Stdio};
 use std::sync::mpsc;
 use std::time::Duration;
+use swarm_facts::firewall::{
+    Base, Chain, Direction, Expr, Flow, Hook, Link, Outcome, Packet, Rule, evaluate,
+};
+use swarm_facts::host::Protocol;
 
 const HERE: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 1);
 const THERE: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 2);
@@ -35,7 +37,7 @@ fn is_installed(program: &str) -> bool {
 /// missing. `here` can run jobs on the other host.
 fn two_hosts(here: impl FnOnce(&Other) + Send + 'static) -> Option<()> {
     if let Some(program) = ["ip", "nft", "iptables"].into_iter().find(|program| !is_installed(program)) {
-        lab::skip(&format!("{program} is not installed"));
+        swarm_lab::skip(&format!("{program} is not installed"));
         return None;
     }
     let (tell, jobs) = mpsc::channel::<Box<dyn FnOnce() + Send>>();
@@ -59,7 +61,7 @@ fn two_hosts(here: impl FnOnce(&Other) + Send + 'static) -> Option<()> {
     });
     let seen = first.join().unwrap();
     other.join().unwrap();
-    seen.inspect_err(|why| lab::skip(why)).ok()
+    seen.inspect_err(|why| swarm_lab::skip(why)).ok()
 }
 
 struct Other(mpsc::Sender<Box<dyn FnOnce() + Send>>);
@@ -360,7 +362,7 @@ fn fuzz_netlink() {
         seeds.push(expression("target", &data));
     }
     let packet = packet(Direction::In, Protocol::Udp, 7946);
-    fuzz::fuzz("netlink", 10_000, &seeds, |bytes| {
+    swarm_fuzz::fuzz("netlink", 10_000, &seeds, |bytes| {
         for v6 in [false, true] {
             let exprs = expressions::expressions(attributes::Attributes(bytes), v6);
             let base = Base { hook: Hook::Input, priority: 0, nat: false, drops: false, devices: Vec::new() };

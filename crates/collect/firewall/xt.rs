@@ -1,7 +1,7 @@
 //! Decodes iptables matches and targets (`xt_*.h` of the kernel).
 
 use super::attributes::{ip, text};
-use facts::firewall::{Bytes, Expr, Fib, Instruction, Number, Ports, Range16, Side, Step, Verdict, Xt};
+use swarm_facts::firewall::{Bytes, Expr, Fib, Instruction, Number, Ports, Range16, Side, Step, Verdict, Xt};
 
 /// The tests of a match, for IPv6 or IPv4.
 pub(super) fn matched(name: &str, revision: u32, info: &[u8], v6: bool) -> Vec<Expr> {

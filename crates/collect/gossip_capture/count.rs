@@ -1,9 +1,9 @@
 //! What the datagrams between two nodes come to.
 
 use super::packet::Content;
-use facts::gossip_capture::PeerCapture;
 use std::net::IpAddr;
 use std::time::Duration;
+use swarm_facts::gossip_capture::PeerCapture;
 
 /// The largest answer. Encrypted, an answer of gossip has 47 to 52 bytes, the word that a third node did not answer has
 /// 38 to 43, and a question at least 56: in what it holds the node's name is one thing more.

@@ -3,8 +3,8 @@
 
 use super::packet::{ESP, ICMP, ICMP_V6, UDP, UNREACHABLE, UNREACHABLE_V6};
 use crate::bpf::{byte, byte_behind, give, header, high_nibble, when, when_any, word, word_behind};
-use facts::swarm::GOSSIP_PORT;
 use socket2::SockFilter;
+use swarm_facts::swarm::GOSSIP_PORT;
 
 /// The captured length: an IP header, an ICMP header, and the quoted headers.
 pub(super) const SNAP: u16 = 160;

@@ -1,8 +1,8 @@
 //! Classifies a packet, starting at its IP header.
 
 use crate::ip::{self, word};
-use facts::swarm::GOSSIP_PORT;
 use std::net::IpAddr;
+use swarm_facts::swarm::GOSSIP_PORT;
 
 /// IP protocol numbers.
 pub(super) const ICMP: u8 = 1;

@@ -3,10 +3,10 @@
 use super::packet::{Content, Packet};
 use super::*;
 use crate::probe::in_new_namespace;
-use facts::gossip_capture::Gossip;
-use facts::swarm::GOSSIP_PORT;
 use socket2::{Domain, Protocol, Socket};
 use std::net::Ipv4Addr;
+use swarm_facts::gossip_capture::Gossip;
+use swarm_facts::swarm::GOSSIP_PORT;
 
 const PEER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 2));
 

@@ -5,16 +5,16 @@
 
 use crate::tls::accepting;
 use bytes::Bytes;
-use facts::join::{RootCa, TlsAnswer, TlsHandshake};
-use facts::parse::{certificate_of_der, certificate_of_pem};
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http2;
 use hyper::{Request, header};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use os::error_chain::innermost;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use swarm_facts::join::{RootCa, TlsAnswer, TlsHandshake};
+use swarm_facts::parse::{certificate_of_der, certificate_of_pem};
+use swarm_os::error_chain::innermost;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
@@ -98,7 +98,7 @@ async fn root_ca(stream: TlsStream<TcpStream>, addr: SocketAddr) -> Result<RootC
 }
 
 fn returned(pem: &[u8]) -> RootCa {
-    let digest = os::sha256::of(pem);
+    let digest = swarm_os::sha256::of(pem);
     RootCa::Returned { certificate: certificate_of_pem(pem).ok(), digest }
 }
 

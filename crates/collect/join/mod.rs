@@ -6,13 +6,13 @@ pub use manager::greet;
 
 use super::probe::tcp::connect_despite_loss;
 use super::{Artifact, ArtifactLocation, Session};
-use facts::artifact;
-use facts::join::{Join, Manager, Resolution};
-use facts::link::Outcome;
-use facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
+use swarm_facts::artifact;
+use swarm_facts::join::{Join, Manager, Resolution};
+use swarm_facts::link::Outcome;
+use swarm_facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
 use tokio::net::UdpSocket;
 
 /// Timeout of the TLS handshake, as a multiple of the deadline of one probe.
@@ -49,7 +49,7 @@ pub(super) async fn join(session: &Session) -> Vec<Artifact> {
         Ok(None) => Resolution::Unresolved { what: "the name has no address".into() },
         Err(error) => Resolution::Unresolved { what: error.to_string() },
     };
-    let token = target.token.as_ref().map(|token| facts::parse::token(token.0.trim()));
+    let token = target.token.as_ref().map(|token| swarm_facts::parse::token(token.0.trim()));
     vec![place.collected_as_json(&Join { target: named, token, found })]
 }
 

@@ -3,8 +3,6 @@
 use super::{Duration, Instant};
 use crate::join_all;
 use crate::probe::tcp;
-use facts::container::{DnsAnswer, NameServer};
-use facts::link::Outcome;
 use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{NameServerConfig, ResolveHosts, ResolverConfig, ResolverOpts};
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
@@ -13,6 +11,8 @@ use hickory_resolver::proto::op::ResponseCode;
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use swarm_facts::container::{DnsAnswer, NameServer};
+use swarm_facts::link::Outcome;
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
 use tracing::debug;

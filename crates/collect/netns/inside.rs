@@ -2,9 +2,6 @@
 
 use super::{dns, vip_probe};
 use crate::{firewall, in_root, netlink, sockets, why};
-use facts::GapReason;
-use facts::container::{Container, Netns, dns_query};
-use facts::firewall::{Outcome, Ruleset, evaluate};
 use nix::fcntl::{OFlag, open, openat};
 use nix::sched::{CloneFlags, setns};
 use nix::sys::stat::Mode;
@@ -14,6 +11,9 @@ use std::net::IpAddr;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
+use swarm_facts::GapReason;
+use swarm_facts::container::{Container, Netns, dns_query};
+use swarm_facts::firewall::{Outcome, Ruleset, evaluate};
 
 /// The maximum size of a file in bytes.
 const MAX_BYTES: u64 = 1 << 20;
@@ -173,7 +173,7 @@ impl Process {
     }
 
     /// The same for any container.
-    pub(crate) fn new(pid: u32, container: &facts::ContainerId) -> Result<Self, GapReason> {
+    pub(crate) fn new(pid: u32, container: &swarm_facts::ContainerId) -> Result<Self, GapReason> {
         let flags = OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC;
         let directory = open(format!("/proc/{pid}").as_str(), flags, Mode::empty())
             .map_err(|errno| why(&errno.into(), &format!("open /proc/{pid}")))?;
@@ -310,7 +310,7 @@ impl Process {
     pub(crate) fn mounted_settings(&self) -> Vec<String> {
         let table = self.table("mountinfo");
         let points = table.lines().filter_map(|line| line.split(' ').nth(4));
-        points.filter(|path| facts::app::is_settings(path)).map(str::to_owned).collect()
+        points.filter(|path| swarm_facts::app::is_settings(path)).map(str::to_owned).collect()
     }
 
     /// The paths of its secrets and configs. The engine mounts each from a tmpfs, where its name is its id.
@@ -372,9 +372,9 @@ impl Process {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use facts::{Fact, FactGroup, Gap, Source};
     use std::fs;
     use std::os::unix::fs::symlink;
+    use swarm_facts::{Fact, FactGroup, Gap, Source};
 
     fn container(id: &str, pid: u32) -> Container {
         let source = Source { need: FactGroup::TaskNetns, artifact: String::new(), origin: String::new() };

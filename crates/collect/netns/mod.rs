@@ -7,8 +7,6 @@ mod vip_probe;
 pub(super) use vip_probe::connect_all;
 
 use super::{Artifact, ArtifactLocation, Session, spawn_detached};
-use facts::container::Container;
-use facts::{Fact, FactGroup, GapReason, artifact};
 use futures_util::future::join;
 use futures_util::stream::{self, StreamExt};
 use inside::Inside;
@@ -16,6 +14,8 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use swarm_facts::container::Container;
+use swarm_facts::{Fact, FactGroup, GapReason, artifact};
 
 pub(super) use dns::ask;
 pub(super) use inside::{Process, is_own_id, knows_services};

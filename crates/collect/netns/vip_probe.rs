@@ -3,11 +3,11 @@
 use super::{Duration, Instant};
 use crate::join_all;
 use crate::probe::tcp;
-use facts::container::{Connect, Netns};
-use facts::host::Protocol;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use swarm_facts::container::{Connect, Netns};
+use swarm_facts::host::Protocol;
 
 /// Timeout of one connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
@@ -52,8 +52,8 @@ pub(crate) fn connect_all(targets: Vec<SocketAddr>) -> io::Result<Vec<Connect>> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use facts::container::DnsAnswer;
-    use facts::host::{Listener, Owner};
+    use swarm_facts::container::DnsAnswer;
+    use swarm_facts::host::{Listener, Owner};
 
     fn answer(name: &str, addrs: &[&str]) -> DnsAnswer {
         let addrs = addrs.iter().map(|addr| addr.parse().unwrap()).collect();

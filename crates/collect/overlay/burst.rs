@@ -5,8 +5,6 @@
 
 use super::echo::{IcmpSocket, Request, SMALL, Sent};
 use crate::probe::{BURST_ECHOES, BURST_INTERVAL, burst_group};
-use facts::link::{Burst, Outcome};
-use facts::overlay::{Echo, Peer};
 use socket2::{Domain, Socket, Type};
 use std::collections::BTreeMap;
 use std::io;
@@ -14,6 +12,8 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::panic::resume_unwind;
 use std::thread;
 use std::time::{Duration, Instant};
+use swarm_facts::link::{Burst, Outcome};
+use swarm_facts::overlay::{Echo, Peer};
 
 /// How long the last replies may take: four times the round-trip time of the slowest peer, within these limits.
 const TIMEOUT: Duration = Duration::from_millis(300);

@@ -4,11 +4,11 @@
 
 use crate::bpf;
 use crate::ip::{self, word};
-use facts::overlay::Capture as Counts;
 use socket2::{SockFilter, Type};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
+use swarm_facts::overlay::Capture as Counts;
 
 /// The captured length in bytes: enough for an echo inside a VXLAN packet.
 const SNAP: u16 = 160;

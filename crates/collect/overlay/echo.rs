@@ -7,7 +7,6 @@ use super::capture::{Capture, Encapsulation};
 use super::tables::Endpoint;
 use crate::bpf;
 use crate::ip::{self, word};
-use facts::overlay::{Echo, Peer, SizedEcho};
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns};
 use nix::sys::socket::sockopt::{RcvBufForce, ReceiveTimestampns};
@@ -23,6 +22,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddrV4, UdpSocket};
 use std::os::fd::AsRawFd;
 use std::thread;
 use std::time::{Duration, Instant, UNIX_EPOCH};
+use swarm_facts::overlay::{Echo, Peer, SizedEcho};
 
 /// The timeout of each of the two attempts. Both together are shorter than the timeout of a probe on the underlay, so that
 /// they do not lengthen a run.

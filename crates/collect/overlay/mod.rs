@@ -15,16 +15,16 @@ mod vxlan;
 
 use super::{Artifact, ArtifactLocation, Session, files, netlink, netns, spawn_detached, why};
 use crate::join_all;
-use facts::container::Container;
-use facts::network::Network;
-use facts::overlay::{DataPlane, Overlay};
-use facts::{Fact, GapReason, artifact};
 use nix::sched::{CloneFlags, setns};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
+use swarm_facts::container::Container;
+use swarm_facts::network::Network;
+use swarm_facts::overlay::{DataPlane, Overlay};
+use swarm_facts::{Fact, GapReason, artifact};
 use tables::{Endpoint, Tables};
 use tracing::debug;
 
@@ -53,7 +53,7 @@ pub(super) async fn overlays(session: &Session) -> Vec<Artifact> {
     // Only of a large swarm the nodes to probe are chosen, which needs the node list.
     let peers = networks.iter().filter_map(|network| network.peers.as_ref()).map(Vec::len).max();
     let skipped = match peers {
-        Some(peers) if facts::is_probed_whole(peers) => BTreeSet::new(),
+        Some(peers) if swarm_facts::is_probed_whole(peers) => BTreeSet::new(),
         _ => session.not_probed().await,
     };
     let probes = networks.into_iter().enumerate().map(|(at, network)| {
@@ -250,7 +250,7 @@ impl Paths {
         enter_inside()?;
         let links = netlink::links().map_err(|error| why(&error, "read the interfaces of the overlay"))?;
         let on_overlay = |endpoint: &Endpoint| {
-            let covers = |link: &&facts::host::Interface| {
+            let covers = |link: &&swarm_facts::host::Interface| {
                 link.addresses.iter().any(|own| own.prefix < 32 && own.covers(endpoint.addr.into()))
             };
             links.iter().find(covers).map(|link| link.mtu)

@@ -2,12 +2,12 @@
 //! kernel are read a moment later.
 
 use crate::Session;
-use facts::GapReason;
-use facts::network::{EndpointRecord, Network};
-use facts::overlay::DataPlane;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
+use swarm_facts::GapReason;
+use swarm_facts::network::{EndpointRecord, Network};
+use swarm_facts::overlay::DataPlane;
 
 /// The engine forgets an endpoint within this time after it has removed its entries.
 const CATCH_UP: Duration = Duration::from_millis(200);
@@ -61,7 +61,7 @@ async fn inspect(session: &Session, network: &Network) -> Option<Network> {
     let path = format!("/networks/{}?verbose=true", network.id);
     let answer = session.engine().await.ok()?.json(&path);
     let answer = tokio::time::timeout(session.options.deadline / 4, answer).await.ok()?.ok()?;
-    facts::parse::inspected_network(&answer)
+    swarm_facts::parse::inspected_network(&answer)
 }
 
 #[cfg(test)]

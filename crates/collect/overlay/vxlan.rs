@@ -3,13 +3,13 @@
 
 use super::{enter, open, tables};
 use crate::{firewall, netlink, why};
-use facts::GapReason;
-use facts::host::Interface;
-use facts::overlay::{EngineNamespaces, FilteredOverlay, IdleInterface, NarrowInterface, VxlanDevice};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::thread;
 use std::time::Duration;
+use swarm_facts::GapReason;
+use swarm_facts::host::Interface;
+use swarm_facts::overlay::{EngineNamespaces, FilteredOverlay, IdleInterface, NarrowInterface, VxlanDevice};
 
 /// The maximum number of namespaces that are read.
 const MAX_NAMESPACES: usize = 512;

@@ -2,12 +2,12 @@
 
 use super::{BURST_ECHOES, BURST_INTERVAL, outcome};
 use crate::join_all;
-use facts::link::{Burst, Outcome};
 use std::net::IpAddr;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, Instant};
 use surge_ping::{Client, Config, ICMP, IcmpPacket, PingIdentifier, PingSequence, SurgeError};
+use swarm_facts::link::{Burst, Outcome};
 
 /// The number of echoes to a silent peer: one packet may be lost.
 const TRIES: u32 = 2;

@@ -5,16 +5,16 @@ pub(super) mod tcp;
 
 use super::join::manager::greet;
 use super::{Artifact, ArtifactLocation, Session};
-use facts::host::Protocol;
-use facts::join::TlsHandshake;
-use facts::link::{Attempt, Outcome, Peer, Probe};
-use facts::swarm::{GOSSIP_PORT, LocalState};
-use facts::{Fact, FactGroup, artifact};
 use futures_util::FutureExt;
 use futures_util::stream::{self, StreamExt};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
+use swarm_facts::host::Protocol;
+use swarm_facts::join::TlsHandshake;
+use swarm_facts::link::{Attempt, Outcome, Peer, Probe};
+use swarm_facts::swarm::{GOSSIP_PORT, LocalState};
+use swarm_facts::{Fact, FactGroup, artifact};
 use tracing::debug;
 
 /// A burst: the number of echoes to each node, on the underlay and over an overlay.

@@ -1,11 +1,11 @@
 //! TCP probes.
 
 use super::outcome;
-use facts::link::Outcome;
 use socket2::SockRef;
 use std::io;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
+use swarm_facts::link::Outcome;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 use tracing::debug;

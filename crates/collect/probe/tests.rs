@@ -1,10 +1,10 @@
 //! Probes of loopback addresses in a separate network namespace, with a real firewall.
 
 use super::*;
-use facts::swarm::GOSSIP_PORT;
 use nix::sched::{CloneFlags, unshare};
 use std::net::{IpAddr, TcpListener};
 use std::time::Duration;
+use swarm_facts::swarm::GOSSIP_PORT;
 
 const DEADLINE: Duration = Duration::from_millis(300);
 
@@ -28,7 +28,7 @@ pub(crate) fn in_new_namespace<T: Send + 'static>(
     match std::thread::spawn(within).join().unwrap() {
         Ok(seen) => Some(seen),
         Err(why) => {
-            lab::skip(&why);
+            swarm_lab::skip(&why);
             None
         }
     }

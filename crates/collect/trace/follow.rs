@@ -4,12 +4,12 @@ use super::tap::Tap;
 use super::{Way, is_answer, misaddressed, routing, unresolved};
 use crate::firewall;
 use crate::probe::tcp;
-use facts::loss::{Loss, Namespace, Obstacle};
 use nix::sched::{CloneFlags, setns};
 use std::fs::File;
 use std::io;
 use std::net::Ipv4Addr;
 use std::time::Duration;
+use swarm_facts::loss::{Loss, Namespace, Obstacle};
 use tokio::net::TcpSocket;
 
 const ANSWERED_WITHIN: Duration = Duration::from_millis(250);

@@ -1,10 +1,10 @@
 //! Finds a packet that left by a wrong route or with a wrong MAC address. It travels on, so it is last seen far from the mistake.
 
 use crate::{neighbour, netlink};
-use facts::host::{Neighbour, NeighbourState, Route};
-use facts::loss::{Namespace, Obstacle, Sighting};
 use std::io;
 use std::net::IpAddr;
+use swarm_facts::host::{Neighbour, NeighbourState, Route};
+use swarm_facts::loss::{Namespace, Obstacle, Sighting};
 
 /// The first namespace on the way with such a route, or with a static entry that another one contradicts.
 pub(super) fn find(

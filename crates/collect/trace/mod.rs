@@ -8,16 +8,16 @@ mod unresolved;
 
 use crate::connections::request;
 use crate::{Artifact, ArtifactLocation, Session, firewall, join_all, overlay, spawn_detached};
-use facts::connection::request::Reply;
-use facts::connection::{Client, sockets};
-use facts::container::Container;
-use facts::link::Outcome;
-use facts::loss::{Loss, Namespace};
-use facts::network::Network;
-use facts::{FactGroup, Host, Snapshot, artifact};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
+use swarm_facts::connection::request::Reply;
+use swarm_facts::connection::{Client, sockets};
+use swarm_facts::container::Container;
+use swarm_facts::link::Outcome;
+use swarm_facts::loss::{Loss, Namespace};
+use swarm_facts::network::Network;
+use swarm_facts::{FactGroup, Host, Snapshot, artifact};
 
 /// The most failed connections that are followed.
 const MAX_FOLLOWED: usize = 3;

@@ -1,11 +1,11 @@
 //! Asks the kernel how it routes a packet in the namespace of this thread, as `ip route get` does.
 
 use crate::netlink;
-use facts::host::Route;
-use facts::loss::{Loss, Namespace, Obstacle};
 use netlink_packet_route::route::{RouteAddress, RouteAttribute, RouteMessage, RouteType};
 use netlink_packet_route::{AddressFamily, RouteNetlinkMessage};
 use std::net::{IpAddr, Ipv4Addr};
+use swarm_facts::host::Route;
+use swarm_facts::loss::{Loss, Namespace, Obstacle};
 
 /// An address behind the default route (RFC 5737). Nothing is sent to it.
 const OUTSIDE: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 1));

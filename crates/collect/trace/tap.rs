@@ -2,13 +2,13 @@
 
 use crate::ip::{self, word};
 use crate::{bpf, netlink};
-use facts::loss::{Namespace, Sighting};
 use nix::sys::socket::{ControlMessageOwned, LinkAddr, MsgFlags, recvmsg, setsockopt, sockopt};
 use nix::sys::time::TimeSpec;
 use socket2::{Socket, Type};
 use std::collections::BTreeMap;
 use std::io::{self, IoSliceMut};
 use std::os::fd::AsRawFd;
+use swarm_facts::loss::{Namespace, Sighting};
 
 const TCP: u8 = 6;
 const UDP: u8 = 17;

@@ -1,8 +1,6 @@
 //! Finds a task that does not answer ARP. No packet leaves its clients, so they look like the place of the fault.
 
 use crate::{bpf, neighbour, netlink};
-use facts::host::Address;
-use facts::loss::Namespace;
 use nix::ifaddrs::getifaddrs;
 use nix::sys::socket::{LinkAddr, MsgFlags, recv, sendto};
 use socket2::{Domain, Socket, Type};
@@ -10,6 +8,8 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::fd::AsRawFd;
 use std::time::Duration;
+use swarm_facts::host::Address;
+use swarm_facts::loss::Namespace;
 
 /// Both ends are on this node, where the kernel answers at once.
 const ANSWERED_WITHIN: Duration = Duration::from_millis(30);

@@ -1,9 +1,9 @@
 //! The limits and counters of a control group, in version 1 and 2.
 
 use crate::netns::Process;
-use facts::usage::{Gauge, Resource};
-use facts::{ContainerId, GapReason};
 use std::path::{Path, PathBuf};
+use swarm_facts::usage::{Gauge, Resource};
+use swarm_facts::{ContainerId, GapReason};
 
 /// The most processes of a task that are looked at.
 const MAX_PROCESSES: usize = 128;

@@ -8,10 +8,10 @@ use crate::connections::request;
 use crate::netns::Process;
 use crate::{Artifact, ArtifactLocation, Session, spawn_detached};
 use cgroup::{Cgroup, Throttling};
-use facts::container::Container;
-use facts::usage::Usage;
-use facts::{GapReason, artifact};
 use std::time::{Duration, Instant};
+use swarm_facts::container::Container;
+use swarm_facts::usage::Usage;
+use swarm_facts::{GapReason, artifact};
 
 /// The most tasks that are read.
 const MAX_TASKS: usize = 256;
@@ -98,7 +98,7 @@ async fn measure(session: &Session) -> Result<Vec<Usage>, GapReason> {
         for (task, early) in watched.iter().zip(early) {
             let is_asked = focus
                 .as_ref()
-                .is_some_and(|name| facts::service::is_meant(name, &task.container.service_name));
+                .is_some_and(|name| swarm_facts::service::is_meant(name, &task.container.service_name));
             let is_listed = (may_fail || is_asked) && listed < MAX_LISTED;
             listed += usize::from(is_listed);
             all.extend(task.read(is_listed).or(early));

@@ -2,11 +2,11 @@
 
 use super::cgroup::field;
 use crate::netns::Process;
-use facts::usage::{Connections, Gauge, Processes, Resource};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::net::{IpAddr, Ipv6Addr};
+use swarm_facts::usage::{Connections, Gauge, Processes, Resource};
 
 /// The most kinds of processes, and the most peers, that are kept.
 const MAX_KEPT: usize = 12;

@@ -4,12 +4,12 @@ mod portrait;
 
 use crate::judge::{Diagnosis, Member};
 use crate::policy::Policy;
-use facts::{NodeName, Timestamp};
-use model::{Severity, Subject};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use terminal::error::ExpectedError;
+use swarm_facts::{NodeName, Timestamp};
+use swarm_model::{Severity, Subject};
+use swarm_terminal::error::ExpectedError;
 
 pub use portrait::{Area, Portrait};
 
@@ -90,19 +90,19 @@ impl Read {
     /// Reads a bundle.
     pub fn of(path: &Path) -> Result<Self, ExpectedError> {
         let mut read = Self { portraits: BTreeMap::new(), members: Vec::new() };
-        bundle::each(path, &mut |bundle| read.take(bundle))?;
+        swarm_bundle::each(path, &mut |bundle| read.take(bundle))?;
         Ok(read)
     }
 
     /// The bundle of one node.
-    pub fn one(bundle: facts::bundle::Bundle) -> Self {
+    pub fn one(bundle: swarm_facts::bundle::Bundle) -> Self {
         let mut read = Self { portraits: BTreeMap::new(), members: Vec::new() };
         read.take(bundle);
         read
     }
 
-    fn take(&mut self, bundle: facts::bundle::Bundle) {
-        let snapshot = facts::Snapshot::from_bundle(&bundle);
+    fn take(&mut self, bundle: swarm_facts::bundle::Bundle) {
+        let snapshot = swarm_facts::Snapshot::from_bundle(&bundle);
         let portrait = Portrait::of(&bundle, &snapshot);
         self.portraits.insert(portrait.host.clone(), portrait);
         self.members.push(Member::of(bundle));

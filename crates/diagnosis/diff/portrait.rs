@@ -2,14 +2,14 @@
 //! out: times, counters, ids, tasks, and whatever comes and goes with a container.
 
 use super::PRESENT;
-use facts::artifact::{self, Artifact as _};
-use facts::bundle::Bundle;
-use facts::firewall::Chain;
-use facts::host::Interface;
-use facts::{Fact, FactGroup, NodeName, Snapshot, Timestamp};
 use serde::Serialize;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use swarm_facts::artifact::{self, Artifact as _};
+use swarm_facts::bundle::Bundle;
+use swarm_facts::firewall::Chain;
+use swarm_facts::host::Interface;
+use swarm_facts::{Fact, FactGroup, NodeName, Snapshot, Timestamp};
 
 /// What a fact is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -119,7 +119,7 @@ impl Portrait {
         }
     }
 
-    fn engine(&mut self, host: &facts::Host) {
+    fn engine(&mut self, host: &swarm_facts::Host) {
         if let Some(version) = self.seen(Area::Engine, &host.version) {
             self.put(Area::Engine, "version", &version.engine);
             self.put(Area::Engine, "API", &version.api);
@@ -173,7 +173,7 @@ impl Portrait {
         }
     }
 
-    fn network(&mut self, host: &facts::Host) {
+    fn network(&mut self, host: &swarm_facts::Host) {
         if let Some(interfaces) = self.seen(Area::Interfaces, &host.interfaces) {
             for interface in interfaces.iter().filter(|interface| lasts(interface)) {
                 let state = if interface.up { "up" } else { "down" };
@@ -221,9 +221,9 @@ impl Portrait {
         if let Some(listeners) = self.seen(Area::Sockets, &host.listeners) {
             for it in listeners {
                 let owner = match &it.owner {
-                    facts::host::Owner::Process { name, .. } => name.as_str(),
-                    facts::host::Owner::Kernel => "the kernel",
-                    facts::host::Owner::Unknown => "unknown",
+                    swarm_facts::host::Owner::Process { name, .. } => name.as_str(),
+                    swarm_facts::host::Owner::Kernel => "the kernel",
+                    swarm_facts::host::Owner::Unknown => "unknown",
                 };
                 self.put(Area::Sockets, format!("{}/{} on {}", it.port, it.protocol, it.addr), owner);
             }
@@ -241,7 +241,7 @@ impl Portrait {
         }
     }
 
-    fn kernel(&mut self, host: &facts::Host) {
+    fn kernel(&mut self, host: &swarm_facts::Host) {
         if let Some(sysctls) = self.seen(Area::Sysctls, &host.sysctls) {
             for (key, value) in sysctls.0.iter().filter(|(key, _)| !key.ends_with("_count")) {
                 self.put(Area::Sysctls, key, value.trim());

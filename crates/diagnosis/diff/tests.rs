@@ -1,5 +1,5 @@
 use super::{Area, Difference, Read, of};
-use facts::bundle::Bundle;
+use swarm_facts::bundle::Bundle;
 
 fn demo() -> Bundle {
     crate::demo::without_leader().unwrap()
@@ -39,9 +39,12 @@ fn a_setting_that_changed_is_named_with_both_values() {
 #[test]
 fn what_could_not_be_seen_is_no_change() {
     let mut blind = demo();
-    for entry in blind.manifest.entries.iter_mut().filter(|entry| entry.need == facts::FactGroup::Sysctls) {
-        entry.status =
-            facts::bundle::ArtifactStatus::Failed { why: facts::GapReason::Denied { what: "a test".into() } };
+    for entry in
+        blind.manifest.entries.iter_mut().filter(|entry| entry.need == swarm_facts::FactGroup::Sysctls)
+    {
+        entry.status = swarm_facts::bundle::ArtifactStatus::Failed {
+            why: swarm_facts::GapReason::Denied { what: "a test".into() },
+        };
     }
     let difference = difference(blind);
     assert!(difference.changes.is_empty(), "{:?}", difference.changes);
@@ -52,7 +55,7 @@ fn what_could_not_be_seen_is_no_change() {
 fn of_different_machines_it_is_said_and_the_older_one_too() {
     let mut other = demo();
     other.manifest.host = "another".into();
-    other.manifest.taken = facts::Timestamp::UNIX_EPOCH;
+    other.manifest.taken = swarm_facts::Timestamp::UNIX_EPOCH;
     let difference = difference(other);
     assert!(difference.changes.is_empty());
     assert_eq!(difference.notes.len(), 3, "{:?}", difference.notes);

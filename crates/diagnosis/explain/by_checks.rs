@@ -2,16 +2,16 @@
 
 use super::paste::{Entry, ORIGIN, Paste, parsed};
 use super::{Advice, ExplainedError};
-use catalogue::KnownErrors;
-use checks::built_in;
-use facts::bundle::{self, ArtifactStatus, Bundle, Manifest};
-use facts::log::Extent;
-use facts::log::{Line, Log};
-use facts::parse::log::{Reading, read};
-use facts::{Fact, FactGroup, GapReason, SignedDuration, Snapshot, Source, Timestamp};
-use model::{BuiltIn, Check as _, CheckContext, Evidence, Finding, Findings, Risk};
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use swarm_catalogue::KnownErrors;
+use swarm_checks::built_in;
+use swarm_facts::bundle::{self, ArtifactStatus, Bundle, Manifest};
+use swarm_facts::log::Extent;
+use swarm_facts::log::{Line, Log};
+use swarm_facts::parse::log::{Reading, read};
+use swarm_facts::{Fact, FactGroup, GapReason, SignedDuration, Snapshot, Source, Timestamp};
+use swarm_model::{BuiltIn, Check as _, CheckContext, Evidence, Finding, Findings, Risk};
 
 /// The name of a host that the text does not name.
 const NODE: &str = "NODE";
@@ -70,7 +70,7 @@ fn judged(lines: Vec<Line>, extent: Extent, errors: KnownErrors) -> Vec<Finding>
     let source = |need| Source { need, artifact: String::new(), origin: ORIGIN.into() };
     if let Some(host) = snapshot.hosts.first_mut() {
         let value = Log { lines, lost: Vec::new(), ends: Some(taken), extent };
-        host.log = Fact::Seen(facts::Sourced { value, source: source(FactGroup::EngineLog) });
+        host.log = Fact::Seen(swarm_facts::Sourced { value, source: source(FactGroup::EngineLog) });
     }
     let mut ctx = CheckContext::new(&snapshot);
     ctx.errors = errors;

@@ -10,15 +10,15 @@ mod paste;
 mod rows;
 mod similar;
 
-use catalogue::{ErrorSource, KnownErrors, Meaning, Row};
-use checks::built_in;
-use checks::engine::{Known, known_line};
-use facts::log::{Level, Line, Program};
-use model::conditions::{Layer, Role};
-use model::{Condition, Effect, Meta, Severity};
 use paste::{Entry, Paste};
 use std::cmp::Reverse;
-use terminal::error::ExpectedError;
+use swarm_catalogue::{ErrorSource, KnownErrors, Meaning, Row};
+use swarm_checks::built_in;
+use swarm_checks::engine::{Known, known_line};
+use swarm_facts::log::{Level, Line, Program};
+use swarm_model::conditions::{Layer, Role};
+use swarm_model::{Condition, Effect, Meta, Severity};
+use swarm_terminal::error::ExpectedError;
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]

@@ -2,11 +2,11 @@
 
 use super::ExplainedError;
 use super::paste::Paste;
-use catalogue::{ErrorSource, Meaning};
-use facts::log::Level;
-use model::Severity;
-use model::conditions::Layer;
 use std::cmp::Reverse;
+use swarm_catalogue::{ErrorSource, Meaning};
+use swarm_facts::log::Level;
+use swarm_model::Severity;
+use swarm_model::conditions::Layer;
 
 /// The place of an answer. The first field that differs decides, and `false` comes first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

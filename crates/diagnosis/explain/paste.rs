@@ -1,13 +1,13 @@
 //! A text as people bring it, read into its messages.
 
 use super::journal::join_records;
-use facts::Timestamp;
-use facts::log::{Level, Line};
-use facts::parse::log::{Reading, read};
 use regex::Regex;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::sync::LazyLock;
+use swarm_facts::Timestamp;
+use swarm_facts::log::{Level, Line};
+use swarm_facts::parse::log::{Reading, read};
 
 /// The name of the paste in evidence.
 pub(super) const ORIGIN: &str = "the text";
@@ -254,11 +254,11 @@ impl Paste {
     pub(super) fn read(bytes: &[u8]) -> Result<Self, &'static regex::Error> {
         static SHAPES: LazyLock<Result<Shapes, regex::Error>> = LazyLock::new(Shapes::new);
         let shapes = SHAPES.as_ref()?;
-        let text = facts::encoding::decode(bytes).0.replace("\r\n", "\n");
+        let text = swarm_facts::encoding::decode(bytes).0.replace("\r\n", "\n");
         let start = text.rmatch_indices(['\n', '\r']).nth(MAX_LINES).map_or(0, |(at, _)| at + 1);
         let unread_lines = text[..start].matches(['\n', '\r']).count();
         let first_number = u32::try_from(unread_lines + 1).unwrap_or(1);
-        let text = redaction::redact_output(&text[start..]);
+        let text = swarm_redaction::redact_output(&text[start..]);
         let mut lines: Vec<String> = text.split(['\n', '\r']).map(|line| shapes.bare(line)).collect();
         join_records(&mut lines);
         join_wrapped(&mut lines, shapes);

@@ -2,10 +2,10 @@
 
 use super::paste::Entry;
 use super::{Advice, ExplainedError, meta, similar};
-use catalogue::{ErrorMatch, ErrorSource, KnownErrors, Node, Row, When};
-use facts::engine::EngineAction;
-use facts::log::Level;
-use model::{Command, Condition, Effect, Meta, Severity};
+use swarm_catalogue::{ErrorMatch, ErrorSource, KnownErrors, Node, Row, When};
+use swarm_facts::engine::EngineAction;
+use swarm_facts::log::Level;
+use swarm_model::{Command, Condition, Effect, Meta, Severity};
 
 /// How many characters more than a symptom a row has to match where nothing shows its place.
 const MARGIN: usize = 12;

@@ -1,8 +1,8 @@
 //! The sample of the catalogue that a message resembles, for one that no pattern matches.
 
-use catalogue::{ErrorSource, Row};
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
+use swarm_catalogue::{ErrorSource, Row};
 
 /// The places whose texts people type again: answers to their commands.
 const PLACES: [ErrorSource; 5] = [

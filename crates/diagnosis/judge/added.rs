@@ -3,8 +3,8 @@
 use super::conclude::verdict;
 use super::{Cause, Diagnosis, Ignored};
 use crate::policy::Policy;
-use model::Findings;
 use std::time::Duration;
+use swarm_model::Findings;
 
 impl Diagnosis {
     /// Puts these findings first, unless the policy excludes their check by name or ignores them.

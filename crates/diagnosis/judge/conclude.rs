@@ -3,13 +3,13 @@
 use super::runner::TimedFindings;
 use super::{Diagnosis, Header, Ignored, Map, MountedSecrets, ServiceMap, Status, Verdict, too_early};
 use crate::policy::{IgnoreReason, Policy};
-use facts::bundle::{ArtifactStatus, Entry, Manifest};
-use facts::{FactGroup, GapReason};
-use model::conditions::observe::{self, Observer};
-use model::conditions::{Cause, Model, Observation};
-use model::{CheckContext, Finding, Findings, Severity};
 use std::collections::BTreeMap;
 use std::time::Duration;
+use swarm_facts::bundle::{ArtifactStatus, Entry, Manifest};
+use swarm_facts::{FactGroup, GapReason};
+use swarm_model::conditions::observe::{self, Observer};
+use swarm_model::conditions::{Cause, Model, Observation};
+use swarm_model::{CheckContext, Finding, Findings, Severity};
 
 /// Builds the diagnosis from the results of all checks.
 pub(super) fn conclude(
@@ -27,11 +27,11 @@ pub(super) fn conclude(
 
     // Move all findings into one list. Each result keeps its gaps.
     let observer = Observer::of_swarm(snapshot);
-    let withheld = facts::hidden::withheld_on(&[snapshot]);
+    let withheld = swarm_facts::hidden::withheld_on(&[snapshot]);
     let mut found = Vec::new();
     let mut selected = Vec::new();
     for (index, (out, _)) in results.iter_mut().enumerate() {
-        bundle::leave_unknown(out, manifest);
+        swarm_bundle::leave_unknown(out, manifest);
         out.withhold_in_gaps(&withheld);
         out.unknown.sort();
         out.unknown.dedup();
@@ -44,9 +44,9 @@ pub(super) fn conclude(
     }
 
     // Adapt the findings to this swarm, and take its secrets out of them.
-    checks::service::drop_removed_services(&mut found, snapshot);
-    checks::engine::name_in_effects(&mut found, snapshot);
-    model::fit_remedies(&mut found, snapshot);
+    swarm_checks::service::drop_removed_services(&mut found, snapshot);
+    swarm_checks::engine::name_in_effects(&mut found, snapshot);
+    swarm_model::fit_remedies(&mut found, snapshot);
     for finding in &mut found {
         finding.withhold(&withheld, snapshot);
     }

@@ -1,8 +1,8 @@
 //! Options of daemon.json that differ between nodes that are judged together.
 
-use facts::Host;
 use serde_json::Value;
 use std::collections::BTreeMap;
+use swarm_facts::Host;
 
 /// Options by whose difference a service behaves differently from node to node.
 const OPTIONS: &[&str] = &[

@@ -1,14 +1,14 @@
 //! Which machines are judged together, who of them speaks for the swarm, and what is odd about the company.
 
 use super::config_drift::{self, Options};
-use facts::bundle::ArtifactStatus;
-use facts::bundle::{Bundle, Manifest};
-use facts::swarm::Node;
-use facts::swarm::saved_ip;
-use facts::{FactGroup, NodeName, SignedDuration, Snapshot, Timestamp};
-use model::members::identity::{Identity, Roster, known_to};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use swarm_facts::bundle::ArtifactStatus;
+use swarm_facts::bundle::{Bundle, Manifest};
+use swarm_facts::swarm::Node;
+use swarm_facts::swarm::saved_ip;
+use swarm_facts::{FactGroup, NodeName, SignedDuration, Snapshot, Timestamp};
+use swarm_model::members::identity::{Identity, Roster, known_to};
 
 /// Bundles that are further apart get a note: the cluster may have changed in between.
 const MAX_BUNDLE_SPREAD: SignedDuration = SignedDuration::from_mins(15);
@@ -27,14 +27,14 @@ pub struct Member {
 impl Member {
     /// A machine's bundle, read; the bytes are not needed any more.
     pub fn of(bundle: Bundle) -> Self {
-        let snapshot = facts::Snapshot::from_bundle(&bundle);
+        let snapshot = swarm_facts::Snapshot::from_bundle(&bundle);
         Self { snapshot, manifest: bundle.manifest }
     }
 
     /// The same for a bundle that was just collected. Checks see its values, and reports withhold what a written bundle would.
     pub fn collected(bundle: Bundle) -> Self {
-        let (mut snapshot, manifest) = (facts::Snapshot::from_bundle(&bundle), bundle.manifest.clone());
-        snapshot.withhold(bundle::withheld_words(bundle, &snapshot));
+        let (mut snapshot, manifest) = (swarm_facts::Snapshot::from_bundle(&bundle), bundle.manifest.clone());
+        snapshot.withhold(swarm_bundle::withheld_words(bundle, &snapshot));
         Self { snapshot, manifest }
     }
 }

@@ -1,11 +1,11 @@
 //! The head of a report: where, when and on what.
 
 use crate::matrix::{Path, State, rows};
-use facts::bundle::Manifest;
-use facts::link::{Attempt, Outcome, Peer, Probe};
-use facts::{GapReason, Host, NodeName, Snapshot, TaskState, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use swarm_facts::bundle::Manifest;
+use swarm_facts::link::{Attempt, Outcome, Peer, Probe};
+use swarm_facts::{GapReason, Host, NodeName, Snapshot, TaskState, Timestamp};
 
 /// Where, when and on what.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,7 +91,7 @@ pub(super) fn header(snapshot: &Snapshot, manifest: &Manifest) -> Header {
 }
 
 fn other_task_nodes(snapshot: &Snapshot) -> usize {
-    let examined: BTreeSet<_> = snapshot.hosts.iter().filter_map(facts::Host::own_id).collect();
+    let examined: BTreeSet<_> = snapshot.hosts.iter().filter_map(swarm_facts::Host::own_id).collect();
     let running = snapshot
         .tasks
         .get()
@@ -150,7 +150,7 @@ fn echoes(host: &Host) -> BTreeMap<IpAddr, u32> {
 }
 
 /// What the other nodes answered.
-pub(super) fn peers(snapshot: &Snapshot, thresholds: model::Thresholds) -> Vec<PeerAnswers> {
+pub(super) fn peers(snapshot: &Snapshot, thresholds: swarm_model::Thresholds) -> Vec<PeerAnswers> {
     let mut peers = Vec::new();
     for host in &snapshot.hosts {
         let echoes = echoes(host);

@@ -1,13 +1,13 @@
 //! The known part of the swarm: its nodes, and the state of the paths between them.
 
 use crate::matrix::{Path, Row, State, rows};
-use facts::link::{Attempt, Outcome, Peer, Probe};
-use facts::swarm::Node;
-use facts::{Host, Snapshot};
-use model::CheckContext;
-use model::conditions::Observation;
-use model::conditions::observe::{self, Observer};
 use std::collections::BTreeMap;
+use swarm_facts::link::{Attempt, Outcome, Peer, Probe};
+use swarm_facts::swarm::Node;
+use swarm_facts::{Host, Snapshot};
+use swarm_model::CheckContext;
+use swarm_model::conditions::Observation;
+use swarm_model::conditions::observe::{self, Observer};
 
 /// The nodes and the paths between them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -164,7 +164,7 @@ impl Gathering {
                 addr: addr.map(|addr| addr.to_string()),
                 role,
                 state: Some(node.state.as_str().to_owned()),
-                availability: (node.availability != facts::Availability::Active)
+                availability: (node.availability != swarm_facts::Availability::Active)
                     .then(|| node.availability.to_string()),
                 looked_at: false,
             },

@@ -17,20 +17,20 @@ mod too_early;
 
 use crate::policy::Policy;
 use conclude::conclude;
-use facts::Snapshot;
-use facts::bundle::Manifest;
-use model::{Check, CheckContext};
 use runner::run_all;
+use swarm_facts::Snapshot;
+use swarm_facts::bundle::Manifest;
+use swarm_model::{Check, CheckContext};
 
 pub use gather::{Member, Profile, names};
 pub use header::{Header, PeerAnswers};
 pub use map::{Link, Map, MapNode, Role};
-pub use model::conditions::Cause;
 pub use mounted_secrets::MountedSecrets;
 pub use result::{Diagnosis, Ignored, NOT_EXAMINED, Status, Verdict};
 pub use service_map::{Branch, Mapped, ServiceMap};
 pub use sighting::{Requested, Sighting};
 pub use swarm::{judge_each, judge_swarm};
+pub use swarm_model::conditions::Cause;
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]

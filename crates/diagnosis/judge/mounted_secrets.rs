@@ -3,10 +3,10 @@
 //! The doctor can take a secret out only if it reads the file: as root, on the node, while the container runs.
 
 use super::sighting::sources;
-use facts::service::{Changed, Service, Task};
-use facts::{FactGroup, TaskState};
-use model::{CheckContext, Finding, Subject};
 use std::collections::{BTreeMap, BTreeSet};
+use swarm_facts::service::{Changed, Service, Task};
+use swarm_facts::{FactGroup, TaskState};
+use swarm_model::{CheckContext, Finding, Subject};
 
 /// The kinds of facts that have the output of programs and of their health checks.
 const WITH_OUTPUT: [FactGroup; 4] =
@@ -26,7 +26,7 @@ enum Mounted {
 
 impl MountedSecrets {
     pub(super) fn new(ctx: &CheckContext<'_>, is_root: bool) -> Self {
-        let examined: BTreeSet<_> = ctx.snapshot.hosts.iter().filter_map(facts::Host::own_id).collect();
+        let examined: BTreeSet<_> = ctx.snapshot.hosts.iter().filter_map(swarm_facts::Host::own_id).collect();
         let is_unreadable = |task: &Task| match &task.state {
             TaskState::Running => !is_root || task.node.as_ref().is_none_or(|node| !examined.contains(node)),
             state => matches!(state, TaskState::Failed | TaskState::Complete),
@@ -57,7 +57,7 @@ impl MountedSecrets {
     ///
     /// It does not rely on the secrets having been read, so it is fit for text that leaves the host unseen.
     pub fn may_be_quoted_in(&self, finding: &Finding) -> bool {
-        let check = checks::built_in().find(|check| check.meta.id == finding.check);
+        let check = swarm_checks::built_in().find(|check| check.meta.id == finding.check);
         let reads_output =
             check.is_none_or(|check| check.meta.needs.iter().any(|need| WITH_OUTPUT.contains(need)));
         (reads_output || has_output(finding))

@@ -2,12 +2,12 @@
 
 use super::{Header, Map, MountedSecrets, Requested, ServiceMap};
 use crate::policy::IgnoreReason;
-use facts::{FactGroup, Gap, GapReason};
-use model::conditions::{Cause, Observation};
-use model::{Finding, Severity, Step, Str, Subject};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use terminal::exit::{ExitCode, FailOn};
+use swarm_facts::{FactGroup, Gap, GapReason};
+use swarm_model::conditions::{Cause, Observation};
+use swarm_model::{Finding, Severity, Step, Str, Subject};
+use swarm_terminal::exit::{ExitCode, FailOn};
 
 /// The id under which reports list the nodes that were to be examined and were not.
 pub const NOT_EXAMINED: &str = "swarm/node-not-examined";

@@ -1,9 +1,9 @@
 //! Runs checks in parallel, and keeps the panic of one from stopping the others.
 
-use facts::{FactGroup, Gap, GapReason, Source, parallel};
-use model::{Check, CheckContext, Finding, Findings, Subject};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
+use swarm_facts::{FactGroup, Gap, GapReason, Source, parallel};
+use swarm_model::{Check, CheckContext, Finding, Findings, Subject};
 
 /// The result of a check, and how long it took.
 pub(super) type TimedFindings<'c> = (Findings<'c>, Duration);

@@ -1,7 +1,7 @@
 //! Whether a few causes explain the broken paths between the nodes.
 
 use super::Cause;
-use model::Finding;
+use swarm_model::Finding;
 
 /// The most causes that count as few.
 const FEW: usize = 3;

@@ -1,11 +1,11 @@
 //! The services, what each connects to, and the state of those connections.
 
-use facts::{NodeName, TaskState};
-use model::conditions::State;
-use model::paths::{ClientService, Trace};
-use model::tasks::task_slots::is_on_down_node;
-use model::{CheckContext, Finding, Severity, Subject};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use swarm_facts::{NodeName, TaskState};
+use swarm_model::conditions::State;
+use swarm_model::paths::{ClientService, Trace};
+use swarm_model::tasks::task_slots::is_on_down_node;
+use swarm_model::{CheckContext, Finding, Severity, Subject};
 
 /// With more services than this, connections are not drawn.
 const MAX_CONNECTED: usize = 300;

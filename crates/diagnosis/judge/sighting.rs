@@ -2,10 +2,10 @@
 
 use super::swarm::of_cluster;
 use super::{Diagnosis, NOT_EXAMINED};
-use facts::{FactGroup, Gap, NodeName};
-use model::{Evidence, Finding, Subject};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use swarm_facts::{FactGroup, Gap, NodeName};
+use swarm_model::{Evidence, Finding, Subject};
 
 /// The outcome of one of the `urls` in the configuration.
 #[derive(Clone, Debug)]
@@ -70,7 +70,7 @@ impl Sighting {
         if self.witnesses.iter().any(|node| is_out_of_sight(node, later)) {
             return false;
         }
-        if !self.urls.is_empty() || self.check == checks::request_failed::META.id {
+        if !self.urls.is_empty() || self.check == swarm_checks::request_failed::META.id {
             let is_own =
                 |requested: &&Requested| self.urls.is_empty() || self.urls.contains(&requested.digest);
             return later.requested.iter().filter(is_own).all(|requested| requested.is_answered);
@@ -124,5 +124,5 @@ fn gaps<'a>(diagnosis: &'a Diagnosis, check: &'a str) -> impl Iterator<Item = &'
 }
 
 fn digest((subject, gap): &(Subject, Gap)) -> String {
-    format!("{:.16}", os::sha256::of(format!("{subject} {}", gap.why)))
+    format!("{:.16}", swarm_os::sha256::of(format!("{subject} {}", gap.why)))
 }

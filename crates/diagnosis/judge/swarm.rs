@@ -12,19 +12,19 @@ use super::runner::run_check;
 use super::scattered::scattered;
 use super::{Diagnosis, Header, Map, header};
 use crate::policy::Policy;
-use facts::bundle::Manifest;
-use facts::log::Level;
-use facts::{Fact, FactGroup, Gap, Host, NodeName, Snapshot, Source};
-use model::conditions::Observation;
-use model::engine_history::is_history;
-use model::links::gossip::gossip_members;
-use model::{Check, CheckContext, Confidence, Finding, Findings, Severity, Subject};
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::num::NonZero;
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
+use swarm_facts::bundle::Manifest;
+use swarm_facts::log::Level;
+use swarm_facts::{Fact, FactGroup, Gap, Host, NodeName, Snapshot, Source};
+use swarm_model::conditions::Observation;
+use swarm_model::engine_history::is_history;
+use swarm_model::links::gossip::gossip_members;
+use swarm_model::{Check, CheckContext, Confidence, Finding, Findings, Severity, Subject};
 
 /// What the head of the report and the remedies read of a host, besides what the checks of the swarm need.
 const ALWAYS_KEPT: [FactGroup; 8] = [

@@ -1,10 +1,10 @@
 //! Keeps "broken" and "still starting" apart.
 
-use facts::GapReason;
-use model::conditions::{Model, Observation};
-use model::settling::Settling;
-use model::{CheckContext, Finding, Findings, Severity, Subject};
 use std::collections::BTreeSet;
+use swarm_facts::GapReason;
+use swarm_model::conditions::{Model, Observation};
+use swarm_model::settling::Settling;
+use swarm_model::{CheckContext, Finding, Findings, Severity, Subject};
 use tracing::debug;
 
 /// Makes unknown what a recent restart explains, and removes "starting" from each service that is seen to be broken.

@@ -1,14 +1,14 @@
 //! The paths from this node to every other node, by layer: proven, refuted or unknown, with the reason.
 
-use facts::{NodeName, Snapshot, Timestamp};
-use model::Thresholds;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use terminal::exit::ExitCode;
+use swarm_facts::{NodeName, Snapshot, Timestamp};
+use swarm_model::Thresholds;
+use swarm_terminal::exit::ExitCode;
 
-pub(crate) use model::links::path_tests::rows;
-pub use model::links::tested::{Layer, Path, Row, State};
+pub(crate) use swarm_model::links::path_tests::rows;
+pub use swarm_model::links::tested::{Layer, Path, Row, State};
 
 /// The paths from this node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

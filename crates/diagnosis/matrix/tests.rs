@@ -1,6 +1,6 @@
 use super::*;
-use facts::bundle::{ArtifactStatus, Bundle, Entry};
-use facts::{FactGroup, Snapshot};
+use swarm_facts::bundle::{ArtifactStatus, Bundle, Entry};
+use swarm_facts::{FactGroup, Snapshot};
 
 /// The paths of a swarm without a leader, with some artifacts replaced.
 fn paths(put: &[(FactGroup, &str, &str)]) -> Matrix {

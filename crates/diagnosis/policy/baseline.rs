@@ -1,12 +1,12 @@
 //! The baseline: a saved JSON report. Findings in it are ignored.
 
 use super::IgnoreReason;
-use facts::Timestamp;
-use model::{Finding, Severity, Subject};
-use os::input;
 use serde::Deserialize;
 use std::path::Path;
-use terminal::error::ExpectedError;
+use swarm_facts::Timestamp;
+use swarm_model::{Finding, Severity, Subject};
+use swarm_os::input;
+use swarm_terminal::error::ExpectedError;
 
 /// How many resolved findings are named.
 const MAX_LISTED: usize = 5;
@@ -84,7 +84,7 @@ impl Baseline {
         while let Some(one) = found.pop() {
             found.extend(one.consequences);
             entries.push(Entry {
-                check: checks::renamed(&one.check).map_or(one.check, str::to_owned),
+                check: swarm_checks::renamed(&one.check).map_or(one.check, str::to_owned),
                 subject: one.subject.into(),
                 severity: super::severity_named(&one.severity).map_err(refused)?,
                 summary: one.summary,

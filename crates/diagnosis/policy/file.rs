@@ -2,19 +2,19 @@
 
 use super::{Ignore, IgnoreReason, current, severity_named};
 use clap::ValueEnum as _;
-use facts::connection::request::Url;
-use model::{Severity, Thresholds};
-use options::CONFIGURATION;
-use os::input;
-use rules::Catalogue;
-use rules::check_id;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use terminal::error::ExpectedError;
-use terminal::exit::FailOn;
-use terminal::toml_place::{place, wrong};
+use swarm_facts::connection::request::Url;
+use swarm_model::{Severity, Thresholds};
+use swarm_options::CONFIGURATION;
+use swarm_os::input;
+use swarm_rules::Catalogue;
+use swarm_rules::check_id;
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::FailOn;
+use swarm_terminal::toml_place::{place, wrong};
 use toml::Spanned;
 
 const MAX_URLS: usize = 8;

@@ -2,9 +2,9 @@
 
 use super::IgnoreReason;
 use jiff::civil::Date;
-use model::{Finding, Subject};
-use rules::Catalogue;
-use rules::check_id;
+use swarm_model::{Finding, Subject};
+use swarm_rules::Catalogue;
+use swarm_rules::check_id;
 
 /// A rule: what is ignored, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{ErrorKind, Write as _};
 use std::path::Path;
-use terminal::error::ExpectedError;
+use swarm_terminal::error::ExpectedError;
 
 /// A file in which every setting is commented out.
 pub(super) const TEMPLATE: &str = include_str!("swarm-doctor.toml");

@@ -8,17 +8,17 @@ mod ignore;
 mod init;
 mod selection;
 
-use facts::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use model::{Finding, Severity, Thresholds};
-use options::Gate;
-use rules::Catalogue;
-use rules::check_id::{self, Resolved};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use terminal::error::{ExpectedError, notice};
-use terminal::exit::FailOn;
+use swarm_facts::Timestamp;
+use swarm_model::{Finding, Severity, Thresholds};
+use swarm_options::Gate;
+use swarm_rules::Catalogue;
+use swarm_rules::check_id::{self, Resolved};
+use swarm_terminal::error::{ExpectedError, notice};
+use swarm_terminal::exit::FailOn;
 
 pub use baseline::Baseline;
 use file::File;
@@ -50,7 +50,7 @@ pub struct Policy {
     /// Incomplete checks do not fail the run.
     pub allow_unknown: bool,
     /// The URLs that a live run requests.
-    pub urls: Vec<facts::connection::request::Url>,
+    pub urls: Vec<swarm_facts::connection::request::Url>,
     /// Checks that were named by an id that they had before.
     pub notices: BTreeSet<String>,
 }

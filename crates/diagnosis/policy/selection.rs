@@ -1,11 +1,11 @@
 //! Which checks run, and which facts they need.
 
 use super::current;
-use facts::FactGroup;
-use model::Meta;
-use rules::Catalogue;
 use std::collections::BTreeSet;
-use terminal::spelling::hint;
+use swarm_facts::FactGroup;
+use swarm_model::Meta;
+use swarm_rules::Catalogue;
+use swarm_terminal::spelling::hint;
 
 /// The header of a report is made of these.
 const HEAD: [FactGroup; 3] = [FactGroup::Info, FactGroup::Version, FactGroup::OsRelease];
@@ -67,11 +67,11 @@ impl Selection {
         while let Some(check) = next.pop() {
             let remaining = catalogue.metas().any(|other| id(other) == check && other.remaining);
             let causes =
-                catalogue.metas().filter(|other| id(other) == check).flat_map(checks::possible_causes);
+                catalogue.metas().filter(|other| id(other) == check).flat_map(swarm_checks::possible_causes);
             // What remains unexplained depends on all other checks.
             let others = catalogue.metas().filter(|_| remaining).map(id).filter(|other| *other != check);
             // A finding names the known regression that explains it.
-            let regression = checks::engine::regressions_behind(check);
+            let regression = swarm_checks::engine::regressions_behind(check);
             for cause in causes.chain(others).chain(regression) {
                 if !refused.contains(cause) && !asked.contains(cause) && behind.insert(cause) {
                     next.push(cause);
@@ -139,7 +139,7 @@ fn category(meta: &'static Meta) -> &'static str {
 
 /// The ids that a word selects.
 fn named(word: &str, catalogue: &Catalogue) -> Result<Vec<&'static str>, String> {
-    let all = catalogue.metas().chain([&checks::interrupted_fix::META]);
+    let all = catalogue.metas().chain([&swarm_checks::interrupted_fix::META]);
     let found: Vec<_> = all.filter(|meta| id(meta) == word || category(meta) == word).map(id).collect();
     if found.is_empty() {
         let known: BTreeSet<_> = catalogue.metas().flat_map(|meta| [category(meta), id(meta)]).collect();

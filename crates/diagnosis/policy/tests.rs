@@ -1,7 +1,7 @@
 use super::init::TEMPLATE;
 use super::*;
-use facts::FactGroup;
-use model::Meta;
+use swarm_facts::FactGroup;
+use swarm_model::Meta;
 
 fn parsed(text: &str) -> Result<File, String> {
     File::parse(text, Path::new("/etc/swarm-doctor.toml"), &Catalogue::default())
@@ -65,7 +65,7 @@ fn chosen(words: &[&str]) -> Result<Selection, String> {
 }
 
 fn meta(id: &str) -> &'static Meta {
-    &checks::built_in().find(|check| check.meta.id == id).unwrap().meta
+    &swarm_checks::built_in().find(|check| check.meta.id == id).unwrap().meta
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn checks_are_chosen_by_id_and_category_and_left_out_with_a_bang() {
 #[test]
 fn the_causes_of_what_is_asked_are_judged_and_what_is_left_out_is_not() {
     let peer = chosen(&["swarm/session-failed"]).unwrap();
-    let causes = checks::possible_causes(meta("swarm/session-failed"));
+    let causes = swarm_checks::possible_causes(meta("swarm/session-failed"));
     assert!(!causes.is_empty());
     for cause in causes.iter() {
         assert!(peer.judges(meta(cause)) && !peer.asks(meta(cause)), "{cause}");

@@ -2,9 +2,9 @@
 
 use super::sheet::{Section, join_present, row};
 use super::{Showing, node, settings};
-use facts::service::Service;
-use model::Subject;
 use std::collections::BTreeSet;
+use swarm_facts::service::Service;
+use swarm_model::Subject;
 
 impl<'a> Showing<'a> {
     pub(super) fn swarm(&self) -> Vec<Section> {

@@ -2,10 +2,10 @@
 
 use super::Showing;
 use super::sheet::{Section, row};
-use facts::connection::Line;
-use facts::detail::{Folded, folded};
-use facts::log::Level;
-use model::tasks::exit_output::is_error;
+use swarm_facts::connection::Line;
+use swarm_facts::detail::{Folded, folded};
+use swarm_facts::log::Level;
+use swarm_model::tasks::exit_output::is_error;
 
 /// How many lines stand beside other facts, and alone.
 pub(super) const SHORT: usize = 20;
@@ -72,7 +72,7 @@ impl Showing<'_> {
     /// The last lines. Where there are too many, older ones stay only if they are errors.
     fn log(&self, title: &str, mut lines: Vec<Folded>, containing: &str, most: usize) -> Section {
         // A search must not find what the answer withholds.
-        let withheld = facts::hidden::withheld_on(&[self.ctx.snapshot]);
+        let withheld = swarm_facts::hidden::withheld_on(&[self.ctx.snapshot]);
         lines
             .retain(|folded| withheld.mask(&folded.line).to_lowercase().contains(&containing.to_lowercase()));
         let (omitted, mut rows) = (lines.len().saturating_sub(most), Vec::new());

@@ -10,14 +10,14 @@ mod sheet;
 pub use sheet::{Row, Section, Sheet};
 
 use crate::Examination;
-use facts::{Host, Timestamp};
-use model::paths::{ClientService, callers};
-use model::{CheckContext, Subject};
 use sheet::{join_present, row};
 use std::collections::BTreeSet;
-use terminal::error::ExpectedError;
-use terminal::spelling::hint;
-use terminal::text::{cut_end, duration};
+use swarm_facts::{Host, Timestamp};
+use swarm_model::paths::{ClientService, callers};
+use swarm_model::{CheckContext, Subject};
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::spelling::hint;
+use swarm_terminal::text::{cut_end, duration};
 
 /// The most columns of one value.
 const WIDEST: usize = 400;
@@ -156,7 +156,7 @@ impl<'a> Showing<'a> {
 
     fn sheet(&self, kind: &'static str, name: String, mut sections: Vec<Section>) -> Sheet {
         sections.retain(|section| !section.rows.is_empty());
-        let withheld = facts::hidden::withheld_on(&[self.ctx.snapshot]);
+        let withheld = swarm_facts::hidden::withheld_on(&[self.ctx.snapshot]);
         for row in sections.iter_mut().flat_map(|section| &mut section.rows) {
             for text in [&mut row.key, &mut row.value] {
                 *text = cut_end(&withheld.mask(text), WIDEST, false).into_owned();

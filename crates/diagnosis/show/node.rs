@@ -2,21 +2,21 @@
 
 use super::sheet::{Row, Section, join_present, row};
 use super::{Showing, log, settings};
-use facts::host::{Address, Owner, Route};
-use facts::swarm::Node;
-use facts::{Fact, Host, TaskState};
-use model::Subject;
-use model::links::local_addresses::OUTSIDE;
-use model::phrase::bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use swarm_facts::host::{Address, Owner, Route};
+use swarm_facts::swarm::Node;
+use swarm_facts::{Fact, Host, TaskState};
+use swarm_model::Subject;
+use swarm_model::links::local_addresses::OUTSIDE;
+use swarm_model::phrase::bytes;
 
 impl Showing<'_> {
     pub(super) fn node(&self, name: &str) -> Vec<Section> {
         let host = self.hosts().find(|host| host.name.as_str() == name);
         let mut identity = Vec::new();
         for node in self.ctx.snapshot.nodes.items().iter().filter(|node| node.name.as_str() == name) {
-            let mut harmless = bundle::harmless(self.ctx.snapshot);
+            let mut harmless = swarm_bundle::harmless(self.ctx.snapshot);
             let tasks = self
                 .ctx
                 .snapshot
@@ -44,7 +44,7 @@ impl Showing<'_> {
         }
         identity.extend(host.into_iter().flat_map(own_view));
         let mut sections = vec![
-            self.findings(|place| place.overlaps(&Subject::Node(facts::NodeName(name.to_owned())))),
+            self.findings(|place| place.overlaps(&Subject::Node(swarm_facts::NodeName(name.to_owned())))),
             Section::new("Identity", identity).untrusted(),
         ];
         if let Some(host) = host {
@@ -52,7 +52,7 @@ impl Showing<'_> {
             sections.push(Section::new(
                 "Firewall",
                 seen(&host.firewall, |rules| {
-                    checks::host::telling_rules(rules).into_iter().map(|rule| row("", rule)).collect()
+                    swarm_checks::host::telling_rules(rules).into_iter().map(|rule| row("", rule)).collect()
                 }),
             ));
             sections.push(Section::new("Disks", disks(host)));
@@ -63,7 +63,7 @@ impl Showing<'_> {
     }
 
     fn differences(&self, host: &Host) -> Vec<Row> {
-        let mut harmless = bundle::harmless(self.ctx.snapshot);
+        let mut harmless = swarm_bundle::harmless(self.ctx.snapshot);
         let others: Vec<_> = self
             .hosts()
             .filter(|other| other.name != host.name)
@@ -162,7 +162,7 @@ fn route(route: &Route) -> Row {
 fn network(host: &Host) -> [Section; 5] {
     let interfaces = seen(&host.interfaces, |all| {
         // The ports of tasks are listed only where they differ from their bridge.
-        let is_usual = |link: &facts::host::Interface| {
+        let is_usual = |link: &swarm_facts::host::Interface| {
             link.running
                 && !link.blocked
                 && all.iter().any(|bridge| Some(bridge.index) == link.master && bridge.mtu == link.mtu)
@@ -213,7 +213,7 @@ fn network(host: &Host) -> [Section; 5] {
         .losses
         .items()
         .iter()
-        .filter_map(|loss| checks::service::lost_packet::way(host, loss))
+        .filter_map(|loss| swarm_checks::service::lost_packet::way(host, loss))
         .map(|way| row("", way));
     [
         Section::new("Interfaces", interfaces),
@@ -247,7 +247,7 @@ fn disks(host: &Host) -> Vec<Row> {
 }
 
 /// What is usually the same on all nodes.
-fn traits(host: &Host, harmless: &mut redaction::Harmless) -> BTreeMap<String, String> {
+fn traits(host: &Host, harmless: &mut swarm_redaction::Harmless) -> BTreeMap<String, String> {
     let mut rows = Vec::from_iter(host.version.peek().map(|version| row("engine", &version.engine)));
     rows.extend(
         host.os.peek().into_iter().flat_map(|os| [row("system", &os.pretty_name), row("kernel", &os.kernel)]),

@@ -2,15 +2,15 @@
 
 use super::sheet::{Row, Section, join_present, row};
 use super::{Showing, log, settings};
-use checks::service::serving::{describe_gauge, usage_of};
-use facts::connection::{Dependency, Origin};
-use facts::detail::Detail;
-use facts::service::{Service, Task};
-use facts::{NodeName, TaskState};
-use model::Subject;
-use model::paths::{ClientService, Server, listening};
 use std::collections::BTreeSet;
-use terminal::text::count;
+use swarm_checks::service::serving::{describe_gauge, usage_of};
+use swarm_facts::connection::{Dependency, Origin};
+use swarm_facts::detail::Detail;
+use swarm_facts::service::{Service, Task};
+use swarm_facts::{NodeName, TaskState};
+use swarm_model::Subject;
+use swarm_model::paths::{ClientService, Server, listening};
+use swarm_terminal::text::count;
 
 impl<'a> Showing<'a> {
     pub(super) fn service(&self, name: &str) -> Vec<Section> {

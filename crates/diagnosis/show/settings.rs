@@ -2,15 +2,15 @@
 
 use super::Showing;
 use super::sheet::{Section, join_present, row};
-use facts::service::{Edit, Mount, PublishedPort, Resources, Service};
-use model::networks::network_names::network_name;
-use model::phrase::bytes;
-use model::tasks::last_update::{changed_files, edits};
-use redaction::Harmless;
+use swarm_facts::service::{Edit, Mount, PublishedPort, Resources, Service};
+use swarm_model::networks::network_names::network_name;
+use swarm_model::phrase::bytes;
+use swarm_model::tasks::last_update::{changed_files, edits};
+use swarm_redaction::Harmless;
 
 impl Showing<'_> {
     pub(super) fn settings(&self, service: &Service) -> Vec<Section> {
-        let mut harmless = bundle::harmless(self.ctx.snapshot);
+        let mut harmless = swarm_bundle::harmless(self.ctx.snapshot);
         let order = if service.update_config.start_first { "start-first" } else { "stop-first" };
         let attempts =
             (service.restart_attempts > 0).then(|| format!(", at most {} times", service.restart_attempts));

@@ -1,7 +1,7 @@
 //! What `show` prints, whatever the format.
 
-use facts::Timestamp;
 use serde::Serialize;
+use swarm_facts::Timestamp;
 
 /// The most rows of a section, unless it says otherwise.
 const ROWS: usize = 30;
@@ -48,7 +48,7 @@ pub(super) fn row(key: impl ToString, value: impl ToString) -> Row {
 /// Joins the items that are not empty with commas.
 pub(super) fn join_present(items: impl IntoIterator<Item: ToString>) -> String {
     let texts = items.into_iter().map(|item| item.to_string()).filter(|text| !text.is_empty());
-    model::phrase::joined(texts)
+    swarm_model::phrase::joined(texts)
 }
 
 impl Section {

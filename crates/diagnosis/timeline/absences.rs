@@ -4,8 +4,8 @@ use super::Proof;
 use super::period::{Period, after, grouped};
 use super::records::{NodeHistory, Records};
 use super::signs::{Kind, Sign};
-use facts::{SignedDuration, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
+use swarm_facts::{SignedDuration, Timestamp};
 
 /// How long gossip may suspect a member before it gives the member up.
 const MAX_SUSPICION: SignedDuration = SignedDuration::from_secs(45);
@@ -282,8 +282,10 @@ fn down(records: &Records<'_>) -> Vec<Absence> {
     }
     for (id, proof) in open {
         // Another leader may have seen it return.
-        let lasts =
-            records.nodes.iter().any(|it| it.id.as_str() == id && it.state != facts::swarm::NodeState::Ready);
+        let lasts = records
+            .nodes
+            .iter()
+            .any(|it| it.id.as_str() == id && it.state != swarm_facts::swarm::NodeState::Ready);
         let end = (!lasts).then_some(proof.at);
         add(id, proof, end);
     }

@@ -1,10 +1,10 @@
 //! The period that the user asks about.
 
 use super::Window;
-use facts::{SignedDuration, Timestamp};
 use jiff::tz::TimeZone;
-use options::Moment;
-use terminal::error::ExpectedError;
+use swarm_facts::{SignedDuration, Timestamp};
+use swarm_options::Moment;
+use swarm_terminal::error::ExpectedError;
 
 /// The length of a period whose start is not given.
 pub const DAY: SignedDuration = SignedDuration::from_hours(24);

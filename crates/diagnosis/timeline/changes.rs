@@ -3,9 +3,9 @@
 use super::period::{Period, grouped};
 use super::records::Records;
 use super::{Episode, Kind, Proof};
-use facts::SignedDuration;
-use facts::service::{Service, Task};
 use std::collections::BTreeMap;
+use swarm_facts::SignedDuration;
+use swarm_facts::service::{Service, Task};
 
 /// The longest time between two tasks of one update, where only the tasks tell of it.
 const MAX_GAP_WITHIN_UPDATE: SignedDuration = SignedDuration::from_mins(2);

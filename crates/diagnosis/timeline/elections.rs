@@ -4,9 +4,9 @@ use super::period::{Period, grouped};
 use super::records::Records;
 use super::signs::Kind as Sign;
 use super::{Episode, Kind, Proof};
-use facts::SignedDuration;
-use model::conditions::Condition;
 use std::collections::BTreeMap;
+use swarm_facts::SignedDuration;
+use swarm_model::conditions::Condition;
 
 /// The longest time until a manager notices that the leader is gone: twice the election timeout, and some time to spare.
 const MAX_DETECTION_DELAY: SignedDuration = SignedDuration::from_secs(25);

@@ -3,9 +3,9 @@
 use super::period::after;
 use super::records::{NodeHistory, Records, corrected};
 use super::{Hole, Window};
-use facts::{SignedDuration, Timestamp};
-use model::phrase::and_more;
-use terminal::text::{count, duration};
+use swarm_facts::{SignedDuration, Timestamp};
+use swarm_model::phrase::and_more;
+use swarm_terminal::text::{count, duration};
 
 /// A running member of a swarm logs the statistics of its gossip every five minutes.
 const MAX_SILENCE: SignedDuration = SignedDuration::from_mins(10);

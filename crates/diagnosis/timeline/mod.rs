@@ -16,12 +16,12 @@ mod tasks;
 
 pub use asked::{DAY, window};
 
-use facts::{Fact, FactGroup, Snapshot, Timestamp};
-use model::conditions::Condition;
 use period::Period;
 use records::Records;
 use schemars::JsonSchema;
 use serde::Serialize;
+use swarm_facts::{Fact, FactGroup, Snapshot, Timestamp};
+use swarm_model::conditions::Condition;
 
 /// The most lines of evidence of an episode.
 const PROOFS: usize = 6;
@@ -189,7 +189,7 @@ impl Timeline {
         tasks::add(&mut episodes, &records);
         episodes.retain(|it| it.period().overlaps(Period { start: window.since, end: Some(window.until) }));
         episodes.sort_by_key(|it| it.start);
-        let withheld = facts::hidden::withheld_on(snapshots);
+        let withheld = swarm_facts::hidden::withheld_on(snapshots);
         for episode in &mut episodes {
             episode.evidence.sort_by_key(|proof| proof.at);
             episode.evidence.truncate(PROOFS);

@@ -4,10 +4,10 @@ use super::absences::{Absence, Ending, How, Seen};
 use super::period::{Period, grouped};
 use super::records::{NodeHistory, Records};
 use super::{Episode, Kind};
-use facts::SignedDuration;
-use model::conditions::Condition;
 use std::collections::BTreeMap;
-use terminal::text::duration;
+use swarm_facts::SignedDuration;
+use swarm_model::conditions::Condition;
+use swarm_terminal::text::duration;
 
 /// Sources notice the same absence up to this far apart.
 const MAX_SOURCE_SPREAD: SignedDuration = SignedDuration::from_secs(5);

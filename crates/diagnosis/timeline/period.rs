@@ -1,6 +1,6 @@
 //! A stretch of time.
 
-use facts::{SignedDuration, Timestamp};
+use swarm_facts::{SignedDuration, Timestamp};
 
 /// From a start to an end; it has none while it lasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,12 +3,12 @@
 use super::period::Period;
 use super::signs::{self, Kind, Sign};
 use super::{Proof, period};
-use facts::events::Event;
-use facts::service::{Service, Task};
-use facts::swarm::Node;
-use facts::{Fact, Host, SignedDuration, Snapshot, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use swarm_facts::events::Event;
+use swarm_facts::service::{Service, Task};
+use swarm_facts::swarm::Node;
+use swarm_facts::{Fact, Host, SignedDuration, Snapshot, Timestamp};
 
 /// The difference in milliseconds from which a clock is corrected. Less may be the delay of the probe.
 const MIN_SKEW_MS: i64 = 500;
@@ -130,8 +130,10 @@ impl<'a> NodeHistory<'a> {
         let log = host.log.get().ok().map(|log| &log.value);
         let mut signs = log.map(|log| signs::of(log, |at| corrected(at, ahead_ms))).unwrap_or_default();
         signs.sort_by_key(|sign| sign.at);
-        let lines =
-            log.iter().flat_map(|log| &log.lines).filter(|line| line.program == facts::log::Program::Engine);
+        let lines = log
+            .iter()
+            .flat_map(|log| &log.lines)
+            .filter(|line| line.program == swarm_facts::log::Program::Engine);
         let mut written: Vec<_> = lines.filter_map(|line| Some(corrected(line.at?, ahead_ms))).collect();
         written.sort();
         let name = host.own_id().and_then(|id| names.get(id.as_str()).cloned());

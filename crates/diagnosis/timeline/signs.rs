@@ -1,10 +1,10 @@
 //! The lines of a log that tell of an episode. Their words are in `signs.toml`.
 
-use facts::Timestamp;
-use facts::log::{Line, Log, Program};
-use rows::{Row, embedded};
 use serde::Deserialize;
 use std::sync::LazyLock;
+use swarm_facts::Timestamp;
+use swarm_facts::log::{Line, Log, Program};
+use swarm_rows::{Row, embedded};
 
 /// What a line says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -106,7 +106,7 @@ mod tests {
             for row in rows_of(program) {
                 for sample in &row.samples {
                     assert!(
-                        facts::parse::log::is_relevant(&format!("Aug  2 10:11:12 h {tag}: {sample}")),
+                        swarm_facts::parse::log::is_relevant(&format!("Aug  2 10:11:12 h {tag}: {sample}")),
                         "{sample}"
                     );
                     let (kind, value) = meaning(program, sample).unwrap();

@@ -4,12 +4,12 @@ use super::period::{Period, grouped};
 use super::records::Records;
 use super::signs::Kind as Sign;
 use super::{Episode, Kind, Proof};
-use catalogue::{Kind as Error, shows};
-use facts::service::Task;
-use facts::{SignedDuration, TaskState};
-use model::conditions::Condition;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use terminal::text::count;
+use swarm_catalogue::{Kind as Error, shows};
+use swarm_facts::service::Task;
+use swarm_facts::{SignedDuration, TaskState};
+use swarm_model::conditions::Condition;
+use swarm_terminal::text::count;
 
 /// Failures of a service with at most this much time between them are one episode.
 const MAX_GAP_WITHIN_EPISODE: SignedDuration = SignedDuration::from_mins(2);

@@ -1,8 +1,8 @@
 //! The hops of an application that was asked over HTTP: at which names and addresses it answers, and what it says of its cluster.
 
 use super::{AnswerBuilder, State};
-use facts::app::{App, HttpProbe, Program};
-use model::phrase::join_names;
+use swarm_facts::app::{App, HttpProbe, Program};
+use swarm_model::phrase::join_names;
 
 impl AnswerBuilder<'_, '_> {
     /// The hops of the first task of the service that was asked.

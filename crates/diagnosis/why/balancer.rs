@@ -1,13 +1,13 @@
 //! The hops through the load balancers of the examined nodes.
 
 use super::{AnswerBuilder, State};
-use facts::balancer::Sandbox;
-use facts::link::Outcome;
-use facts::network::Network;
-use facts::{Host, NodeName};
-use model::networks::balancers::{at_rest, is_unused};
-use model::phrase::join_names;
-use model::{Condition, Subject};
+use swarm_facts::balancer::Sandbox;
+use swarm_facts::link::Outcome;
+use swarm_facts::network::Network;
+use swarm_facts::{Host, NodeName};
+use swarm_model::networks::balancers::{at_rest, is_unused};
+use swarm_model::phrase::join_names;
+use swarm_model::{Condition, Subject};
 
 impl<'a> AnswerBuilder<'a, '_> {
     fn balancers(&self) -> Vec<(&'a NodeName, &'a Sandbox, &'a Network)> {

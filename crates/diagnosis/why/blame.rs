@@ -2,16 +2,16 @@
 
 use super::request::{SentRequest, describe};
 use super::{AnswerBuilder, State, is_about};
-use checks::service::lost_packet;
-use checks::service::serving::{self, Hypothesis, Symptom};
-use facts::NodeName;
-use facts::connection::request::{Backend, Exchange, Reply};
-use facts::loss::Namespace;
-use model::conditions::Layer;
-use model::paths::listening::{ListenerMismatch, deaf};
-use model::paths::{ClientService, PathFailure, Server, Trace};
-use model::remedies::roll_back::or_roll_back;
-use model::{Condition, Evidence, Finding, Findings, Severity, Subject, Target};
+use swarm_checks::service::lost_packet;
+use swarm_checks::service::serving::{self, Hypothesis, Symptom};
+use swarm_facts::NodeName;
+use swarm_facts::connection::request::{Backend, Exchange, Reply};
+use swarm_facts::loss::Namespace;
+use swarm_model::conditions::Layer;
+use swarm_model::paths::listening::{ListenerMismatch, deaf};
+use swarm_model::paths::{ClientService, PathFailure, Server, Trace};
+use swarm_model::remedies::roll_back::or_roll_back;
+use swarm_model::{Condition, Evidence, Finding, Findings, Severity, Subject, Target};
 
 impl<'a> AnswerBuilder<'a, '_> {
     pub(super) fn blame_backend(
@@ -146,7 +146,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         };
         let mut lead = serving::lead(caller, sent.symptom(), self.ctx);
         // The proxy itself goes wrong, and its config is new.
-        let new_config = |service: &&facts::service::Service| {
+        let new_config = |service: &&swarm_facts::service::Service| {
             service.was_just_updated(self.ctx.snapshot.taken) && !service.replaced_configs.is_empty()
         };
         if let Some(proxy) = caller
@@ -156,7 +156,7 @@ impl<'a> AnswerBuilder<'a, '_> {
             && !lead.is_reason
             && !sent.request.backends.is_empty()
         {
-            lead.remedy = model::remedies::roll_back::roll_back(proxy);
+            lead.remedy = swarm_model::remedies::roll_back::roll_back(proxy);
         }
         // A warning about the service is a better next step than reading its log.
         let warning = self.answer.related.iter().find(|finding| is_reason_at(finding, caller.name));
@@ -222,7 +222,7 @@ fn failed(sent: SentRequest<'_>, service: &str, summary: String) -> Finding {
     let shown = |exchange: &Exchange| {
         Evidence::value(sent.request, format!("GET at {} {}", exchange.addr, describe(exchange)))
     };
-    let mut out = Findings::new(&checks::request_failed::META);
+    let mut out = Findings::new(&swarm_checks::request_failed::META);
     let finding = out.report(Subject::Service(service.to_owned()), summary, shown(&sent.request.front));
     for task in sent.request.backends.iter().flat_map(|backend| &backend.tasks) {
         finding.with(shown(task));

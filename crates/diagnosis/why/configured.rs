@@ -2,10 +2,10 @@
 
 use super::{Explanation, State};
 use crate::judge::{Cause, Diagnosis, Requested, Status, Verdict};
-use checks::request_failed::META;
-use facts::connection::request::{Reply, Url};
-use facts::{FactGroup, Gap, GapReason, Source};
-use model::{Evidence, Findings, Subject};
+use swarm_checks::request_failed::META;
+use swarm_facts::connection::request::{Reply, Url};
+use swarm_facts::{FactGroup, Gap, GapReason, Source};
+use swarm_model::{Evidence, Findings, Subject};
 
 impl Diagnosis {
     /// Puts each failed request under its cause, and that cause first.
@@ -28,7 +28,7 @@ impl Diagnosis {
                 .filter(|_| answer.reply.is_none())
                 .or(worst.map(|hop| format!("{}: {}", hop.what, hop.detail)))
                 .unwrap_or_default();
-            let digest = os::sha256::of(url.to_string());
+            let digest = swarm_os::sha256::of(url.to_string());
             if answer.state() != State::Broken {
                 // A rate limit says nothing about the site behind it.
                 let is_answered = matches!(answer.reply, Some(Reply::Status(..429) | Reply::Unfinished(_)));

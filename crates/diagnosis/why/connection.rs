@@ -1,13 +1,13 @@
 //! The hops of a connection from a container.
 
 use super::{AnswerBuilder, State, Unknown};
-use facts::connection::{Dependency, Origin};
-use model::networks::network_names::network_name;
-use model::paths::listening::deaf;
-use model::paths::{ClientService, PathFailure, Server, Trace, report};
-use model::phrase::join_names;
-use model::{Condition, Findings};
 use std::collections::BTreeSet;
+use swarm_facts::connection::{Dependency, Origin};
+use swarm_model::networks::network_names::network_name;
+use swarm_model::paths::listening::deaf;
+use swarm_model::paths::{ClientService, PathFailure, Server, Trace, report};
+use swarm_model::phrase::join_names;
+use swarm_model::{Condition, Findings};
 
 impl<'a, 'v> AnswerBuilder<'a, 'v> {
     /// The service or container with this name.
@@ -86,13 +86,12 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
     }
 
     /// A probe is small, so it passes where the answers of a server do not.
-    fn large_packets_outside(&mut self, node: &facts::NodeName) {
-        let here = model::Subject::Node(node.clone());
-        if let Some(finding) = self
-            .model
-            .found
-            .iter()
-            .find(|finding| finding.check == checks::network::GATEWAY_MTU.id && finding.subject == here)
+    fn large_packets_outside(&mut self, node: &swarm_facts::NodeName) {
+        let here = swarm_model::Subject::Node(node.clone());
+        if let Some(finding) =
+            self.model.found.iter().find(|finding| {
+                finding.check == swarm_checks::network::GATEWAY_MTU.id && finding.subject == here
+            })
         {
             self.hop(State::Unknown, "large packets pass", finding.summary.clone());
             self.answer.related.push(finding.clone());
@@ -220,10 +219,10 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
 
     /// Notes the finding for a broken trace; returns its summary.
     pub(super) fn explain(&mut self, trace: &Trace<'a, '_>) -> String {
-        let check = checks::built_in().find(|check| check.meta.role.shows.contains(&Condition::Reach));
+        let check = swarm_checks::built_in().find(|check| check.meta.role.shows.contains(&Condition::Reach));
         let Some((fault, check)) = trace.fault.as_ref().zip(check) else { return String::new() };
         let mut finding = report(trace, fault, self.ctx, &mut Findings::new(&check.meta)).clone();
-        checks::service::lost_packet::locate(&mut finding, trace, self.ctx);
+        swarm_checks::service::lost_packet::locate(&mut finding, trace, self.ctx);
         let summary = finding.summary.clone();
         self.answer.found.push(finding);
         summary

@@ -1,8 +1,8 @@
 //! The hops of a service's data. Only its owner knows whether files matter, so a doubt is unknown and never broken.
 
 use super::{AnswerBuilder, State};
-use facts::detail::Unmounted;
-use model::{Confidence, Evidence, Findings, Subject};
+use swarm_facts::detail::Unmounted;
+use swarm_model::{Confidence, Evidence, Findings, Subject};
 
 impl AnswerBuilder<'_, '_> {
     pub(super) fn data(&mut self, service: &str) {
@@ -19,10 +19,10 @@ impl AnswerBuilder<'_, '_> {
                 continue;
             };
             let shown =
-                format!("its previous task left {} in {folder}", terminal::text::count(*files, "file"));
+                format!("its previous task left {} in {folder}", swarm_terminal::text::count(*files, "file"));
             self.hop(State::Unknown, format!("{service} keeps its files"), shown.clone());
             let volume = format!("{service}-{container}");
-            let mount = format!("source={volume},{}", catalogue::quote::field("target", folder));
+            let mount = format!("source={volume},{}", swarm_catalogue::quote::field("target", folder));
             let remedy = remedy!(
                 "service/rescue-files",
                 host,
@@ -32,7 +32,7 @@ impl AnswerBuilder<'_, '_> {
                 mount,
                 from = format!("{container}:{folder}/.")
             );
-            let mut out = Findings::new(checks::service::DATA_NOT_KEPT);
+            let mut out = Findings::new(swarm_checks::service::DATA_NOT_KEPT);
             let summary =
                 format!("{service} loses {folder} with each new task because that folder is in no volume");
             out.report(Subject::Service(service.to_owned()), summary, Evidence::value(details, shown))

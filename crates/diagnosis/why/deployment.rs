@@ -3,16 +3,16 @@
 use super::{Explanation, Hop, State, is_about};
 use crate::Examination;
 use crate::judge::Cause;
-use facts::connection::sockets;
-use facts::host::Protocol;
-use facts::service::{RestartCondition, Service, Task};
-use facts::{ServiceId, SignedDuration, TaskState, Timestamp};
-use model::paths::Server;
-use model::tasks::task_slots::seconds_since;
-use model::{CheckContext, Condition, Finding, Severity, Subject};
 use std::collections::BTreeMap;
-use terminal::error::ExpectedError;
-use terminal::spelling::hint;
+use swarm_facts::connection::sockets;
+use swarm_facts::host::Protocol;
+use swarm_facts::service::{RestartCondition, Service, Task};
+use swarm_facts::{ServiceId, SignedDuration, TaskState, Timestamp};
+use swarm_model::paths::Server;
+use swarm_model::tasks::task_slots::seconds_since;
+use swarm_model::{CheckContext, Condition, Finding, Severity, Subject};
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::spelling::hint;
 
 /// How long a state has to last. Swarm watches a new task as long.
 const MIN_STABLE_TIME: SignedDuration = SignedDuration::from_secs(5);
@@ -78,7 +78,7 @@ impl Deployment {
             .collect();
         let is_any_starting = stages.iter().any(|(_, stage)| matches!(stage, Stage::Starting(_)));
         let are_all_running = stages.iter().all(|(_, stage)| matches!(stage, Stage::Running(_)));
-        let withheld = facts::hidden::withheld_on(&[&seen.snapshot]);
+        let withheld = swarm_facts::hidden::withheld_on(&[&seen.snapshot]);
         let mut hops = Vec::new();
         for (service, stage) in stages {
             let (state, detail) = match stage {

@@ -2,12 +2,12 @@
 
 use super::request::SentRequest;
 use super::{AnswerBuilder, State};
-use checks::service::lost_packet::{self, diverted};
-use checks::service::serving::Hypothesis;
-use facts::connection::request::Reply;
-use facts::host::Interface;
-use facts::loss::{Loss, Namespace, Obstacle};
-use model::{Condition, Severity, Subject};
+use swarm_checks::service::lost_packet::{self, diverted};
+use swarm_checks::service::serving::Hypothesis;
+use swarm_facts::connection::request::Reply;
+use swarm_facts::host::Interface;
+use swarm_facts::loss::{Loss, Namespace, Obstacle};
+use swarm_model::{Condition, Severity, Subject};
 
 impl<'a> AnswerBuilder<'a, '_> {
     /// Adds a hop where the node stops clients, or may do so. Returns whether that accounts for a failure.

@@ -2,15 +2,15 @@
 
 use crate::judge::{Cause, Diagnosis};
 use crate::why::{Hop, Question, SentRequest, State, WhyAnswer};
-use facts::connection::request::{Reply, Url};
-use facts::connection::{Dependency, Origin};
-use facts::{NodeName, Snapshot};
-use model::conditions::Model;
-use model::paths::callers;
-use model::{CheckContext, Finding};
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
-use terminal::spelling::hint;
+use swarm_facts::connection::request::{Reply, Url};
+use swarm_facts::connection::{Dependency, Origin};
+use swarm_facts::{NodeName, Snapshot};
+use swarm_model::conditions::Model;
+use swarm_model::paths::callers;
+use swarm_model::{CheckContext, Finding};
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
+use swarm_terminal::spelling::hint;
 
 /// The hops of a question, and why those that are broken are so.
 #[derive(Debug)]
@@ -41,7 +41,7 @@ impl Explanation {
         for (subject, gap) in diagnosis.not_examined() {
             let (what, detail) = (format!("{subject} is examined"), gap.why.to_string());
             self.hops.push(Hop { state: State::Unknown, what, detail, observations: Vec::new() });
-            self.elsewhere.retain(|node| *subject != model::Subject::Node(node.clone()));
+            self.elsewhere.retain(|node| *subject != swarm_model::Subject::Node(node.clone()));
         }
         self
     }
@@ -87,8 +87,8 @@ pub fn explain(
                 unknown.name
             ))
         })?;
-    model::fit_remedies(&mut own, snapshot);
-    let withheld = facts::hidden::withheld_on(&[snapshot]);
+    swarm_model::fit_remedies(&mut own, snapshot);
+    let withheld = swarm_facts::hidden::withheld_on(&[snapshot]);
     own.iter_mut().for_each(|finding| finding.withhold(&withheld, snapshot));
     for text in hops.iter_mut().flat_map(|hop| [&mut hop.what, &mut hop.detail]).chain(&mut leads) {
         *text = withheld.mask(text);
@@ -110,7 +110,7 @@ pub fn explain(
         }
         _ => (vec![subject.to_owned()], false),
     };
-    let question = words.iter().map(|word| model::shell_quote(word)).collect::<Vec<_>>().join(" ");
+    let question = words.iter().map(|word| swarm_model::shell_quote(word)).collect::<Vec<_>>().join(" ");
     let warning = diagnosis.secrets.warning_for(causes.iter().flat_map(Cause::findings));
     let warning =
         warning.or_else(|| diagnosis.secrets.warning(suspect.as_deref().filter(|_| !leads.is_empty())));
@@ -124,7 +124,7 @@ pub fn explain(
 /// Earlier releases stored the digest of a URL with its path as it was typed, before percent-encoding.
 fn digest_as_typed(url: &Url, typed: &str) -> Option<String> {
     let path = typed.split('#').next()?.splitn(4, '/').nth(3)?;
-    Some(os::sha256::of(Url { path: format!("/{path}"), ..url.clone() }.to_string()))
+    Some(swarm_os::sha256::of(Url { path: format!("/{path}"), ..url.clone() }.to_string()))
 }
 
 /// The requests that were sent for the question, and a note that says how many.
@@ -140,16 +140,17 @@ fn requests<'a>(
         }
         Question::Name(_) | Question::Connection { .. } => return (Vec::new(), None),
     };
-    let digests =
-        Vec::from_iter(digest_as_typed(url, typed).into_iter().chain([os::sha256::of(url.to_string())]));
+    let digests = Vec::from_iter(
+        digest_as_typed(url, typed).into_iter().chain([swarm_os::sha256::of(url.to_string())]),
+    );
     let (mut sent, mut reason) = (Vec::new(), String::new());
     for from in &ctx.snapshot.hosts {
         match from.request.get() {
             Ok(request) if digests.contains(&request.digest) => sent.push(SentRequest { from, request }),
-            Err(facts::Gap { why: facts::GapReason::NotApplicable { reason: why }, .. }) => {
+            Err(swarm_facts::Gap { why: swarm_facts::GapReason::NotApplicable { reason: why }, .. }) => {
                 reason = format!(" because {why}")
             }
-            Err(gap) if !matches!(gap.why, facts::GapReason::NotAsked { .. }) => {
+            Err(gap) if !matches!(gap.why, swarm_facts::GapReason::NotAsked { .. }) => {
                 reason = format!(" ({})", gap.why)
             }
             _ => {}
@@ -169,6 +170,6 @@ fn name_setting(cause: &mut Finding, service: &str, sent: &[SentRequest<'_>], ct
     let is_refused = asked_tasks.any(|task| task.reply == Reply::Refused);
     let caller = callers(ctx, |_, _| ()).into_iter().find(|caller| caller.name == service);
     if let Some(caller) = caller.filter(|_| is_refused || super::is_about(cause, service)) {
-        checks::service::serving::point(cause, &caller, is_refused, ctx);
+        swarm_checks::service::serving::point(cause, &caller, is_refused, ctx);
     }
 }

@@ -1,10 +1,10 @@
 //! A site that fails only some requests. The one that the doctor sent may have been lucky, and the access log shows the others.
 
 use super::{AnswerBuilder, State};
-use checks::service::serving::servers;
-use facts::SignedDuration;
-use facts::connection::access::{Requests, route};
-use facts::connection::request::Url;
+use swarm_checks::service::serving::servers;
+use swarm_facts::SignedDuration;
+use swarm_facts::connection::access::{Requests, route};
+use swarm_facts::connection::request::Url;
 
 /// The age up to which a failure shows the present.
 const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_secs(20);

@@ -1,9 +1,9 @@
 //! Where to look next when an answer has no cause.
 
 use super::AnswerBuilder;
-use checks::service::serving::{describe_gauge, servers, usage_of};
-use model::tasks::exit_output::last_error;
-use model::tasks::last_update::edits;
+use swarm_checks::service::serving::{describe_gauge, servers, usage_of};
+use swarm_model::tasks::exit_output::last_error;
+use swarm_model::tasks::last_update::edits;
 
 const MAX_LEADS: usize = 3;
 

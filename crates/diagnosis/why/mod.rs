@@ -19,15 +19,15 @@ mod service;
 
 pub use deployment::Deployment;
 pub use explanation::{Explanation, explain};
-pub use model::conditions::State;
 pub use question::Question;
 pub use request::SentRequest;
+pub use swarm_model::conditions::State;
 
-use facts::NodeName;
-use model::conditions::{Basis, Evaluation, Model, Observation};
-use model::paths::{ClientService, callers};
-use model::{CheckContext, Condition, Finding, Severity, Subject};
 use std::collections::BTreeSet;
+use swarm_facts::NodeName;
+use swarm_model::conditions::{Basis, Evaluation, Model, Observation};
+use swarm_model::paths::{ClientService, callers};
+use swarm_model::{CheckContext, Condition, Finding, Severity, Subject};
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]
@@ -64,7 +64,7 @@ pub struct WhyAnswer {
     /// The nodes on which the unknown hops can be seen.
     pub elsewhere: BTreeSet<NodeName>,
     /// How the request ended, if one was sent.
-    pub reply: Option<facts::connection::request::Reply>,
+    pub reply: Option<swarm_facts::connection::request::Reply>,
 }
 
 /// The name in a question stands for nothing that was examined.

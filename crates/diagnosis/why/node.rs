@@ -1,9 +1,9 @@
 //! The hops of a node: the conditions of each layer, from the host to the overlays.
 
 use super::{AnswerBuilder, State};
-use facts::NodeName;
-use model::conditions::Layer;
-use model::{Condition, Severity, Subject};
+use swarm_facts::NodeName;
+use swarm_model::conditions::Layer;
+use swarm_model::{Condition, Severity, Subject};
 
 const LAYERS: [(Layer, &str); 5] = [
     (Layer::Host, "the host is healthy"),

@@ -1,7 +1,7 @@
 //! The forms of a question.
 
-use facts::connection::request::Url;
-use facts::connection::typed_address;
+use swarm_facts::connection::request::Url;
+use swarm_facts::connection::typed_address;
 
 /// What the user asks about.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,12 +2,12 @@
 //! and of its backends differ is where it breaks.
 
 use super::{AnswerBuilder, State};
-use checks::service::serving::{self, Symptom, unrouted};
-use facts::connection::request::{Backend, Exchange, Reply, Request, Served, Url};
-use facts::connection::router::Router;
-use facts::{Host, NodeName, Sourced, Timestamp};
-use model::paths::ClientService;
-use model::{CheckContext, Condition, Subject};
+use swarm_checks::service::serving::{self, Symptom, unrouted};
+use swarm_facts::connection::request::{Backend, Exchange, Reply, Request, Served, Url};
+use swarm_facts::connection::router::Router;
+use swarm_facts::{Host, NodeName, Sourced, Timestamp};
+use swarm_model::paths::ClientService;
+use swarm_model::{CheckContext, Condition, Subject};
 
 /// A request, with the node that sent it.
 #[derive(Clone, Copy)]
@@ -134,7 +134,7 @@ impl<'a> AnswerBuilder<'a, '_> {
         let mut name = self.likely_slow(sent, server).unwrap_or(server);
         if let Some(((backend, _), proxy)) = slow.zip(self.caller(server)) {
             self.backend_hop(backend, State::Unknown);
-            name = model::paths::Server::behind(&backend.host, proxy, self.ctx)
+            name = swarm_model::paths::Server::behind(&backend.host, proxy, self.ctx)
                 .map_or(server, |behind| behind.name);
         }
         let Some(first) = self.caller(name) else { return };
@@ -148,7 +148,7 @@ impl<'a> AnswerBuilder<'a, '_> {
     fn likely_slow(&self, sent: SentRequest<'a>, server: &str) -> Option<&'a str> {
         let proxy = self.caller(server)?;
         let service = |backend: &Backend| {
-            self.caller(model::paths::Server::behind(&backend.host, proxy, self.ctx)?.name)
+            self.caller(swarm_model::paths::Server::behind(&backend.host, proxy, self.ctx)?.name)
         };
         let unasked = sent.request.backends.iter().filter(|backend| backend.tasks.is_empty());
         let backends: Vec<_> = unasked.filter_map(service).collect();
@@ -205,7 +205,7 @@ impl<'a> AnswerBuilder<'a, '_> {
             if let Some(service) =
                 proxy.filter(|proxy| proxy.container.is_none()).and_then(|proxy| proxy.service)
             {
-                let tasks = model::paths::Server::of(service, &[], self.ctx).instances;
+                let tasks = swarm_model::paths::Server::of(service, &[], self.ctx).instances;
                 self.not_examined(format!("{server} works inside"), &tasks);
             }
             // Without a backend to ask, the labels of those with this host may say why there is none.
@@ -227,7 +227,7 @@ impl<'a> AnswerBuilder<'a, '_> {
             };
         };
         let behind = proxy.and_then(|proxy| {
-            self.caller(model::paths::Server::behind(&working.host, proxy, self.ctx)?.name)
+            self.caller(swarm_model::paths::Server::behind(&working.host, proxy, self.ctx)?.name)
         });
         // A proxy only passes a 500 on, so a backend that logs errors fails some of its requests.
         if let Some(backend) = behind.filter(|backend| {

@@ -1,16 +1,16 @@
 //! The hops of a request from outside: the published port, and the route of the proxy behind it.
 
 use super::{AnswerBuilder, State};
-use facts::NodeName;
-use facts::connection::Origin;
-use facts::connection::request::Url;
-use facts::connection::router::Router;
-use facts::host::Protocol;
-use facts::service::{Service, base_name};
-use model::Condition;
-use model::Subject;
-use model::conditions::observe::Observer;
-use model::paths::{Server, listening};
+use swarm_facts::NodeName;
+use swarm_facts::connection::Origin;
+use swarm_facts::connection::request::Url;
+use swarm_facts::connection::router::Router;
+use swarm_facts::host::Protocol;
+use swarm_facts::service::{Service, base_name};
+use swarm_model::Condition;
+use swarm_model::Subject;
+use swarm_model::conditions::observe::Observer;
+use swarm_model::paths::{Server, listening};
 
 impl<'a> AnswerBuilder<'a, '_> {
     /// Returns the service behind the port.
@@ -88,7 +88,7 @@ impl<'a> AnswerBuilder<'a, '_> {
             };
             let ends = [Subject::from(service), Subject::from(proxy)];
             let mut route = self.model.evaluate(&[Condition::Proxy], &|place| ends.contains(place));
-            let label = Ok(match checks::service::serving::unrouted(caller, url, None, self.ctx) {
+            let label = Ok(match swarm_checks::service::serving::unrouted(caller, url, None, self.ctx) {
                 Some((_, lead)) => (State::Unknown, format!("probably not{}", lead.clause)),
                 None => (State::Holds, format!("a label of {} has a rule for it", service.name)),
             });

@@ -1,14 +1,14 @@
 //! The hops of a service: its tasks, its published ports, and what it connects to.
 
 use super::{AnswerBuilder, State, is_about};
-use facts::NodeName;
-use facts::host::{Listener, Protocol};
-use facts::service::{PublishedPort, Service};
-use model::Subject;
-use model::conditions::observe;
-use model::paths::listening::{self, deaf};
-use model::paths::{Instance, Server};
-use model::{Condition, Severity};
+use swarm_facts::NodeName;
+use swarm_facts::host::{Listener, Protocol};
+use swarm_facts::service::{PublishedPort, Service};
+use swarm_model::Subject;
+use swarm_model::conditions::observe;
+use swarm_model::paths::listening::{self, deaf};
+use swarm_model::paths::{Instance, Server};
+use swarm_model::{Condition, Severity};
 
 impl<'a> AnswerBuilder<'a, '_> {
     pub(super) fn service(&mut self, service: &'a Service) {

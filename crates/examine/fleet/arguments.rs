@@ -1,8 +1,8 @@
 //! The options of `collect` on another node.
 
 use crate::request::ExtraFacts;
-use options::Source;
 use std::time::Duration;
+use swarm_options::Source;
 
 /// The current docker context of a node may name the engine of another host.
 pub(super) const OWN_ENGINE: [&str; 2] = ["--context", "default"];

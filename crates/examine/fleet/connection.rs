@@ -2,11 +2,11 @@
 
 use super::account::Account;
 use super::progress::Stage;
-use facts::GapReason;
-use os::process_group::ProcessGroup;
 use std::hash::{BuildHasher as _, RandomState};
 use std::io::{self, Read as _};
 use std::time::{Duration, Instant};
+use swarm_facts::GapReason;
+use swarm_os::process_group::ProcessGroup;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::{ChildStderr, ChildStdin, ChildStdout, Command};
 use tokio::sync::OnceCell;
@@ -198,7 +198,7 @@ async fn greeting(out: &mut BufReader<ChildStdout>) -> Option<Answer> {
 /// The digest of this program.
 async fn digest() -> io::Result<String> {
     let read = || {
-        let (mut file, mut digest) = (std::fs::File::open(PROGRAM)?, os::sha256::start());
+        let (mut file, mut digest) = (std::fs::File::open(PROGRAM)?, swarm_os::sha256::start());
         let mut piece = vec![0; 1 << 20];
         loop {
             match file.read(&mut piece)? {
@@ -206,7 +206,7 @@ async fn digest() -> io::Result<String> {
                 length => digest.update(piece.get(..length).unwrap_or_default()),
             }
         }
-        Ok(os::sha256::hex(digest.finish()))
+        Ok(swarm_os::sha256::hex(digest.finish()))
     };
     tokio::task::spawn_blocking(read).await.map_err(io::Error::other)?
 }

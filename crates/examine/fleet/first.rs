@@ -2,12 +2,12 @@
 
 use super::login::Login;
 use crate::request::{ExtraFacts, options};
-use bundle::{fit, shorten_logs};
-use collect::Session;
-use facts::bundle::Bundle;
-use facts::{FactGroup, Snapshot};
-use options::Source;
-use terminal::error::ExpectedError;
+use swarm_bundle::{fit, shorten_logs};
+use swarm_collect::Session;
+use swarm_facts::bundle::Bundle;
+use swarm_facts::{FactGroup, Snapshot};
+use swarm_options::Source;
+use swarm_terminal::error::ExpectedError;
 
 /// What the other nodes are known from.
 const KNOWN_FROM: [FactGroup; 6] = [

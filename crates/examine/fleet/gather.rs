@@ -9,17 +9,17 @@ use super::progress::Progress;
 use super::ssh::Ssh;
 use super::swarm::{Job, Service};
 use crate::request::ExtraFacts;
-use bundle::Writer;
-use diagnosis::judge::Member;
-use facts::bundle::Bundle;
-use facts::{GapReason, NodeName, Snapshot};
 use futures_util::future::{FutureExt as _, LocalBoxFuture};
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
-use options::{Fleet, Source, SshArguments, Via};
 use std::collections::VecDeque;
 use std::path::Path;
 use std::time::Duration;
-use terminal::error::{ExpectedError, notice};
+use swarm_bundle::Writer;
+use swarm_diagnosis::judge::Member;
+use swarm_facts::bundle::Bundle;
+use swarm_facts::{GapReason, NodeName, Snapshot};
+use swarm_options::{Fleet, Source, SshArguments, Via};
+use swarm_terminal::error::{ExpectedError, notice};
 
 /// The nodes that were examined, and those that were not.
 #[derive(Debug, Default)]
@@ -62,7 +62,7 @@ pub async fn gather(
     asked: ExtraFacts,
     wanted: Wanted<'_>,
 ) -> Result<Gathered, ExpectedError> {
-    let _guard = os::watchdog::Guard::remote();
+    let _guard = swarm_os::watchdog::Guard::remote();
     let arguments = arguments(source, &asked, wanted.log_lines);
     let timeout = fleet.node_timeout.saturating_add(source.listen.unwrap_or_default());
     let first = First::new(source, asked, &arguments, fleet.keep).await?;
@@ -79,7 +79,7 @@ pub async fn gather(
     if let Ok(nodes) = known.nodes.get() {
         plan.add_nodes(nodes);
     } else {
-        plan.add_peers(&facts::peers_of(&known));
+        plan.add_peers(&swarm_facts::peers_of(&known));
     }
     if plan.targets().is_empty() {
         return Err(none_known(fleet, &known));

@@ -3,8 +3,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use os::sha256;
 use std::io::{self, Write};
+use swarm_os::sha256;
 
 /// What each line begins with. Others in the same log are messages.
 const BEGIN: &str = "swarm-doctor-bundle";

@@ -6,13 +6,13 @@ use super::plan::{Target, is_host};
 use super::progress::Stage;
 use super::ssh::{Output, Ssh};
 use crate::request::{self, ExtraFacts};
-use collect::EndpointError;
-use diagnosis::policy::Policy;
-use facts::bundle::Bundle;
-use options::{Source, SshArguments};
 use std::path::Path;
 use std::time::Duration;
-use terminal::error::ExpectedError;
+use swarm_collect::EndpointError;
+use swarm_diagnosis::policy::Policy;
+use swarm_facts::bundle::Bundle;
+use swarm_options::{Source, SshArguments};
+use swarm_terminal::error::ExpectedError;
 
 /// Time to connect, to copy the program over a slow link, and to collect.
 const TIMEOUT: Duration = Duration::from_secs(120);

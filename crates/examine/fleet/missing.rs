@@ -1,11 +1,11 @@
 //! Nodes that were to be examined and were not, as an incomplete check with the reason for each.
 
-use diagnosis::judge::{Diagnosis, NOT_EXAMINED, Status, Verdict};
-use diagnosis::matrix::Matrix;
-use facts::{FactGroup, Gap, GapReason, NodeName, Source, Timestamp};
-use model::Subject;
 use std::fmt;
 use std::time::Duration;
+use swarm_diagnosis::judge::{Diagnosis, NOT_EXAMINED, Status, Verdict};
+use swarm_diagnosis::matrix::Matrix;
+use swarm_facts::{FactGroup, Gap, GapReason, NodeName, Source, Timestamp};
+use swarm_model::Subject;
 
 /// A node that was not examined, or the question whether all nodes are known.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,11 +1,11 @@
 //! Which nodes are examined, and where they are reached.
 
-use facts::link::Peer;
-use facts::swarm::{Node, NodeState};
-use facts::{NodeId, NodeName, Snapshot};
 use glob::Pattern;
 use std::path::Path;
-use terminal::error::ExpectedError;
+use swarm_facts::link::Peer;
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_facts::{NodeId, NodeName, Snapshot};
+use swarm_terminal::error::ExpectedError;
 
 /// The most nodes that are examined.
 const MAX_NODES: usize = 10_000;
@@ -49,7 +49,7 @@ impl Plan {
     /// The hosts in a file, one per line; `#` starts a comment.
     pub(super) fn of_hosts(path: &Path, only: &[Pattern]) -> Result<Self, ExpectedError> {
         let failed = |error: &std::io::Error| ExpectedError::file("read", path, error);
-        let text = os::input::HOSTS.text(path).map_err(|error| failed(&error))?;
+        let text = swarm_os::input::HOSTS.text(path).map_err(|error| failed(&error))?;
         let mut plan = Self { fixed: true, ..Self::new(only) };
         for (at, line) in text.lines().enumerate() {
             let host = line.split('#').next().unwrap_or_default().trim();

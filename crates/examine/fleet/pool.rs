@@ -2,11 +2,11 @@
 
 use super::account::Account;
 use super::connection::Connection;
-use facts::GapReason;
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use swarm_facts::GapReason;
 
 /// Each open connection takes a process and four of the usual 1,024 file descriptors.
 const MAX_OPEN: usize = 100;

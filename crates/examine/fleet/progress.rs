@@ -1,9 +1,9 @@
 //! The progress of each node on standard error, where that is a terminal.
 
-use facts::NodeName;
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::time::Duration;
-use terminal::Printable;
+use swarm_facts::NodeName;
+use swarm_terminal::Printable;
 
 /// How many nodes have a line at the same time.
 const LINES: usize = 12;

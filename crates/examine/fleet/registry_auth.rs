@@ -3,7 +3,7 @@
 use bollard::auth::DockerCredentials;
 use docker_credential::{CredentialRetrievalError, DockerCredential};
 use std::time::Duration;
-use terminal::error::ExpectedError;
+use swarm_terminal::error::ExpectedError;
 
 /// The key of Docker Hub in config.json.
 const HUB: &str = "https://index.docker.io/v1/";

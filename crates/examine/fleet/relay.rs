@@ -11,16 +11,16 @@ use bollard::models::{ContainerCreateBody, HostConfig, HostConfigLogConfig};
 use bollard::query_parameters::{
     CreateContainerOptionsBuilder, RemoveContainerOptionsBuilder, StartContainerOptions, WaitContainerOptions,
 };
-use collect::{Engine, filters};
-use diagnosis::policy::Policy;
-use facts::GapReason;
 use futures_util::TryStreamExt;
-use options::{Collect, Relay};
 use serde::Deserialize;
 use std::io::{self, Write as _};
 use std::time::Duration;
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
+use swarm_collect::{Engine, filters};
+use swarm_diagnosis::policy::Policy;
+use swarm_facts::GapReason;
+use swarm_options::{Collect, Relay};
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// What the second container may do: enter the namespaces of the host, read what root reads there, and probe.
@@ -170,12 +170,12 @@ pub async fn collect_as_lines(request: &Collect) -> Result<ExitCode, ExpectedErr
     let asked = ExtraFacts { clocks: request.clocks, ..ExtraFacts::default() };
     let mut bundle = collect(&request.source, &Policy::default(), asked).await?;
     if let Some(lines) = request.log_lines {
-        bundle::shorten_logs(&mut bundle, lines);
+        swarm_bundle::shorten_logs(&mut bundle, lines);
     }
-    bundle::fit(&mut bundle);
+    swarm_bundle::fit(&mut bundle);
     let mut packed = Vec::new();
     let failed = |error: io::Error| ExpectedError::usage(format!("cannot write the bundle: {error}"));
-    bundle::write_to(&bundle, &mut packed).map_err(failed)?;
+    swarm_bundle::write_to(&bundle, &mut packed).map_err(failed)?;
     lines::write(&packed, &mut io::stdout().lock()).map_err(failed)?;
     Ok(ExitCode::Healthy)
 }

@@ -5,13 +5,13 @@ use super::connection::{Connection, Ended, PROGRAM};
 use super::plan::{Target, is_host};
 use super::pool;
 use super::progress::Stage;
-use facts::GapReason;
-use facts::bundle::Bundle;
-use options::SshArguments;
 use std::time::Duration;
-use terminal::Printable;
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
+use swarm_facts::GapReason;
+use swarm_facts::bundle::Bundle;
+use swarm_options::SshArguments;
+use swarm_terminal::Printable;
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
 
 /// Exit codes of the script.
 const OTHER_PROCESSOR: i32 = 73;
@@ -57,7 +57,7 @@ impl Ssh {
     /// The bundle that a node collects.
     pub(super) async fn bundle(&self, target: &Target, stage: &Stage) -> Result<Bundle, GapReason> {
         let packed = self.output(target, stage).await?.of_success()?;
-        let read = bundle::read_from(packed.as_slice());
+        let read = swarm_bundle::read_from(packed.as_slice());
         read.map_err(|what| GapReason::Malformed { line: 0, what: format!("the bundle is damaged: {what}") })
     }
 

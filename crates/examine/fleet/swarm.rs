@@ -11,15 +11,15 @@ use bollard::models::{
     Mount, MountType, NetworkAttachmentConfig, ServiceSpec, ServiceSpecMode, TaskSpec, TaskSpecContainerSpec,
     TaskSpecLogDriver, TaskSpecPlacement, TaskSpecRestartPolicy, TaskSpecRestartPolicyConditionEnum,
 };
-use collect::{Engine, Options, filters};
-use facts::bundle::Bundle;
-use facts::swarm::{Node, NodeState};
-use facts::{Availability, GapReason, NodeId};
 use serde::Deserialize;
 use std::collections::{BTreeMap, HashMap};
 use std::thread;
 use std::time::{Duration, Instant};
-use terminal::error::{ExpectedError, notice};
+use swarm_collect::{Engine, Options, filters};
+use swarm_facts::bundle::Bundle;
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_facts::{Availability, GapReason, NodeId};
+use swarm_terminal::error::{ExpectedError, notice};
 use tokio::sync::Mutex;
 use tokio::time::sleep;
 
@@ -151,7 +151,7 @@ impl Service {
             let log = self.engine.task_log(&task.id, None, REQUEST_TIMEOUT).await;
             match log.as_deref().map(lines::read) {
                 Ok(Ok(packed)) => {
-                    let read = bundle::read_from(packed.as_slice());
+                    let read = swarm_bundle::read_from(packed.as_slice());
                     let damaged = |what| GapReason::Malformed {
                         line: 0,
                         what: format!("the bundle is damaged: {what}"),
@@ -299,6 +299,6 @@ fn has_ended(state: &str) -> bool {
 
 /// An id that no other run has.
 fn run_id() -> String {
-    let digest = os::sha256::of(format!("{} {:?}", owner(), std::time::SystemTime::now()));
+    let digest = swarm_os::sha256::of(format!("{} {:?}", owner(), std::time::SystemTime::now()));
     digest.chars().take(12).collect()
 }

@@ -268,7 +268,7 @@ mod tests {
             "<config><property name=\"a\">b</property><hz:join xmlns:hz=\"x\"><multicast enabled=\"false\"/></hz:join></config>",
             "--advertise 10.0.0.2 -Dhazelcast.local.publicAddress=x -E node.name=y -ui 'a b' \"c\"",
         ];
-        fuzz::fuzz("app_settings", 2_000, &seeds, |bytes| {
+        swarm_fuzz::fuzz("app_settings", 2_000, &seeds, |bytes| {
             let text = String::from_utf8_lossy(bytes);
             let mut settings = Settings::from_env_and_args([("A", &*text)], &[text.to_string()], &|_| true);
             for path in ["/a.json", "/a.yml", "/a.xml", "/a.properties"] {

@@ -4,10 +4,10 @@ use super::address::{Address, is_host};
 use super::{Dependency, Error, Failure, Origin};
 use crate::Timestamp;
 use jiff::SignedDuration;
-use rows::{Row, embedded};
 use serde::Deserialize;
 use std::net::IpAddr;
 use std::sync::LazyLock;
+use swarm_rows::{Row, embedded};
 
 /// The rows of `words/program-output.toml`, which describes them.
 #[derive(Deserialize)]

@@ -53,7 +53,7 @@ pub fn echoed_setting(output: &str, files: &[(String, String)]) -> Option<FileLi
 }
 
 fn is_plain(name: &str) -> bool {
-    !redaction::is_secret(name)
+    !swarm_redaction::is_secret(name)
         && name.bytes().all(|byte| byte.is_ascii_alphabetic() || b"._-".contains(&byte))
 }
 

@@ -36,11 +36,11 @@ impl Url {
     }
 
     /// The parts of its path and query that may be secrets: each parameter, and each word that looks like an ID or a token.
-    pub fn secrets(&self) -> redaction::Secrets {
+    pub fn secrets(&self) -> swarm_redaction::Secrets {
         let query = self.path.split_once('?').map_or("", |(_, query)| query);
         let parameters = query.split('&').filter(|parameter| parameter.contains('='));
         let tokens = self.path.split(['/', '?', '&', '=', ';']).filter(|word| may_be_token(word));
-        let mut secrets = redaction::Secrets::default();
+        let mut secrets = swarm_redaction::Secrets::default();
         parameters.chain(tokens).for_each(|part| secrets.add(part));
         secrets
     }

@@ -65,6 +65,8 @@ mod tests {
         let pem = include_bytes!("../../../fixtures/healthy/one-manager/node1/files/swarm-node.crt");
         let der = Pem::iter_from_buffer(pem).next().unwrap().unwrap().contents;
         assert!(of_pem(pem).is_ok() && of_der(&der).is_ok());
-        fuzz::fuzz("certificates", 5_000, &[pem.to_vec(), der], |bytes| drop((of_pem(bytes), of_der(bytes))));
+        swarm_fuzz::fuzz("certificates", 5_000, &[pem.to_vec(), der], |bytes| {
+            drop((of_pem(bytes), of_der(bytes)))
+        });
     }
 }

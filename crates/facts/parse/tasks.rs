@@ -5,9 +5,9 @@ use super::template::Template;
 use super::values::{bare, stamp};
 use crate::service::{Task, TaskAttachment};
 use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId, TaskState};
-use rows::{Row, embedded};
 use serde::Deserialize;
 use std::sync::LazyLock;
+use swarm_rows::{Row, embedded};
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]

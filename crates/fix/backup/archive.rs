@@ -1,10 +1,6 @@
 //! The file of a backup: a tar archive, compressed with zstd, of `swarm/` and then `manifest.json`.
 
 use crate::raft::{Log, damaged};
-use collect::raft_log;
-use facts::Timestamp;
-use facts::swarm::RaftLog;
-use os::sha256;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs::{self, DirBuilder, File};
@@ -12,6 +8,10 @@ use std::io::{self, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
 use std::time::SystemTime;
+use swarm_collect::raft_log;
+use swarm_facts::Timestamp;
+use swarm_facts::swarm::RaftLog;
+use swarm_os::sha256;
 
 const FORMAT: u32 = 1;
 const MANIFEST: &str = "manifest.json";
@@ -64,7 +64,7 @@ fn listing(state: &Path, folder: &Path) -> io::Result<BTreeMap<PathBuf, (u64, Sy
 }
 
 /// Computes the digest of what is read through it.
-struct Digesting<R>(R, os::sha256::Context);
+struct Digesting<R>(R, swarm_os::sha256::Context);
 
 impl<R: Read> Read for Digesting<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
@@ -92,7 +92,7 @@ pub(super) fn pack(state: &Path, origin: &Origin, out: impl Write) -> io::Result
     for (path, size) in before.iter().map(|(path, (size, _))| (path, size)).chain(&log.files) {
         let file = File::open(state.join(path))?;
         let (name, mut content) =
-            (Path::new(STATE).join(path), Digesting(file.take(*size), os::sha256::start()));
+            (Path::new(STATE).join(path), Digesting(file.take(*size), swarm_os::sha256::start()));
         append(&name, *size, &mut content)?;
         files.insert(name, sha256::hex(content.1.finish()));
     }
@@ -158,7 +158,7 @@ fn unpack(archive: impl Read, directory: &Path) -> io::Result<Manifest> {
         }
         let place = directory.join(&path);
         DirBuilder::new().recursive(true).mode(0o700).create(place.parent().unwrap_or(directory))?;
-        let mut content = Digesting(entry, os::sha256::start());
+        let mut content = Digesting(entry, swarm_os::sha256::start());
         io::copy(&mut content, &mut File::options().write(true).create_new(true).mode(0o600).open(place)?)?;
         files.insert(path, sha256::hex(content.1.finish()));
     }

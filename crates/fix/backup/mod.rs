@@ -18,15 +18,15 @@ use super::ops::{Operation, Planned, show_aftermath};
 use super::session::confirmed;
 use super::system::real::RealSystem;
 use super::{FixContext, Interrupts, ensure_answerable, run};
-use collect::{self, Session};
-use examine::request::{ExtraFacts, options};
-use options::Source;
 use serde_json::{Value, json};
 use std::io::{self, ErrorKind};
 use std::path::Path;
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
-use terminal::{Console, MessageKind};
+use swarm_collect::{self, Session};
+use swarm_examine::request::{ExtraFacts, options};
+use swarm_options::Source;
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
+use swarm_terminal::{Console, MessageKind};
 
 type Expected<T> = std::result::Result<T, ExpectedError>;
 
@@ -51,7 +51,7 @@ async fn info(source: &Source, data_root: Option<&Path>, context: &FixContext<'_
     }
     let root = match data_root {
         Some(named) => named.canonicalize().map_err(|error| ExpectedError::file("open", named, &error))?,
-        None => collect::data_root(&Session::new(options(source, ExtraFacts::default())?)).await,
+        None => swarm_collect::data_root(&Session::new(options(source, ExtraFacts::default())?)).await,
     };
     // The engine reports its data root with links resolved.
     Ok(json!({"DockerRootDir": root.canonicalize().unwrap_or(root).to_string_lossy()}))

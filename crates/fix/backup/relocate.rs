@@ -4,11 +4,11 @@ use super::{Expected, agree, restore, save};
 use crate::FixContext;
 use crate::consent::Consent;
 use crate::ops::{start_engine, stop_engine, swarm_state};
-use model::remedy::Relocation;
-use options::{Backup, Fixing, Restore, Source};
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
-use terminal::{Console, MessageKind};
+use swarm_model::remedy::Relocation;
+use swarm_options::{Backup, Fixing, Restore, Source};
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
+use swarm_terminal::{Console, MessageKind};
 
 /// Moves the swarm, once that is confirmed. The backup stays in the state directory.
 pub(crate) async fn relocate(

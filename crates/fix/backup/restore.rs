@@ -7,13 +7,13 @@ use crate::lock::State;
 use crate::ops::{Revival, show_aftermath, start_engine, swarm_state};
 use crate::raft::{SavedManager, node_key};
 use crate::{FixContext, Level, workload};
-use collect::Secret;
-use options::Restore;
 use std::fs::File;
 use std::io::{self, IsTerminal as _};
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
-use terminal::{Console, MessageKind};
+use swarm_collect::Secret;
+use swarm_options::Restore;
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
+use swarm_terminal::{Console, MessageKind};
 
 /// The command, as receipts and `--confirm` name it.
 const COMMAND: &str = "restore";

@@ -8,17 +8,17 @@ use crate::lock::State;
 use crate::ops::{COPY, Planned, swarm_state};
 use crate::raft::{Log, SavedManager, damaged, node_key};
 use crate::{FixContext, journal};
-use facts::swarm::RaftLog;
-use options::Backup;
-use os::sha256;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Seek as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use swarm_facts::swarm::RaftLog;
+use swarm_options::Backup;
+use swarm_os::sha256;
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
+use swarm_terminal::{Console, MessageKind};
 use tempfile::NamedTempFile;
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
-use terminal::{Console, MessageKind};
 
 /// The command, as receipts name it.
 const COMMAND: &str = "backup";

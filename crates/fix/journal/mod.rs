@@ -7,9 +7,9 @@ use super::FixContext;
 use super::error::{FixError, Result};
 use super::ops::Operation;
 use super::system::{Identity, System};
-use facts::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
+use swarm_facts::Timestamp;
 
 /// The version of the format.
 const FORMAT: u32 = 1;
@@ -223,7 +223,7 @@ impl<'a> Receipt<'a> {
 
 /// The first digits of the SHA-256 of all lines before and of this one.
 fn checksum(before: &[u8], json: &str) -> String {
-    let digest = os::sha256::of([before, json.as_bytes()].concat());
+    let digest = swarm_os::sha256::of([before, json.as_bytes()].concat());
     digest[..DIGITS].to_owned()
 }
 

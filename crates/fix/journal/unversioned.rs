@@ -4,8 +4,8 @@
 use super::{Event, Outcome, ReceiptHeader, Record};
 use crate::error::{FixError, Result};
 use crate::ops::{Operation, Unversioned};
-use facts::Timestamp;
 use serde::{Deserialize, Serialize};
+use swarm_facts::Timestamp;
 
 #[derive(Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
@@ -67,7 +67,7 @@ impl From<Line> for Event {
             Line::Begun { at, check, subject, title, tool } => Self::Begun(ReceiptHeader {
                 format: super::FORMAT,
                 at,
-                check: checks::renamed(&check).map_or(check, str::to_owned),
+                check: swarm_checks::renamed(&check).map_or(check, str::to_owned),
                 subject,
                 title,
                 tool,

@@ -3,13 +3,13 @@
 use super::{Change, Operation, Planned};
 use crate::error::{FixError, Result};
 use crate::{FixContext, Level};
-use facts::host::Address;
-use model::add_address;
 use serde::{Deserialize, Serialize};
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
+use swarm_facts::host::Address;
+use swarm_model::add_address;
 
 /// The time limit of `ip addr`.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);

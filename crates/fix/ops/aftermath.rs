@@ -8,14 +8,14 @@ use super::{COPY, Operation, engine, items, swarm_state, text};
 use crate::FixContext;
 use crate::error::Result;
 use crate::journal::{Record, StepState};
-use facts::NodeName;
-use model::phrase::join_names;
-use model::shell_quote;
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::path::Path;
-use terminal::text::count;
-use terminal::{Console, MessageKind};
+use swarm_facts::NodeName;
+use swarm_model::phrase::join_names;
+use swarm_model::shell_quote;
+use swarm_terminal::text::count;
+use swarm_terminal::{Console, MessageKind};
 
 /// The script beside the journal that puts the old swarm state back.
 const WAY_BACK: &str = "restore-old-state.sh";

@@ -6,10 +6,10 @@ use super::{Change, Operation, Planned, json};
 use crate::error::{FixError, Result};
 use crate::journal::Receipt;
 use crate::{FixContext, Level};
-use facts::JsonRepair;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use swarm_facts::JsonRepair;
 
 /// A new content of a file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -49,7 +49,7 @@ pub(super) fn plan_repair(
     repairs: &[JsonRepair],
     context: &FixContext<'_>,
 ) -> Result<()> {
-    edit(planned, path, context, |text| match facts::repair_json(text) {
+    edit(planned, path, context, |text| match swarm_facts::repair_json(text) {
         Some((repaired, found)) if found == *repairs => Ok(repaired),
         _ => Err(FixError::Changed { what: path.display().to_string() }),
     })?;

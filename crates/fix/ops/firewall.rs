@@ -5,10 +5,10 @@ use super::{Change, Operation, Planned};
 use crate::error::{FixError, Result};
 use crate::journal::Receipt;
 use crate::{FixContext, Level};
-use model::FirewallChange;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use swarm_model::FirewallChange;
 
 /// The time limit of one program; firewalld writes and loads its rules before it answers.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
@@ -212,13 +212,13 @@ impl Query {
 
 impl Change for FirewallEdit {
     fn describe(&self) -> String {
-        self.argv.iter().map(|word| model::shell_quote(word)).collect::<Vec<_>>().join(" ")
+        self.argv.iter().map(|word| swarm_model::shell_quote(word)).collect::<Vec<_>>().join(" ")
     }
 
     fn describe_revert(&self) -> String {
         match &self.inverse {
             Inverse::Run(argv) => {
-                argv.iter().map(|word| model::shell_quote(word)).collect::<Vec<_>>().join(" ")
+                argv.iter().map(|word| swarm_model::shell_quote(word)).collect::<Vec<_>>().join(" ")
             }
             Inverse::NftInsert(rule) => format!("nft: insert again: {}", rule.rule),
             Inverse::NftDelete(rule) => format!("nft: delete: {}", rule.rule),

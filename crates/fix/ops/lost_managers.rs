@@ -2,13 +2,13 @@
 
 use crate::FixContext;
 use crate::error::{FixError, Result};
-use facts::join::TlsHandshake;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 use std::{fmt, io};
+use swarm_facts::join::TlsHandshake;
 
 /// How long another manager may take to accept a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);

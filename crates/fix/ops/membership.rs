@@ -3,16 +3,16 @@
 use super::{Change, Operation, Planned, Reversal, engine, items, swarm_state, text};
 use crate::error::{FixError, Result};
 use crate::{FixContext, Level};
-use collect::with_port;
-use facts::join::{RootCa, TlsHandshake, Token};
-use facts::swarm::GOSSIP_PORT;
 use hyper::Method;
-use model::remedies::rejoin::role_name;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use swarm_collect::with_port;
+use swarm_facts::join::{RootCa, TlsHandshake, Token};
+use swarm_facts::swarm::GOSSIP_PORT;
+use swarm_model::remedies::rejoin::role_name;
 
 /// The name of the copy of the swarm state beside the journal.
 pub(crate) const COPY: &str = "swarm";
@@ -179,7 +179,7 @@ pub(super) async fn plan_join(
             role_name(as_manager)
         ))
     })?;
-    let Token::Valid { root_ca, .. } = facts::parse::token(token.0.trim()) else {
+    let Token::Valid { root_ca, .. } = swarm_facts::parse::token(token.0.trim()) else {
         return Err(FixError::Refused("the join token is malformed".into()));
     };
     if let Some(advertise) = advertise {

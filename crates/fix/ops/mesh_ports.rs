@@ -6,11 +6,11 @@ use super::service::{find, is_job, rolled_out, side_effects, update};
 use super::{Change, items, text};
 use crate::error::{FixError, Result};
 use crate::{FixContext, Level};
-use model::shell_quote;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::Path;
 use std::time::Duration;
+use swarm_model::shell_quote;
 
 /// How often an update is sent while other updates of the service keep coming first.
 const ATTEMPTS: usize = 10;

@@ -38,11 +38,11 @@ pub(super) use unversioned::Unversioned;
 use super::error::{FixError, Result};
 use super::journal::Receipt;
 use super::{FixContext, Level};
-use model::Step;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use swarm_model::Step;
 
 /// How an operation is rolled back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,11 +3,11 @@
 use super::{items, swarm_state};
 use crate::FixContext;
 use crate::error::{FixError, Result};
-use diagnosis::members;
-use facts::log::Log;
-use facts::swarm::{Certificate, RaftLog};
-use facts::{Fact, Host};
 use serde_json::Value;
+use swarm_diagnosis::members;
+use swarm_facts::log::Log;
+use swarm_facts::swarm::{Certificate, RaftLog};
+use swarm_facts::{Fact, Host};
 
 /// What is known about the raft logs of all managers, in a sentence.
 ///
@@ -26,7 +26,7 @@ pub(super) async fn ensure_newest(info: &Value, context: &FixContext<'_>) -> Res
         Ok(())
     };
     let pem = context.system.read(&state.join("certificates/swarm-node.crt"))?.unwrap_or_default();
-    let swarm = facts::parse::certificate_of_pem(&pem)
+    let swarm = swarm_facts::parse::certificate_of_pem(&pem)
         .map_err(|why| FixError::Refused(format!("the certificate of this node cannot be read: {why}")))?
         .organisation;
     let mut seen = vec![id.to_owned()];
@@ -101,7 +101,7 @@ fn vote_request(message: &str) -> Option<RaftLog> {
 #[cfg(test)]
 mod tests {
     use super::vote_request;
-    use facts::swarm::RaftLog;
+    use swarm_facts::swarm::RaftLog;
 
     #[test]
     fn only_the_log_of_another_candidate_counts() {

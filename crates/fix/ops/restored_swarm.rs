@@ -4,11 +4,11 @@ use super::{items, swarm_state, text};
 use crate::FixContext;
 use crate::error::{FixError, Result};
 use crate::raft::{ObjectKind, SavedManager};
-use os::sha256;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use swarm_os::sha256;
 
 /// The swarm of a backup. The journal has it, so that an interrupted restore is verified too.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

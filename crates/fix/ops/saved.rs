@@ -3,9 +3,9 @@
 use crate::FixContext;
 use crate::error::{FixError, Result};
 use crate::journal::Receipt;
-use os::sha256;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
+use swarm_os::sha256;
 
 /// Some bytes, or the absence of a file.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -5,13 +5,13 @@ use super::{Change, Operation, Planned, path_segment, text};
 use crate::error::{FixError, Result};
 use crate::journal::Receipt;
 use crate::{FixContext, Level};
-use facts::GapReason;
 use hyper::Method;
-use model::ServiceChange;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::time::Duration;
+use swarm_facts::GapReason;
+use swarm_model::ServiceChange;
 
 /// How long the new tasks may take to run. A longer update continues without swarm-doctor.
 const ROLLOUT_TIMEOUT: Duration = Duration::from_secs(120);
@@ -291,8 +291,8 @@ fn make(change: &ServiceChange, spec: &mut Value) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::make;
-    use model::ServiceChange;
     use serde_json::json;
+    use swarm_model::ServiceChange;
 
     #[test]
     fn nothing_changes_besides() {

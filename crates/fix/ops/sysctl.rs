@@ -3,10 +3,10 @@
 use super::{Change, Operation, Planned, file};
 use crate::error::{FixError, Result};
 use crate::{FixContext, Level};
-use model::SYSCTL_FILE;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
+use swarm_model::SYSCTL_FILE;
 
 /// A new value of a kernel parameter.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -5,13 +5,13 @@ use super::messages::{
     SnapshotMark,
 };
 use super::{RaftKeys, damaged, segment};
-use facts::swarm::RaftLog;
 use prost::Message;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write as _};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use swarm_facts::swarm::RaftLog;
 
 const SEGMENTS: &str = "raft/wal-v3-encrypted";
 const SNAPSHOTS: &str = "raft/snap-v3-encrypted";

@@ -1,9 +1,9 @@
 //! All that a restore needs from the state of a manager, read and checked in one go.
 
 use super::{Log, RaftKeys, Store, damaged, node_key};
-use facts::swarm::Certificate;
 use std::path::Path;
 use std::{fs, io};
+use swarm_facts::swarm::Certificate;
 
 /// A manager that can be restored.
 pub(crate) struct SavedManager {
@@ -37,5 +37,5 @@ impl SavedManager {
 fn certificate(state: &Path, name: &str) -> io::Result<Certificate> {
     let pem = fs::read(state.join("certificates").join(name))
         .map_err(|error| damaged(format!("{name}: {error}")))?;
-    facts::parse::certificate_of_pem(&pem).map_err(|why| damaged(format!("{name}: {why}")))
+    swarm_facts::parse::certificate_of_pem(&pem).map_err(|why| damaged(format!("{name}: {why}")))
 }

@@ -23,7 +23,7 @@ const NEXT_RAFT_KEY: &str = "raft-dek-pending";
 
 /// The file of a swarm state.
 pub(crate) fn read(state: &Path) -> io::Result<Vec<u8>> {
-    let file = os::input::NODE_KEY.bytes(&state.join(PATH));
+    let file = swarm_os::input::NODE_KEY.bytes(&state.join(PATH));
     file.map_err(|error| damaged(format!("{PATH}: {error}")))
 }
 

@@ -5,13 +5,13 @@ use crate::consent::Consent;
 use crate::error::{FixError, Result};
 use crate::ops::{FileEdit, Operation, Planned};
 use crate::{FixContext, Interrupts, Plan, show};
-use collect::Secret;
-use facts::NodeName;
-use model::phrase::join_names;
-use model::remedies::rejoin::role_name;
-use model::{Evidence, Step};
 use std::io::IsTerminal as _;
-use terminal::{Console, MessageKind};
+use swarm_collect::Secret;
+use swarm_facts::NodeName;
+use swarm_model::phrase::join_names;
+use swarm_model::remedies::rejoin::role_name;
+use swarm_model::{Evidence, Step};
+use swarm_terminal::{Console, MessageKind};
 
 /// The answer to a plan.
 pub(super) enum Decision {

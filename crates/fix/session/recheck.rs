@@ -5,16 +5,16 @@ use crate::error::{FixError, Result};
 use crate::plan::{Verification, returned, verification};
 use crate::unsettled::vanished;
 use crate::{FixContext, Plan};
-use diagnosis::judge::Diagnosis;
-use diagnosis::policy::{Policy, Selection};
-use examine::examine;
-use examine::request::ExtraFacts;
-use facts::NodeName;
-use model::{Finding, Severity, Subject};
-use options::Run;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use terminal::MessageKind;
+use swarm_diagnosis::judge::Diagnosis;
+use swarm_diagnosis::policy::{Policy, Selection};
+use swarm_examine::examine;
+use swarm_examine::request::ExtraFacts;
+use swarm_facts::NodeName;
+use swarm_model::{Finding, Severity, Subject};
+use swarm_options::Run;
+use swarm_terminal::MessageKind;
 
 /// How long new tasks are watched for a problem that the old ones had. Checks give a young task some time.
 const WARM_UP_TIME: Duration = Duration::from_secs(30);

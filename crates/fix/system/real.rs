@@ -3,11 +3,6 @@
 use super::{Identity, NeighbourStatus, Pending, ServiceManager, System, copy, file, interfaces, program};
 use crate::error::{FixError, Result};
 use crate::raft;
-use collect::{self, Engine, Options, Session};
-use facts::join::TlsHandshake;
-use facts::log::Log;
-use facts::swarm::RaftLog;
-use facts::{NodeName, Timestamp};
 use hyper::Method;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -18,6 +13,11 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
+use swarm_collect::{self, Engine, Options, Session};
+use swarm_facts::join::TlsHandshake;
+use swarm_facts::log::Log;
+use swarm_facts::swarm::RaftLog;
+use swarm_facts::{NodeName, Timestamp};
 use tokio::net::TcpStream;
 
 /// The time limit of one request: a manager gives the others 20 s.
@@ -200,7 +200,7 @@ impl System for RealSystem {
     }
 
     fn neighbour(&self, addr: IpAddr) -> io::Result<Option<NeighbourStatus>> {
-        let entry = collect::neighbour(addr)?;
+        let entry = swarm_collect::neighbour(addr)?;
         Ok(entry.map(|entry| NeighbourStatus { failed: entry.failed, confirmed: entry.confirmed }))
     }
 
@@ -209,12 +209,12 @@ impl System for RealSystem {
     }
 
     fn engine_pid(&self) -> Option<u32> {
-        collect::dockerd().map(|process| process.pid)
+        swarm_collect::dockerd().map(|process| process.pid)
     }
 
     fn service_manager(&self) -> Option<ServiceManager> {
         if Path::new("/run/systemd/system").is_dir() {
-            let has_socket = collect::has_socket_unit(Path::new("/"));
+            let has_socket = swarm_collect::has_socket_unit(Path::new("/"));
             return Some(ServiceManager::Systemd { unit: unit(self.engine_pid()), has_socket });
         }
         let script = Path::new("/etc/init.d/docker");
@@ -261,7 +261,7 @@ impl System for RealSystem {
         let Some(socket) = options.endpoint.local_socket() else {
             return Some(format!("{} may lead to another host", options.endpoint));
         };
-        let pid = match collect::listener_pid(socket) {
+        let pid = match swarm_collect::listener_pid(socket) {
             Some(0) => return Some(format!("{} is served from another PID namespace", socket.display())),
             Some(peer) => match fs::read_to_string(format!("/proc/{peer}/comm")).unwrap_or_default().trim() {
                 "dockerd" => Some(peer),
@@ -308,11 +308,11 @@ impl System for RealSystem {
     }
 
     fn greet(&self, addr: SocketAddr, limit: Duration) -> Pending<'_, TlsHandshake> {
-        Box::pin(collect::greet(addr, limit))
+        Box::pin(swarm_collect::greet(addr, limit))
     }
 
     fn raft_log(&self, state: &Path) -> Result<Option<RaftLog>> {
-        collect::raft_log(state).map_err(FixError::io("read the raft log in", state))
+        swarm_collect::raft_log(state).map_err(FixError::io("read the raft log in", state))
     }
 
     fn forced_rotations(&self, state: &Path) -> Result<u64> {
@@ -322,7 +322,7 @@ impl System for RealSystem {
     fn engine_log(&self) -> Pending<'_, Option<Log>> {
         Box::pin(async {
             let session = Session::new(self.options.clone()?);
-            let log = session.fact::<facts::artifact::EngineLog>().await;
+            let log = session.fact::<swarm_facts::artifact::EngineLog>().await;
             log.get().ok().map(|log| log.value.clone())
         })
     }
@@ -349,7 +349,7 @@ fn other_host(pid: u32) -> Option<String> {
     }
     let root = PathBuf::from(format!("/proc/{pid}/root"));
     let place = |path: &Path| fs::metadata(path).ok().map(|metadata| (metadata.dev(), metadata.ino()));
-    let process = collect::dockerd().filter(|process| process.pid == pid);
+    let process = swarm_collect::dockerd().filter(|process| process.pid == pid);
     let configured = ["config-file", "data-root"].map(|name| process.as_ref()?.flag(name));
     for shared in
         SHARED.into_iter().chain(configured.into_iter().flatten().filter(|path| path.starts_with('/')))
@@ -388,9 +388,9 @@ mod tests {
     use super::{RealSystem, sysctl_path};
     use crate::system::System as _;
     use clap::Parser;
-    use examine::request::{ExtraFacts, options};
-    use options::Source;
     use std::os::unix::net::UnixListener;
+    use swarm_examine::request::{ExtraFacts, options};
+    use swarm_options::Source;
 
     #[derive(Parser)]
     struct Line {
@@ -419,7 +419,7 @@ mod tests {
         // A forwarded socket is served by ssh, here by this test.
         let socket = directory.path().join("docker.sock");
         let _listener = UnixListener::bind(&socket).unwrap();
-        assert_eq!(collect::listener_pid(&socket), Some(std::process::id()));
+        assert_eq!(swarm_collect::listener_pid(&socket), Some(std::process::id()));
         let why = foreign(&["-H", &format!("unix://{}", socket.display())]).unwrap();
         assert!(why.contains("not by dockerd"), "{why}");
     }

@@ -2,12 +2,12 @@
 
 use crate::phrase::joined;
 use crate::{CheckContext, Evidence, Findings, Subject};
-use facts::app::{
+use std::collections::{BTreeMap, BTreeSet};
+use swarm_facts::app::{
     App, Apps, ClusterNode, Config, Endpoint, HostSetting, Program, Setting, Settings, version,
 };
-use facts::service::Service;
-use facts::{Fact, Gap, GapReason, Host, Source, Sourced};
-use std::collections::{BTreeMap, BTreeSet};
+use swarm_facts::service::Service;
+use swarm_facts::{Fact, Gap, GapReason, Host, Source, Sourced};
 
 /// A member, or a whole service where its containers are on other nodes.
 pub struct Member<'a> {

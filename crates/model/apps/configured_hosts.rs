@@ -1,8 +1,8 @@
 //! The host names that a service is configured with in its environment.
 
-use catalogue::programs::PROGRAMS;
-use facts::service::Service;
 use std::collections::BTreeSet;
+use swarm_catalogue::programs::PROGRAMS;
+use swarm_facts::service::Service;
 
 /// Each host name in the environment, with its variable. Values may hold passwords, so nothing else of a value is
 /// returned.

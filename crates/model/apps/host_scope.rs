@@ -3,9 +3,9 @@
 use super::app_member::Member;
 use crate::phrase::joined;
 use crate::{CheckContext, Evidence};
-use facts::app::{Endpoint, HostSetting};
-use facts::service::Service;
 use std::net::IpAddr;
+use swarm_facts::app::{Endpoint, HostSetting};
+use swarm_facts::service::Service;
 
 /// What a host stands for.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Servers that listen only on the loopback address, by their command: because of an option, or because no option says
 //! otherwise.
 
-use catalogue::programs::{LoopbackServer, PROGRAMS, has};
+use swarm_catalogue::programs::{LoopbackServer, PROGRAMS, has};
 
 /// A server that listens only on the loopback address.
 pub struct Loopback {

@@ -1,7 +1,7 @@
 //! Databases of which each task is a server of its own.
 
 use super::workload::base_name;
-use catalogue::programs::{PROGRAMS, has};
+use swarm_catalogue::programs::{PROGRAMS, has};
 
 /// Whether the tasks of a service are databases that know nothing of each other. `settings` are its variables, arguments and mounts.
 pub fn is_single_server<'a>(image: &str, mut settings: impl Iterator<Item = &'a str>) -> bool {

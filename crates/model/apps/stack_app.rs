@@ -1,9 +1,9 @@
 //! The clustered applications of a stack, and how they will be configured.
 
 use crate::Evidence;
-use facts::Sourced;
-use facts::app::{Config, Origin, Program, Setting, Settings, setting_names, version};
-use facts::stack::{
+use swarm_facts::Sourced;
+use swarm_facts::app::{Config, Origin, Program, Setting, Settings, setting_names, version};
+use swarm_facts::stack::{
     Compose, IN_FOLDERS, MountedFile, SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET, Stack, StackService,
 };
 

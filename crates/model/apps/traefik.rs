@@ -1,9 +1,9 @@
 //! Traefik with the swarm provider: its settings, and the labels with which services ask it for a route.
 
 use super::workload::base_name;
-use catalogue::programs::PROGRAMS;
-use facts::app::version;
-use facts::connection::traefik_rule::for_version_3;
+use swarm_catalogue::programs::PROGRAMS;
+use swarm_facts::app::version;
+use swarm_facts::connection::traefik_rule::for_version_3;
 
 /// A Traefik that reads the services of the swarm.
 #[derive(Clone, Debug, Default)]

@@ -1,9 +1,9 @@
 //! The command line with which a Traefik reads the services of the swarm.
 
 use crate::service_value::ServiceValue;
-use catalogue::quote::quote_word;
-use facts::app::version;
-use facts::service::Service;
+use swarm_catalogue::quote::quote_word;
+use swarm_facts::app::version;
+use swarm_facts::service::Service;
 
 /// The options of `docker service update` that give it the swarm provider of its version, with the settings of its present
 /// provider. `None` where its command line has none, or has a secret.

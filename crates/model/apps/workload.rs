@@ -1,7 +1,7 @@
 //! What an image and its settings show about the program: whether it keeps data, and how much memory it takes.
 
-use catalogue::programs::{PROGRAMS, has};
-pub use facts::service::base_name;
+use swarm_catalogue::programs::{PROGRAMS, has};
+pub use swarm_facts::service::base_name;
 
 /// Whether the image is of a program that keeps data.
 pub fn is_stateful(image: &str) -> bool {

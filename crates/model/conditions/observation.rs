@@ -2,7 +2,7 @@
 
 use super::Condition;
 use crate::Subject;
-use facts::{NodeName, Timestamp};
+use swarm_facts::{NodeName, Timestamp};
 
 /// Whether a condition holds, from the best to the worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

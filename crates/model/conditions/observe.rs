@@ -6,9 +6,9 @@ use crate::paths::Server;
 use crate::phrase::join_names;
 use crate::placement::has_to_run;
 use crate::{CheckContext, Findings, Subject};
-use facts::swarm::{LocalState, NodeState};
-use facts::{Gap, GapReason, Host, NodeName, Snapshot, Timestamp};
 use std::collections::BTreeSet;
+use swarm_facts::swarm::{LocalState, NodeState};
+use swarm_facts::{Gap, GapReason, Host, NodeName, Snapshot, Timestamp};
 
 /// How many gaps of one check become observations. Without root, a check has the same gap on every node.
 const MAX_GAPS: usize = 16;

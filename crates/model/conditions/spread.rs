@@ -2,11 +2,11 @@
 
 use super::{Condition, Model, edges};
 use crate::{Finding, Flow, Meta, Severity, Str, Subject};
-use facts::host::Protocol;
-use facts::swarm::GOSSIP_PORT;
-use facts::{NodeName, Timestamp};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use swarm_facts::host::Protocol;
+use swarm_facts::swarm::GOSSIP_PORT;
+use swarm_facts::{NodeName, Timestamp};
 
 /// Findings, each with its position.
 type Listed<'a> = Vec<(usize, &'a Finding)>;

@@ -1,9 +1,9 @@
 //! What the log of a copy shows: of a host whose disk was mounted elsewhere, or of a log that was sent. Its engine cannot be asked.
 
-use catalogue::{Kind, shows};
-use facts::join_progress::since_start;
-use facts::log::{Line, Log, Program};
-use facts::{Gap, GapReason, Host};
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::join_progress::since_start;
+use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::{Gap, GapReason, Host};
 
 /// Whether an answer of the engine is missing because the host is a copy.
 pub fn is_copy(host: &Host, gap: &Gap) -> bool {

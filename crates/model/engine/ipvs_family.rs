@@ -1,7 +1,7 @@
 //! Whether the engine found IPVS in the kernel.
 
-use facts::join_progress::since_start;
-use facts::log::{Line, Log};
+use swarm_facts::join_progress::since_start;
+use swarm_facts::log::{Line, Log};
 
 /// The engine logs this when the kernel has no IPVS after the engine tried to load the module.
 const UNKNOWN_FAMILY: &str = "Could not get ipvs family information from the kernel";

@@ -3,12 +3,12 @@
 use super::regressions::{Condition, REGRESSIONS, Regression};
 use crate::networks::gateway_bridge::GATEWAY;
 use crate::{CheckResult, Evidence, Findings, Remedy, Subject, Target};
-use catalogue::engine_version::EngineVersion;
-use facts::engine::Info;
-use facts::host::Protocol;
-use facts::swarm::{LocalState, Node, NodeState};
-use facts::{Gap, Host, Snapshot};
 use std::collections::BTreeSet;
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_facts::engine::Info;
+use swarm_facts::host::Protocol;
+use swarm_facts::swarm::{LocalState, Node, NodeState};
+use swarm_facts::{Gap, Host, Snapshot};
 
 /// A regression that concerns a host.
 pub struct Concern {
@@ -29,7 +29,7 @@ impl Concern {
         Ok(applies(row, host, info, snapshot)?.then_some(concern))
     }
 
-    fn new<T>(row: &'static Regression, seen: &facts::Sourced<T>, version: String) -> Self {
+    fn new<T>(row: &'static Regression, seen: &swarm_facts::Sourced<T>, version: String) -> Self {
         Self { row, evidence: Evidence::value(seen, &version), version }
     }
 

@@ -1,9 +1,9 @@
 //! Known regressions of engines and kernels, from `catalogue/regressions.toml`.
 
-use catalogue::embedded;
-use catalogue::engine_version::EngineVersion;
 use serde::Deserialize;
 use std::sync::LazyLock;
+use swarm_catalogue::embedded;
+use swarm_catalogue::engine_version::EngineVersion;
 
 /// A range of kernel releases: `5.4.0-` is followed by a number within the range, and then by the suffix.
 #[derive(Debug, Deserialize)]
@@ -165,7 +165,7 @@ mod tests {
             assert_eq!(row.condition == Condition::Panic, row.frame.is_some(), "{}", row.id);
             assert_ne!(row.engines.is_empty(), row.kernels.is_empty(), "{}", row.id);
             for id in &row.seen_by {
-                assert!(checks::built_in().any(|check| check.meta.id == *id), "no check {id}");
+                assert!(swarm_checks::built_in().any(|check| check.meta.id == *id), "no check {id}");
             }
             for (first, fixed) in &row.engines {
                 assert!(row.has_engine(*first) && !row.has_engine(*fixed), "{}", row.id);

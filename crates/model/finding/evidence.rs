@@ -1,7 +1,7 @@
 //! The evidence of a finding.
 
-use facts::{Gap, Source, Sourced, Timestamp};
 use std::fmt;
+use swarm_facts::{Gap, Source, Sourced, Timestamp};
 
 /// A piece of a fact with its source, so that the reader can verify it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,7 +45,7 @@ impl Evidence {
     }
 
     /// Quotes a line of the engine's log, with its error.
-    pub fn log<T>(seen: &Sourced<T>, line: &facts::log::Line) -> Self {
+    pub fn log<T>(seen: &Sourced<T>, line: &swarm_facts::log::Line) -> Self {
         let source = Source { origin: line.file.clone(), ..seen.source.clone() };
         Self::Line { source, line: line.number, at: line.at, text: line.text() }
     }

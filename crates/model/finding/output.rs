@@ -2,7 +2,7 @@
 
 use super::{Confidence, Evidence, Finding, Subject};
 use crate::Meta;
-use facts::Gap;
+use swarm_facts::Gap;
 
 /// What one check found, and what it could not judge.
 pub struct Findings<'a> {

@@ -1,8 +1,8 @@
 //! The objects and the traffic that a finding can be about.
 
-use facts::NodeName;
-use facts::host::Protocol;
 use std::fmt;
+use swarm_facts::NodeName;
+use swarm_facts::host::Protocol;
 
 /// What a finding is about.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -36,16 +36,16 @@ macro_rules! subjects {
 }
 
 subjects! {
-    facts::Host => Node by name,
-    facts::swarm::Node => Node by name,
-    facts::service::Service => Service by name,
-    facts::container::Container => Service by service_name,
-    facts::network::Network => Network by name,
+    swarm_facts::Host => Node by name,
+    swarm_facts::swarm::Node => Node by name,
+    swarm_facts::service::Service => Service by name,
+    swarm_facts::container::Container => Service by service_name,
+    swarm_facts::network::Network => Network by name,
 }
 
 impl Subject {
     /// The path from a host to another node.
-    pub fn link(from: &facts::Host, to: NodeName) -> Self {
+    pub fn link(from: &swarm_facts::Host, to: NodeName) -> Self {
         Self::Link { from: from.name.clone(), to }
     }
 

@@ -4,8 +4,8 @@ use super::extent::{ends, grouped};
 use super::open_port::{Direction, open_on_the_way, open_port};
 use super::reachability::{Reach, describe_outcome};
 use crate::{CheckContext, Confidence, Evidence, Findings, Flow, Remedy};
-use facts::Host;
-use facts::link::Outcome;
+use swarm_facts::Host;
+use swarm_facts::link::Outcome;
 
 /// Reports the nodes on which a port is blocked, of so many that were `probed`: each one, or this node if they are all. `finish` adds
 /// what has to follow once the port is open.

@@ -3,8 +3,8 @@
 use super::extent::{ends, grouped};
 use super::table::Path;
 use crate::{CheckContext, Evidence, Findings, Severity};
-use facts::Host;
-use facts::link::Burst;
+use swarm_facts::Host;
+use swarm_facts::link::Burst;
 
 impl Path<'_> {
     /// Whether packets are lost or take too long.

@@ -1,7 +1,7 @@
 //! Whether a problem of paths is that of single paths, or of the node at which all of them begin.
 
 use crate::Subject;
-use facts::{Host, NodeName};
+use swarm_facts::{Host, NodeName};
 
 /// The paths of each finding, with the first of them: all together if the problem is on `all` paths, else each alone.
 pub fn grouped<T>(paths: &[T], all: bool) -> impl Iterator<Item = (&T, &[T])> {

@@ -1,8 +1,8 @@
 //! The addresses of one host: which interface has which, and which of them other nodes can reach.
 
-use facts::host::{Address, Interface};
-use facts::{Gap, Host};
 use std::net::IpAddr;
+use swarm_facts::host::{Address, Interface};
+use swarm_facts::{Gap, Host};
 
 /// The interface of this host that has `addr`; loopback addresses belong to every host.
 pub fn local_holder(host: &Host, addr: IpAddr) -> Option<String> {
@@ -118,7 +118,7 @@ fn leads_out(interface: &Interface) -> bool {
 #[cfg(test)]
 mod tests {
     use super::{uplink_address, uplink_without_address};
-    use facts::host::{Address, Interface};
+    use swarm_facts::host::{Address, Interface};
 
     fn interface(name: &str, kind: &str, addresses: &[&str]) -> Interface {
         let addresses = addresses.iter().map(|text| text.parse::<Address>().unwrap()).collect();

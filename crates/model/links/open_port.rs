@@ -2,8 +2,8 @@
 
 use super::senders::{Sender, iptables_accept};
 use crate::{Flow, Remedy, Step, Target};
-use facts::swarm::GOSSIP_PORT;
-use facts::{Host, NodeName};
+use swarm_facts::swarm::GOSSIP_PORT;
+use swarm_facts::{Host, NodeName};
 
 /// With more senders than this, a command has a placeholder.
 const MAX_SENDERS: usize = 12;

@@ -4,15 +4,15 @@ use super::reachability::Reach;
 use crate::links::gossip::gossip_datagrams::member_without_udp;
 use crate::links::gossip::gossip_members::{self, Event};
 use crate::{Evidence, Findings, Flow, Thresholds};
-use catalogue::{Kind, shows};
-use facts::link::Outcome;
-use facts::log::{Line, Log};
-use facts::network::Network;
-use facts::overlay::{Capture, DataPlane, Echo, EchoPath, Overlay, Peer, SizedEcho};
-use facts::swarm::{SwarmState, saved_ip};
-use facts::{Gap, GapReason, Host, SignedDuration, Sourced, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::link::Outcome;
+use swarm_facts::log::{Line, Log};
+use swarm_facts::network::Network;
+use swarm_facts::overlay::{Capture, DataPlane, Echo, EchoPath, Overlay, Peer, SizedEcho};
+use swarm_facts::swarm::{SwarmState, saved_ip};
+use swarm_facts::{Gap, GapReason, Host, SignedDuration, Sourced, Timestamp};
 
 /// The echoes of one node over every shared overlay.
 pub struct NodeEchoes<'a> {
@@ -255,7 +255,7 @@ pub fn accepted_source(host: &Host) -> Result<Option<(IpAddr, Evidence)>, Gap> {
 }
 
 /// The interface by which VXLAN packets leave this node.
-pub fn underlay(host: &Host) -> Result<Option<&facts::host::Interface>, Gap> {
+pub fn underlay(host: &Host) -> Result<Option<&swarm_facts::host::Interface>, Gap> {
     let interfaces = host.interfaces.get()?;
     let Some((own, _)) = accepted_source(host)? else { return Ok(None) };
     Ok(interfaces.value.iter().find(|interface| interface.holds(own)))

@@ -3,13 +3,13 @@
 use super::tested::State::{self, Proven, Refuted, Unknown};
 use super::tested::{Layer, Path, Row};
 use crate::{OverlayEcho, Thresholds};
-use facts::gossip_capture::{Gossip, PeerCapture};
-use facts::host::Protocol;
-use facts::link::{Attempt, Outcome, Peer, Probe};
-use facts::overlay::{Capture, Echo, EchoPath};
-use facts::swarm::GOSSIP_PORT;
-use facts::{Gap, Host};
 use std::cmp::Reverse;
+use swarm_facts::gossip_capture::{Gossip, PeerCapture};
+use swarm_facts::host::Protocol;
+use swarm_facts::link::{Attempt, Outcome, Peer, Probe};
+use swarm_facts::overlay::{Capture, Echo, EchoPath};
+use swarm_facts::swarm::GOSSIP_PORT;
+use swarm_facts::{Gap, Host};
 
 /// The state of a path, a word or two for the table, and the reason; or why nothing was observed.
 type Cell = Result<(State, String, String), Unseen>;

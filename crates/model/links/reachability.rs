@@ -3,14 +3,14 @@
 use crate::links::gossip::gossip_members;
 use crate::links::gossip::history::{GossipHistory, gossip_since_start};
 use crate::{CheckContext, Findings};
-use facts::errno::EPERM;
-use facts::host::Protocol;
-use facts::join_progress::since_gossip_start;
-use facts::link::{Attempt, Burst, Outcome, Peer, Probe};
-use facts::overlay::Echo;
-use facts::swarm::GOSSIP_PORT;
-use facts::{Gap, Host, SignedDuration, Sourced};
 use std::net::SocketAddr;
+use swarm_facts::errno::EPERM;
+use swarm_facts::host::Protocol;
+use swarm_facts::join_progress::since_gossip_start;
+use swarm_facts::link::{Attempt, Burst, Outcome, Peer, Probe};
+use swarm_facts::overlay::Echo;
+use swarm_facts::swarm::GOSSIP_PORT;
+use swarm_facts::{Gap, Host, SignedDuration, Sourced};
 
 /// How long the peers of networks may lack a node that returned to gossip. It returns over UDP, and its networks
 /// follow with the exchange of state over TCP, every 30 s.

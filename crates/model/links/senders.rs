@@ -2,12 +2,12 @@
 
 use crate::Flow;
 use crate::links::local_addresses::{is_docker_bridge, is_public, is_routable, uplink_address};
-use facts::Host;
-use facts::host::{Address, Interface, Protocol};
-use facts::join::Resolution;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
+use swarm_facts::Host;
+use swarm_facts::host::{Address, Interface, Protocol};
+use swarm_facts::join::Resolution;
 
 /// The source in a firewall rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

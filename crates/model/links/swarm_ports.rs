@@ -1,7 +1,7 @@
 //! The ports that a swarm needs on every node.
 
-use facts::host::Protocol;
-use facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
+use swarm_facts::host::Protocol;
+use swarm_facts::swarm::{GOSSIP_PORT, MANAGER_PORT};
 
 /// Whether the swarm loses connections if the routing mesh takes this port. Gossip also uses UDP; the managers use TCP only.
 pub fn is_swarm_port(port: u16, protocol: Option<Protocol>) -> bool {

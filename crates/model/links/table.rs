@@ -2,8 +2,8 @@
 
 use super::overlay_echo::{NodeEchoes, by_node};
 use super::reachability::{Reach, by_peer};
-use facts::link::Burst;
-use facts::{Gap, Host};
+use swarm_facts::link::Burst;
+use swarm_facts::{Gap, Host};
 
 /// The path to one node.
 pub struct Path<'a> {

@@ -4,11 +4,11 @@
 //! its ID, with the address that the swarm has for it and the one that it has now.
 
 use crate::links::local_addresses::{is_docker_bridge, uplink_address};
-use facts::host::Address;
-use facts::swarm::{LocalState, saved_ip};
-use facts::{Host, NodeId, NodeName, Snapshot};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use swarm_facts::host::Address;
+use swarm_facts::swarm::{LocalState, saved_ip};
+use swarm_facts::{Host, NodeId, NodeName, Snapshot};
 
 /// One node, or one examined host that is no node.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,9 +1,9 @@
 //! How far a join got, as text and evidence.
 
 use crate::{Evidence, Finding};
-use facts::Sourced;
-use facts::join_progress::{JoinProgress, Step};
-use facts::log::{Line, Log};
+use swarm_facts::Sourced;
+use swarm_facts::join_progress::{JoinProgress, Step};
+use swarm_facts::log::{Line, Log};
 
 /// Adds the log lines that show the progress, and the line that is missing.
 pub fn add_evidence(join: &JoinProgress<'_>, log: &Sourced<Log>, finding: &mut Finding) {

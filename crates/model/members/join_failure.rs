@@ -1,7 +1,7 @@
 //! The errors with which a join ends, and their meaning.
 
-use catalogue::{ErrorMatch, ErrorSource, KnownErrors, When};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use swarm_catalogue::{ErrorMatch, ErrorSource, KnownErrors, When};
 
 /// The address that `docker swarm init` prints in Docker Desktop. Another host may have that address too.
 const DESKTOP: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 168, 65, 3));

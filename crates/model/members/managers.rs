@@ -2,11 +2,11 @@
 
 use crate::links::reachability::tested;
 use crate::{Command, Effect, Step, Target};
-use facts::engine::EngineAction;
-use facts::host::Protocol;
-use facts::link::{Attempt, Outcome};
-use facts::swarm::GOSSIP_PORT;
-use facts::{Gap, Host, NodeId};
+use swarm_facts::engine::EngineAction;
+use swarm_facts::host::Protocol;
+use swarm_facts::link::{Attempt, Outcome};
+use swarm_facts::swarm::GOSSIP_PORT;
+use swarm_facts::{Gap, Host, NodeId};
 
 /// The managers that a node knows.
 pub struct Managers {

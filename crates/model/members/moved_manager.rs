@@ -2,11 +2,11 @@
 
 use crate::CheckContext;
 use crate::links::local_addresses::{is_docker_bridge, is_routable};
-use facts::link::Outcome;
-use facts::swarm::{Node, NodeState};
-use facts::{Gap, Host, Sourced};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
+use swarm_facts::link::Outcome;
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_facts::{Gap, Host, Sourced};
 
 /// A manager that raft does not reach at the address it dials, while the manager itself has a session from elsewhere.
 pub struct MovedManager<'a> {

@@ -3,13 +3,13 @@
 use super::moved_manager::addresses;
 use crate::links::gossip::gossip_members::{self, Event};
 use crate::{CheckContext, Confidence, Evidence, Finding, Subject};
-use facts::host::Protocol;
-use facts::link::{Attempt, Outcome};
-use facts::log::{Line, Log};
-use facts::swarm::{GOSSIP_PORT, Node, NodeState};
-use facts::{Gap, Host, NodeName, Sourced};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use swarm_facts::host::Protocol;
+use swarm_facts::link::{Attempt, Outcome};
+use swarm_facts::log::{Line, Log};
+use swarm_facts::swarm::{GOSSIP_PORT, Node, NodeState};
+use swarm_facts::{Gap, Host, NodeName, Sourced};
 
 /// A worker that gossip has lost.
 pub struct MovedWorker<'a> {

@@ -1,8 +1,8 @@
 //! Entries of the node list that belong to the same host.
 
 use crate::links::local_addresses::is_docker_bridge;
-use facts::swarm::{LocalState, Node, NodeState, RemoteManager};
-use facts::{Gap, Host};
+use swarm_facts::swarm::{LocalState, Node, NodeState, RemoteManager};
+use swarm_facts::{Gap, Host};
 
 /// The ready entry that replaced a down entry: a node that leaves and joins again gets a new id under the same hostname.
 pub fn replacement<'a>(node: &Node, nodes: &'a [Node]) -> Option<&'a Node> {

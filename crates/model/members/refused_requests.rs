@@ -1,7 +1,7 @@
 //! API requests that the engine refused, as its log records them.
 
-use facts::log::{Line, Log, Program};
-use facts::{SignedDuration, Sourced, Timestamp};
+use swarm_facts::log::{Line, Log, Program};
+use swarm_facts::{SignedDuration, Sourced, Timestamp};
 
 /// A request that the engine refused.
 pub struct RefusedRequest<'a> {

@@ -1,9 +1,9 @@
 //! Which file of the engine's state an error is about.
 
-use catalogue::{Kind, match_signature, shows};
-use facts::join_progress::since_start;
-use facts::log::{Level, Line, Log, Program};
-use facts::{Fact, Gap, GapReason, Host};
+use swarm_catalogue::{Kind, match_signature, shows};
+use swarm_facts::join_progress::since_start;
+use swarm_facts::log::{Level, Line, Log, Program};
+use swarm_facts::{Fact, Gap, GapReason, Host};
 
 /// A state file, or a group of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,9 +1,9 @@
 //! The addresses that an overlay has, and those that its services need.
 
 use crate::phrase::counted;
-use facts::host::Address;
-use facts::network::Network;
-use facts::service::Service;
+use swarm_facts::host::Address;
+use swarm_facts::network::Network;
+use swarm_facts::service::Service;
 
 /// The address demand of one overlay.
 pub struct Demand<'a> {

@@ -1,9 +1,9 @@
 //! The load balancers of a node.
 
-use facts::balancer::Sandbox;
-use facts::container::Connect;
-use facts::link::Outcome;
-use facts::network::Network;
+use swarm_facts::balancer::Sandbox;
+use swarm_facts::container::Connect;
+use swarm_facts::link::Outcome;
+use swarm_facts::network::Network;
 
 /// The load balancers whose IPVS table was at rest, each with its network.
 pub fn at_rest<'a>(

@@ -1,8 +1,8 @@
 //! A free subnet for the command that creates a network again.
 
-use facts::host::Address;
-use facts::network::Network;
 use std::net::Ipv4Addr;
+use swarm_facts::host::Address;
+use swarm_facts::network::Network;
 
 /// A subnet that overlaps none of `networks` and none of `taken`; the placeholder `SUBNET` if there is none.
 pub fn free_subnet(networks: &[Network], taken: &[Address], prefix: u8) -> String {

@@ -1,10 +1,10 @@
 //! docker_gwbridge, which connects tasks and the load balancer of the ingress network to their node.
 
 use crate::CheckContext;
-use facts::host::{Address, Interface};
-use facts::network::Network;
-use facts::{Gap, Host, SignedDuration, Sourced};
 use std::net::IpAddr;
+use swarm_facts::host::{Address, Interface};
+use swarm_facts::network::Network;
+use swarm_facts::{Gap, Host, SignedDuration, Sourced};
 
 /// The name of the network and of its bridge.
 pub const GATEWAY: &str = "docker_gwbridge";

@@ -1,7 +1,7 @@
 //! Networks by name, where a specification has ids.
 
 use crate::{CheckContext, CheckResult};
-use facts::service::Service;
+use swarm_facts::service::Service;
 
 /// The name of a network, or its id where no examined node lists it.
 pub fn network_name(id: &str, ctx: &CheckContext<'_>) -> String {

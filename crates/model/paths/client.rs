@@ -2,11 +2,11 @@
 
 use crate::networks::network_names::network_name;
 use crate::{CheckContext, Evidence, Subject, Target};
-use facts::connection::{Client, Dependency, Line, MAX_FAILURE_AGE, Origin, add_failures, sockets};
-use facts::host::Protocol;
-use facts::service::Service;
-use facts::{Gap, NodeName, SignedDuration, Source, TaskState};
 use std::collections::BTreeSet;
+use swarm_facts::connection::{Client, Dependency, Line, MAX_FAILURE_AGE, Origin, add_failures, sockets};
+use swarm_facts::host::Protocol;
+use swarm_facts::service::Service;
+use swarm_facts::{Gap, NodeName, SignedDuration, Source, TaskState};
 
 /// A service, seen through one of its containers or only by its specification; or a plain container.
 pub struct ClientService<'a> {

@@ -5,8 +5,8 @@ use crate::remedy::shell_quote;
 use crate::service_change::update_command;
 use crate::service_edit::{create_config, edit_config, mounted};
 use crate::{CheckContext, Effect, ServiceChange, Step, Target};
-use facts::connection::FileLine;
-use facts::service::ConfigFile;
+use swarm_facts::connection::FileLine;
+use swarm_facts::service::ConfigFile;
 
 /// The steps that write `new` in place of the address, and start the container with it.
 pub(super) fn edit(owner: &ClientService<'_>, at: &FileLine, new: &str, ctx: &CheckContext<'_>) -> Vec<Step> {

@@ -4,8 +4,8 @@ use super::listening::{self, ListenerMismatch};
 use super::remedy::{is_internal, is_scaled_down, network_of, remedy, rests_on_claim};
 use super::{PathFailure, Trace};
 use crate::{CheckContext, Condition, Confidence, Evidence, Finding, Findings, Subject};
-use facts::connection::Origin;
-use facts::link::Outcome;
+use swarm_facts::connection::Origin;
+use swarm_facts::link::Outcome;
 
 /// Reports the fault of a trace.
 pub fn report<'f>(

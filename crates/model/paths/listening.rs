@@ -7,13 +7,13 @@ use crate::phrase::join_names;
 use crate::remedy::shell_line;
 use crate::service_value::ServiceValue;
 use crate::{CheckContext, Effect, Remedy, Step, Target};
-use catalogue::programs::PROGRAMS;
-pub use facts::connection::sockets;
-use facts::host::{Listener, Owner};
-use facts::service::Service;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
+use swarm_catalogue::programs::PROGRAMS;
+pub use swarm_facts::connection::sockets;
+use swarm_facts::host::{Listener, Owner};
+use swarm_facts::service::Service;
 
 /// Why a container refuses a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]

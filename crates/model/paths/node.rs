@@ -4,10 +4,10 @@ use super::Trace;
 use super::listening::{ListenerMismatch, deaf, owner};
 use crate::links::open_port::Frontend;
 use crate::{CheckContext, Remedy, Step};
-use catalogue::programs::PROGRAMS;
-use facts::Host;
-use facts::link::Outcome;
 use std::net::IpAddr;
+use swarm_catalogue::programs::PROGRAMS;
+use swarm_facts::Host;
+use swarm_facts::link::Outcome;
 
 /// The port that Docker's documentation gives the metrics of the engine.
 const METRICS: u16 = 9323;

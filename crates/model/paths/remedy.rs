@@ -10,9 +10,9 @@ use crate::remedies::larger_subnet::with_subnet;
 use crate::remedy::{shell_line, shell_quote};
 use crate::service_value::ServiceValue;
 use crate::{CheckContext, Remedy, ServiceChange, Step, Target};
-use facts::connection::{FileLine, Origin, Proxy};
-use facts::host::Address;
-use facts::service::Service;
+use swarm_facts::connection::{FileLine, Origin, Proxy};
+use swarm_facts::host::Address;
+use swarm_facts::service::Service;
 
 pub(super) fn is_scaled_down(trace: &Trace<'_, '_>) -> bool {
     trace.server.as_ref().and_then(|server| server.service).is_some_and(|service| service.replicas == Some(0))

@@ -3,12 +3,12 @@
 use super::ClientService;
 use crate::CheckContext;
 use crate::tasks::task_slots::{is_on_down_node, seconds_since};
-use facts::container::{Container, Netns};
-use facts::host::{Listener, Protocol};
-use facts::network::{EndpointRecord, Network};
-use facts::service::Service;
-use facts::{NodeName, Sourced, TaskId, TaskState};
 use std::net::IpAddr;
+use swarm_facts::container::{Container, Netns};
+use swarm_facts::host::{Listener, Protocol};
+use swarm_facts::network::{EndpointRecord, Network};
+use swarm_facts::service::Service;
+use swarm_facts::{NodeName, Sourced, TaskId, TaskState};
 
 /// The service that a client connects to.
 pub struct Server<'a> {
@@ -171,7 +171,7 @@ pub(super) fn implied_ports(name: &str) -> Vec<u16> {
 
 /// The port of a well-known image.
 pub(super) fn usual_port(image: &str) -> Option<u16> {
-    Some(match facts::service::base_name(image) {
+    Some(match swarm_facts::service::base_name(image) {
         "postgres" | "postgresql" | "postgis" | "timescaledb" => 5432,
         "mysql" | "mariadb" => 3306,
         "redis" | "valkey" => 6379,

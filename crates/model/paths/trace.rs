@@ -7,14 +7,14 @@ use super::{ClientService, Instance, Server};
 use crate::CheckContext;
 use crate::apps::workload::{base_name, is_stateful};
 use crate::tasks::task_slots::seconds_since;
-use facts::SignedDuration;
-use facts::connection::{Dependency, Error, Failure, Origin, Probe, Proxy};
-use facts::container::Connect;
-use facts::host::Protocol;
-use facts::link::Outcome;
-use facts::network::{EndpointRecord, Network};
-use facts::service::{Service, Task};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use swarm_facts::SignedDuration;
+use swarm_facts::connection::{Dependency, Error, Failure, Origin, Probe, Proxy};
+use swarm_facts::container::Connect;
+use swarm_facts::host::Protocol;
+use swarm_facts::link::Outcome;
+use swarm_facts::network::{EndpointRecord, Network};
+use swarm_facts::service::{Service, Task};
 
 /// How long after its start a server may refuse connections.
 const START_GRACE: SignedDuration = SignedDuration::from_secs(15);

@@ -3,7 +3,7 @@
 use crate::apps::app_member::Member;
 use crate::remedy::shell_quote;
 use crate::{CheckContext, Effect, Remedy, ServiceChange, Step, Target};
-use facts::app::{Origin, Setting};
+use swarm_facts::app::{Origin, Setting};
 
 /// The remedy: `fix` is the setting with its value, and `verb` what the application does with the address. In the `variables` that
 /// set it, `NAME` is the service.

@@ -6,7 +6,7 @@ use crate::apps::app_member::Member;
 use crate::remedy::shell_quote;
 use crate::service_edit::{edit_command, edit_config};
 use crate::{CheckContext, Effect, Remedy, ServiceChange, Step, Target};
-use facts::app::{Addressing, HostSetting, Origin, SERVICE_NAME, Setting};
+use swarm_facts::app::{Addressing, HostSetting, Origin, SERVICE_NAME, Setting};
 
 /// Gives each task a unique hostname and puts it into these settings.
 pub fn own_name(member: &Member<'_>, host_settings: &[&HostSetting], ctx: &CheckContext<'_>) -> Remedy {
@@ -335,7 +335,7 @@ pub fn replace_host(text: &str, host: &str, name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::{replace_host, with_wildcard};
-    use facts::app::{HostSetting, Setting};
+    use swarm_facts::app::{HostSetting, Setting};
 
     #[test]
     fn a_wildcard_replaces_all_urls_of_its_port() {

@@ -2,8 +2,8 @@
 
 use crate::engine_history::has_unit_failed;
 use crate::{CheckContext, Command, Effect, Finding, Remedy, Risk, ServiceChange, Step, Subject, Target};
-use facts::Snapshot;
-use facts::engine::EngineService;
+use swarm_facts::Snapshot;
+use swarm_facts::engine::EngineService;
 
 /// Gives each step its manager, and the commands of the service manager of its node.
 pub fn fit_remedies(found: &mut [Finding], snapshot: &Snapshot) {

@@ -1,7 +1,7 @@
 //! How to make the kernel forget the addresses that open flows were given.
 
 use crate::Step;
-use facts::NodeName;
+use swarm_facts::NodeName;
 
 /// Deletes the conntrack entries of the UDP flows to these ports, with the reason to do so. A flow keeps the translation of its first
 /// packet as long as packets come (`nf_nat_core.c`), also after the rule or the bridge network behind it is gone.

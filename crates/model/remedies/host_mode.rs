@@ -2,8 +2,8 @@
 
 use crate::port_option;
 
-use facts::service::PublishedPort;
 use std::fmt::Display;
+use swarm_facts::service::PublishedPort;
 
 /// The commands that replace `old` with a port in host mode, and leave the ports in `kept` as they are.
 pub fn publish_in_host_mode(
@@ -20,7 +20,7 @@ pub fn publish_in_host_mode(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use facts::host::Protocol;
+    use swarm_facts::host::Protocol;
 
     #[test]
     fn the_old_port_is_named_with_its_mode_and_protocol() {

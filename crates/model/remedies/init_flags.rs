@@ -1,7 +1,7 @@
 //! The flags of `docker swarm init` that a re-created swarm needs to keep its addresses and ports.
 
 use crate::remedy::shell_quote;
-use facts::Host;
+use swarm_facts::Host;
 
 /// The addresses and ports that the node wrote down when its swarm was created or joined, as flags of
 /// `docker swarm init`. Flags that are left out get their defaults.

@@ -3,7 +3,7 @@
 use super::remove_network::{about_services, create_again_in_use};
 use crate::networks::free_subnet::free_subnet;
 use crate::{CheckContext, Remedy, Target};
-use facts::network::Network;
+use swarm_facts::network::Network;
 
 /// Re-creates the network with more addresses.
 pub fn larger_subnet(network: &Network, all: &[Network], ctx: &CheckContext<'_>) -> Remedy {

@@ -2,8 +2,8 @@
 
 use crate::remedies::BACKUP;
 use crate::{Remedy, Target};
-use facts::Host;
-use facts::swarm::LocalState;
+use swarm_facts::Host;
+use swarm_facts::swarm::LocalState;
 
 /// Leaves in the way that fits the role of the host. The only manager stays: its swarm would end with it.
 pub fn leave_first(host: &Host) -> Remedy {

@@ -1,7 +1,7 @@
 //! The last resort of a swarm without a quorum: `--force-new-cluster`.
 
 use crate::Remedy;
-use facts::NodeName;
+use swarm_facts::NodeName;
 
 /// The title and the impact of forcing a new cluster on a manager.
 pub fn forced_cluster(node: &NodeName) -> Remedy {

@@ -4,8 +4,8 @@ use super::retried;
 use crate::data_root::root;
 use crate::remedy::shell_quote;
 use crate::{CheckContext, Remedy, Step, Target};
-use facts::{Host, NodeId, NodeName};
 use std::net::{IpAddr, SocketAddr};
+use swarm_facts::{Host, NodeId, NodeName};
 
 /// The role as `docker swarm join-token` takes it.
 pub fn role_name(is_manager: bool) -> &'static str {

@@ -4,8 +4,8 @@ use super::retried;
 use crate::CheckContext;
 use crate::port_option::{added, removed};
 use crate::remedy::shell_quote;
-use facts::network::Network;
-use facts::service::Service;
+use swarm_facts::network::Network;
+use swarm_facts::service::Service;
 
 /// The seconds in which a node detaches a task that has stopped.
 const TEARDOWN: u64 = 15;

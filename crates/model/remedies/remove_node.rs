@@ -1,7 +1,7 @@
 //! How an entry that a node left behind is removed from the node list.
 
 use crate::{Step, Target};
-use facts::swarm::Node;
+use swarm_facts::swarm::Node;
 
 /// Removes `old`, which `present` replaced. Two different addresses may belong to two hosts with one hostname, so a person
 /// has to decide then.

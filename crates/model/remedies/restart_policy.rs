@@ -1,7 +1,7 @@
 //! The remedy for a service that its restart policy has given up.
 
 use crate::{Remedy, ServiceChange, Step, Target};
-use facts::service::Service;
+use swarm_facts::service::Service;
 
 /// Starts the service again, and lets swarm replace each of its tasks from now on.
 pub fn without_limit(service: &Service) -> Remedy {

@@ -3,9 +3,9 @@
 use crate::links::local_addresses::uplink_address;
 use crate::remedy::shell_quote;
 use crate::{CheckContext, Evidence, Remedy, Step};
-use facts::Host;
-use facts::host::{Address, Interface, NeighbourState};
 use std::net::IpAddr;
+use swarm_facts::Host;
+use swarm_facts::host::{Address, Interface, NeighbourState};
 
 /// Another machine that answers ARP for an address.
 pub struct Holder {

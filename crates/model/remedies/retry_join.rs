@@ -5,10 +5,10 @@ use crate::KnownRemedy as _;
 use crate::links::open_port::{Frontend, allow, node_ports};
 use crate::members::join_failure::JoinFailure;
 use crate::{Effect, Flow, Remedy, Step, Target};
-use catalogue::{Kind, Node};
-use facts::Host;
-use facts::swarm::{DATA_PATH_PORT, LocalState};
 use std::net::SocketAddr;
+use swarm_catalogue::{Kind, Node};
+use swarm_facts::Host;
+use swarm_facts::swarm::{DATA_PATH_PORT, LocalState};
 
 /// Removes the cause and prepares the next join. A copied log has no `state`.
 pub fn retry_join(

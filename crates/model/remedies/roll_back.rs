@@ -4,8 +4,8 @@ use crate::phrase::join_names;
 use crate::tasks::last_update::{MAX_FAILURE_DELAY, SuspectUpdate};
 use crate::tasks::task_slots::seconds_since;
 use crate::{CheckContext, Command, Instruction, Remedy, Step, Target, shell_quote};
-use facts::TaskState;
-use facts::service::{Changed, Service, SpecPart};
+use swarm_facts::TaskState;
+use swarm_facts::service::{Changed, Service, SpecPart};
 
 pub fn roll_back(service: &Service) -> Remedy {
     remedy!("service/undo-update", Target::AnyManager, service = service.name, reverts = reverts(service))

@@ -5,7 +5,7 @@ use crate::data_root::root;
 use crate::links::local_addresses::uplink_address;
 use crate::members::state_files::StateFile;
 use crate::{CheckContext, Remedy};
-use facts::Host;
+use swarm_facts::Host;
 
 /// The remedy for a file that cannot be used.
 pub fn replace_state_file(host: &Host, file: StateFile, ctx: &CheckContext<'_>) -> Remedy {

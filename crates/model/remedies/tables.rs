@@ -14,10 +14,10 @@
 //! the site. The command `{ engine = "restart" }` is written for the service manager of the node.
 
 use crate::{Command, Effect, Instruction, Remedy, ServiceChange, Step, Target, shell_quote};
-use catalogue::{embedded, fill};
 use serde::Deserialize;
 use std::collections::HashMap;
 use std::sync::OnceLock;
+use swarm_catalogue::{embedded, fill};
 
 /// `remedy!("host/add-route", host, subnet, addr = own.addr)`: the remedy with this id, at a host or a [`Target`], with values.
 #[macro_export]

@@ -1,8 +1,8 @@
 //! How to keep the network manager of a host away from the interfaces of Docker.
 
 use crate::Step;
-use facts::NodeName;
-use facts::host::Interface;
+use swarm_facts::NodeName;
+use swarm_facts::host::Interface;
 
 /// The commands for systemd-networkd where it manages this interface, else the setting of each network manager.
 pub fn unmanage(node: &NodeName, interface: &Interface) -> Step {

@@ -1,6 +1,6 @@
 //! The commands that add an address, as they are printed and as `--fix` runs them.
 
-use facts::host::Address;
+use swarm_facts::host::Address;
 
 /// The words of each command. The route goes in front of the existing one, and the kernel removes it with the address.
 pub fn add_address(device: &str, address: Address, as_source: bool) -> Vec<Vec<String>> {

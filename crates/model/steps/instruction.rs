@@ -2,8 +2,8 @@
 
 use super::{Effect, Step};
 use crate::{Logged, Target};
-use catalogue::Command;
-use facts::engine::EngineAction;
+use swarm_catalogue::Command;
+use swarm_facts::engine::EngineAction;
 
 /// What a person is asked to do on one node.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! The remedy of a known error as a step.
 
 use crate::{Step, Target};
-use catalogue::{ErrorMatch, Node};
+use swarm_catalogue::{ErrorMatch, Node};
 
 /// Turns the remedy of a catalogue row into a step for a node.
 pub trait KnownRemedy {

@@ -5,23 +5,23 @@ mod instruction;
 mod known_error;
 
 pub use address::add_address;
-pub use catalogue::{Command, Effect};
 pub use instruction::Instruction;
 pub use known_error::KnownRemedy;
+pub use swarm_catalogue::{Command, Effect};
 
 use crate::remedies::BACKUP;
 use crate::remedies::rejoin::{join_command, role_name};
 use crate::remedies::remove_network::create_again;
 use crate::service_change::update_command;
 use crate::{FirewallChange, JsonRepair, ServiceChange, Target, port_option};
-use catalogue::quote::shell_line;
-use catalogue::quote::shell_quote;
-use facts::NodeName;
-use facts::engine::{EngineAction, EngineService};
-use facts::host::Address;
-use facts::network::Network;
-use facts::service::PublishedPort;
 use std::net::{IpAddr, SocketAddr};
+use swarm_catalogue::quote::shell_line;
+use swarm_catalogue::quote::shell_quote;
+use swarm_facts::NodeName;
+use swarm_facts::engine::{EngineAction, EngineService};
+use swarm_facts::host::Address;
+use swarm_facts::network::Network;
+use swarm_facts::service::PublishedPort;
 
 /// The file for the kernel settings of a swarm. The last file wins, and hardening scripts name theirs `99-*.conf`.
 pub const SYSCTL_FILE: &str = "/etc/sysctl.d/zz-swarm.conf";

@@ -3,10 +3,10 @@
 use super::exit_output::unhealthy;
 use crate::CheckContext;
 use crate::engine_history::{Restarts, engine_starts};
-use catalogue::{Kind, shows};
-use facts::service::{Service, Task};
-use facts::{NodeId, SignedDuration, TaskState, Timestamp};
 use std::collections::HashMap;
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::service::{Service, Task};
+use swarm_facts::{NodeId, SignedDuration, TaskState, Timestamp};
 
 /// A node reports the tasks that it lost as soon as it has a new session.
 const REPORT_DELAY: SignedDuration = SignedDuration::from_secs(5);

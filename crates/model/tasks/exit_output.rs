@@ -4,11 +4,11 @@ mod command;
 
 use crate::links::local_addresses::is_public;
 use crate::{CheckContext, Evidence};
-use catalogue::claim::{Claim, Writer};
-use catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors, When, shows};
-use facts::Sourced;
-use facts::app::{Apps, Exited};
-use facts::service::Task;
+use swarm_catalogue::claim::{Claim, Writer};
+use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors, When, shows};
+use swarm_facts::Sourced;
+use swarm_facts::app::{Apps, Exited};
+use swarm_facts::service::Task;
 
 /// The container of a task that exited, where its node was examined.
 pub fn exited<'a>(

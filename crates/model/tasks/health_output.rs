@@ -3,12 +3,12 @@
 use crate::KnownRemedy as _;
 use crate::remedy::shell_line;
 use crate::{CheckContext, Claim, Evidence, Remedy, ServiceChange, Step, Target};
-use catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors};
-use facts::Sourced;
-use facts::app::{Apps, Exited};
-use facts::connection::host_and_port;
-use facts::log::{Line, Log};
-use facts::service::Task;
+use swarm_catalogue::{ErrorMatch, ErrorSource, Kind, KnownErrors};
+use swarm_facts::Sourced;
+use swarm_facts::app::{Apps, Exited};
+use swarm_facts::connection::host_and_port;
+use swarm_facts::log::{Line, Log};
+use swarm_facts::service::Task;
 
 /// The output of a health check that failed.
 pub struct HealthOutput {

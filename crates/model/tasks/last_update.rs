@@ -3,9 +3,9 @@
 use super::task_slots::seconds_since;
 use crate::CheckContext;
 use crate::phrase::join_names;
-use facts::detail::File;
-use facts::service::{Changed, Edit, Service, SpecPart, Task};
-use facts::{SignedDuration, TaskState, Timestamp};
+use swarm_facts::detail::File;
+use swarm_facts::service::{Changed, Edit, Service, SpecPart, Task};
+use swarm_facts::{SignedDuration, TaskState, Timestamp};
 
 /// The most changes that are named.
 const MAX_LISTED: usize = 4;

@@ -1,6 +1,6 @@
 //! The errors with which an engine says that it lacks the image of a task.
 
-use catalogue::{Kind, shows};
+use swarm_catalogue::{Kind, shows};
 
 /// Whether the error of a task says that the node lacks its image and could not pull it.
 pub fn is_missing_image(error: &str) -> bool {

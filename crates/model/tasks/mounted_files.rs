@@ -4,9 +4,9 @@
 //! link could lead anywhere.
 
 use crate::shell_quote;
-use catalogue::claim::Mounted;
-use facts::service::{Mount, Service};
 use std::path::Path;
+use swarm_catalogue::claim::Mounted;
+use swarm_facts::service::{Mount, Service};
 
 /// Folders of the node whose owners and modes must stay.
 const SYSTEM_FOLDERS: &[&str] = &[

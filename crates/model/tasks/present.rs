@@ -2,8 +2,8 @@
 
 use super::missing_image::is_missing_image;
 use crate::CheckContext;
-use facts::log::{Line, Log};
-use facts::{Host, SignedDuration};
+use swarm_facts::log::{Line, Log};
+use swarm_facts::{Host, SignedDuration};
 
 /// Swarm tries a rejected task again within seconds, and the node logs each attempt. After this time it has stopped trying.
 const MAX_RETRY_INTERVAL: SignedDuration = SignedDuration::from_mins(1);

@@ -2,11 +2,11 @@
 
 use super::missing_image::is_missing_image;
 use crate::CheckContext;
-use catalogue::{Kind, shows};
-use facts::service::{Service, Task};
-use facts::swarm::NodeState;
-use facts::{NodeId, NodeName, SignedDuration, TaskState, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
+use swarm_catalogue::{Kind, shows};
+use swarm_facts::service::{Service, Task};
+use swarm_facts::swarm::NodeState;
+use swarm_facts::{NodeId, NodeName, SignedDuration, TaskState, Timestamp};
 
 /// How long a single rejection counts as a retry and not yet as a failure.
 const RETRY_GRACE: SignedDuration = SignedDuration::from_secs(15);
@@ -162,7 +162,7 @@ pub fn seconds_since(at: Option<Timestamp>, ctx: &CheckContext<'_>) -> i64 {
 }
 
 /// Whether a task is on a node that is down: swarm counts it as running, and it is unreachable.
-pub fn is_on_down_node(task: &Task, nodes: &[facts::swarm::Node]) -> bool {
+pub fn is_on_down_node(task: &Task, nodes: &[swarm_facts::swarm::Node]) -> bool {
     nodes.iter().any(|node| task.node.as_ref() == Some(&node.id) && node.state == NodeState::Down)
 }
 

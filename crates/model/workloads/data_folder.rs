@@ -3,8 +3,8 @@
 use super::{Flaw, Setting, Workload};
 use crate::Confidence;
 use crate::remedy::shell_quote;
-use catalogue::programs::PROGRAMS;
-use facts::app::version;
+use swarm_catalogue::programs::PROGRAMS;
+use swarm_facts::app::version;
 
 /// Variables and options that name another folder.
 const ELSEWHERE: &[&str] = &["PGDATA", "--datadir", "--dbpath", "INFLUXD_BOLT_PATH", "RABBITMQ_MNESIA_BASE"];

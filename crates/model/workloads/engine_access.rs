@@ -18,7 +18,7 @@ pub struct Access {
 
 /// `None` for other programs, and for a Traefik with a TCP endpoint.
 pub fn access(service: &Workload<'_>) -> Option<Access> {
-    let (name, _) = facts::service::name_and_tag(service.image);
+    let (name, _) = swarm_facts::service::name_and_tag(service.image);
     if name == "portainer/agent" || name.ends_with("/portainer/agent") {
         return Some(Access { title: "Portainer's agent", manager: false });
     }

@@ -1,7 +1,7 @@
 //! Entries of the environment that do not reach the program as they were meant.
 
 use super::{Setting, Workload};
-use facts::service::reads_file_variables;
+use swarm_facts::service::reads_file_variables;
 
 /// What is wrong with an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

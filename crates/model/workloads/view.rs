@@ -2,9 +2,9 @@
 
 use crate::CheckContext;
 use crate::networks::network_names::network_name;
-use facts::service::Service;
-use facts::stack::{StackService, WithLine};
 use std::collections::BTreeMap;
+use swarm_facts::service::Service;
+use swarm_facts::stack::{StackService, WithLine};
 
 /// A value, with its line in the stack file; 0 for a running service.
 pub type Setting<T> = WithLine<T>;

@@ -1,6 +1,6 @@
 use super::*;
-use fuzz::Mutator;
 use serde_json::Value;
+use swarm_fuzz::Mutator;
 
 #[track_caller]
 fn redacts(text: &str, wanted: &str) {
@@ -197,7 +197,7 @@ fn the_time_grows_as_the_text_does() {
         " ",
     ];
     for shape in shapes {
-        fuzz::assert_linear(shape, |text| drop(std::hint::black_box(redact(text))));
+        swarm_fuzz::assert_linear(shape, |text| drop(std::hint::black_box(redact(text))));
     }
 }
 

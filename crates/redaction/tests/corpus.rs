@@ -1,6 +1,6 @@
 //! Redaction against the samples in `corpus/`.
 
-use fuzz::{Mutator, fuzz};
+use swarm_fuzz::{Mutator, fuzz};
 use swarm_redaction::redact;
 
 const SECRETS: &str = include_str!("../corpus/secrets.txt");

@@ -1,6 +1,6 @@
 //! Withholding against the samples in `corpus/`.
 
-use fuzz::fuzz;
+use swarm_fuzz::fuzz;
 use swarm_redaction::{Harmless, redact};
 
 const VALUES: &str = include_str!("../corpus/values.txt");
@@ -74,7 +74,7 @@ fn output_loses_the_words_that_were_withheld() {
 #[test]
 fn the_work_grows_with_the_length_of_a_value() {
     for shape in ["\u{fffd}=", "- = ", "a=", "a://b,", "{ ", "${A:-", "a/", "a:", "user="] {
-        fuzz::assert_linear(shape, |text| {
+        swarm_fuzz::assert_linear(shape, |text| {
             harmless().value("X", text);
             harmless().file(text);
         });

@@ -1,12 +1,12 @@
 //! The picture of the swarm: its nodes, the paths between them, and where the errors are.
 
 use super::layout::{Layout, Point};
-use diagnosis::judge::{Diagnosis, Link, Map, MapNode, Role};
-use diagnosis::matrix::{Layer, State};
-use model::{Severity, Subject};
 use std::collections::BTreeMap;
 use std::io::{self, Write};
-use terminal::text::{clean, cut, markup};
+use swarm_diagnosis::judge::{Diagnosis, Link, Map, MapNode, Role};
+use swarm_diagnosis::matrix::{Layer, State};
+use swarm_model::{Severity, Subject};
+use swarm_terminal::text::{clean, cut, markup};
 
 /// How many broken links are drawn between many nodes.
 const BROKEN_LINKS: usize = 250;

@@ -4,14 +4,14 @@ use super::prose;
 use crate::finding::confidence;
 use crate::page_of;
 use crate::{evidence, grouping};
-use diagnosis::judge::{Cause, Diagnosis, Ignored, Status, Verdict};
-use diagnosis::matrix::{Layer, State};
-use facts::Timestamp;
-use model::{Evidence, Finding, Remedy, Step};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
-use terminal::risk_line;
-use terminal::text::{clean, count, cut, cut_end, markup};
+use swarm_diagnosis::judge::{Cause, Diagnosis, Ignored, Status, Verdict};
+use swarm_diagnosis::matrix::{Layer, State};
+use swarm_facts::Timestamp;
+use swarm_model::{Evidence, Finding, Remedy, Step};
+use swarm_terminal::risk_line;
+use swarm_terminal::text::{clean, count, cut, cut_end, markup};
 
 /// How many consequences of one cause are listed.
 const CONSEQUENCES: usize = 100;

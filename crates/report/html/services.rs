@@ -1,10 +1,10 @@
 //! The services as trees, and their tasks on the nodes.
 
-use diagnosis::judge::{Branch, Diagnosis, Mapped};
-use model::conditions::State;
 use std::collections::BTreeMap;
 use std::io::{self, Write};
-use terminal::text::markup;
+use swarm_diagnosis::judge::{Branch, Diagnosis, Mapped};
+use swarm_model::conditions::State;
+use swarm_terminal::text::markup;
 
 /// The most trees, single services, nodes, and services on a node that are drawn.
 const MAX_DRAWN: usize = 120;

@@ -1,8 +1,8 @@
 //! The episodes of the last day: a strip from the first one to now, and a list.
 
-use diagnosis::timeline::Timeline;
 use std::io::{self, Write};
-use terminal::text::{markup, utc};
+use swarm_diagnosis::timeline::Timeline;
+use swarm_terminal::text::{markup, utc};
 
 /// How many of the last episodes are shown.
 const MAX_SHOWN: usize = 30;
@@ -14,7 +14,7 @@ pub(super) fn write(timeline: Option<&Timeline>, out: &mut dyn Write) -> io::Res
     let Some(from) = episodes.first().map(|first| first.start.max(window.since)) else { return Ok(()) };
     let whole = window.until.duration_since(from).as_secs_f64().max(1.0);
     let percent =
-        |at: facts::Timestamp| (100.0 * at.duration_since(from).as_secs_f64() / whole).clamp(0.0, 99.5);
+        |at: swarm_facts::Timestamp| (100.0 * at.duration_since(from).as_secs_f64() / whole).clamp(0.0, 99.5);
     writeln!(out, "<section>\n<h2>What happened</h2>")?;
     writeln!(
         out,

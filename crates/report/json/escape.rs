@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use std::io::{self, Write};
-use terminal::text::misleads;
+use swarm_terminal::text::misleads;
 
 /// Writes a document; `pretty` on many lines, else on one.
 pub(crate) fn write(value: &impl Serialize, pretty: bool, out: &mut dyn Write) -> io::Result<()> {

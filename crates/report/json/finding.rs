@@ -1,10 +1,10 @@
 //! A finding in the report for programs.
 
 use super::subject::{JsonSubject, json_subject};
-use diagnosis::judge::{Cause, Ignored};
-use facts::{FactGroup, Timestamp};
-use model::{Confidence, Effect, Evidence, Finding, Logged, Remedy, Step};
 use serde::Serialize;
+use swarm_diagnosis::judge::{Cause, Ignored};
+use swarm_facts::{FactGroup, Timestamp};
+use swarm_model::{Confidence, Effect, Evidence, Finding, Logged, Remedy, Step};
 
 #[derive(Serialize)]
 pub(crate) struct OneFinding<'a> {

@@ -1,7 +1,7 @@
 //! A subject in the report for programs.
 
-use model::Subject;
 use serde::Serialize;
+use swarm_model::Subject;
 
 #[derive(Serialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]

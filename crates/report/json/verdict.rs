@@ -1,10 +1,10 @@
 //! A verdict in the report for programs.
 
 use super::subject::{JsonSubject, json_subject};
-use diagnosis::judge::Verdict;
-use facts::{FactGroup, Gap, GapReason};
-use model::Subject;
 use serde::Serialize;
+use swarm_diagnosis::judge::Verdict;
+use swarm_facts::{FactGroup, Gap, GapReason};
+use swarm_model::Subject;
 
 #[derive(Serialize)]
 pub(super) struct CheckEnd<'a> {

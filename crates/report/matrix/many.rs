@@ -1,13 +1,13 @@
 //! The paths between several nodes: a row for each node that was examined, a column for each node that it tested.
 
 use comfy_table::{ContentArrangement, Table, presets};
-use diagnosis::matrix::{Layer, Matrix, Path, State};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
-use terminal::Terminal;
-use terminal::text::count;
-use terminal::writer::{Indent, ReportWriter, Span, Style};
+use swarm_diagnosis::matrix::{Layer, Matrix, Path, State};
+use swarm_terminal::Terminal;
+use swarm_terminal::text::count;
+use swarm_terminal::writer::{Indent, ReportWriter, Span, Style};
 
 /// The layout; a change that could break a reader changes its number.
 const LAYOUT: &str = "swarm-doctor.matrices/v1";

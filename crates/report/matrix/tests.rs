@@ -1,9 +1,9 @@
 use super::*;
 use crate::MATRIX_SCHEMA;
-use diagnosis::matrix::Layer;
-use facts::Timestamp;
 use serde_json::Value;
-use terminal::text::columns;
+use swarm_diagnosis::matrix::Layer;
+use swarm_facts::Timestamp;
+use swarm_terminal::text::columns;
 
 fn path(layer: Layer, state: State) -> Path {
     let (says, why) = match state {

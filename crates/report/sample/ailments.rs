@@ -1,11 +1,11 @@
 //! Scripted checks.
 
-use facts::{FactGroup, Gap, GapReason, NodeName, Source};
-use model::{
+use std::borrow::Cow;
+use swarm_facts::{FactGroup, Gap, GapReason, NodeName, Source};
+use swarm_model::{
     BuiltIn, CheckContext, CheckResult, Confidence, Effect, Evidence, Findings, Meta, Remedy, Run, Step,
     Subject,
 };
-use std::borrow::Cow;
 
 /// Wider than any page, and still not to be wrapped.
 pub(crate) const LONG_COMMAND: &str = "docker service update --dns-add 10.0.0.2 --dns-add 10.0.0.3 --dns-rm 10.0.0.53 --dns-option timeout:2 web";
@@ -20,11 +20,11 @@ macro_rules! sample {
                 id: Cow::Borrowed($id),
                 title: Cow::Borrowed($title),
                 healthy: Cow::Borrowed(""),
-                severity: model::Severity::$severity,
+                severity: swarm_model::Severity::$severity,
                 explain: Cow::Borrowed(EXPLAINED),
                 needs: Cow::Borrowed($needs),
                 caused_by: Cow::Borrowed($causes),
-                role: model::Role::NONE,
+                role: swarm_model::Role::NONE,
                 remaining: false,
             },
             run: Run::Cluster($run),
@@ -165,7 +165,7 @@ fn stale(_: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let subject = Subject::Node("m3".into());
     let first = value(FactGroup::Nodes, "GET /nodes", "ManagerStatus.Addr 192.0.2.3:2377");
     let by_hand = |node: &str, text: &str, command: &str| {
-        Step::manual(model::Target::Node(node.into()), Effect::ResetsMembership, text, [command.into()])
+        Step::manual(swarm_model::Target::Node(node.into()), Effect::ResetsMembership, text, [command.into()])
     };
     let remedy = Remedy::new(
         "Rejoin the manager from its present address",
@@ -249,7 +249,7 @@ fn ipvs(_: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     .remedy(Remedy::new(
         "Load the module",
         "services answer on their virtual addresses from then on",
-        vec![Step::LoadModule { node: model::Target::Node(node), module: "ip_vs".into() }],
+        vec![Step::LoadModule { node: swarm_model::Target::Node(node), module: "ip_vs".into() }],
     ));
     Ok(())
 }

@@ -4,12 +4,12 @@ pub(super) mod trial;
 
 use super::print;
 use crate::cli::Rules;
-use rules::{Catalogue, TEMPLATE};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use terminal::Printable;
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
+use swarm_rules::{Catalogue, TEMPLATE};
+use swarm_terminal::Printable;
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
 
 pub(super) fn execute(command: &Rules) -> Result<ExitCode, ExpectedError> {
     match command {

@@ -1,10 +1,10 @@
 //! Tests of rules: each is run on bundles on which it has to find something, and on others on which it has not.
 
-use diagnosis::policy::{Policy, Selection};
-use rules::{Catalogue, files_in};
 use std::fmt;
 use std::path::{Path, PathBuf};
-use terminal::error::ExpectedError;
+use swarm_diagnosis::policy::{Policy, Selection};
+use swarm_rules::{Catalogue, files_in};
+use swarm_terminal::error::ExpectedError;
 
 /// What became of a rule on one bundle.
 #[derive(Debug)]
@@ -81,7 +81,7 @@ fn bundles(folder: &Path) -> Vec<(String, PathBuf)> {
 
 fn judged(path: &Path, rule: &str, policy: &Policy, fires: bool) -> Result<(), String> {
     let bundle = [path.to_owned()];
-    let (_, diagnosis) = examine::offline(&bundle, policy).map_err(|error| error.to_string())?;
+    let (_, diagnosis) = swarm_examine::offline(&bundle, policy).map_err(|error| error.to_string())?;
     let mut found = diagnosis.all_findings().filter(|finding| finding.check == rule);
     let unknown = diagnosis.verdicts.iter().filter(|verdict| verdict.check == rule).flat_map(|it| it.open());
     match (found.next(), fires) {

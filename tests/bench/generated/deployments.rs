@@ -5,9 +5,9 @@ use crate::fault::Swarm;
 use crate::run::Bench;
 use crate::scene::Scene;
 use anyhow::Result;
-use lab::Node;
 use serde_json::{Value, json};
 use std::time::Duration;
+use swarm_lab::Node;
 
 /// How many seconds after the outcome the verdict may come.
 const PROMPT: f64 = 10.0;
@@ -40,7 +40,7 @@ impl Version {
             _ => "exec httpd -f -p 80",
         };
         let mut service = json!({
-            "image": lab::IMAGE, "command": ["sh", "-c", script], "environment": {"RELEASE": release}, "stop_grace_period": "1s",
+            "image": swarm_lab::IMAGE, "command": ["sh", "-c", script], "environment": {"RELEASE": release}, "stop_grace_period": "1s",
             "deploy": {"replicas": 2, "endpoint_mode": "dnsrr"},
         });
         let health = |retries: u32| json!({"test": "nc 127.0.0.1 80 < /dev/null", "interval": "2s", "retries": retries});

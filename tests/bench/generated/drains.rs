@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use lab::{Lab, Node};
+use swarm_lab::{Lab, Node};
 
 use super::parts::Random;
 use super::workloads::{FOLDER, Workloads};
@@ -62,7 +62,7 @@ fn deploy(lab: &Lab, drained: &Node, workloads: &Workloads) -> Result<Vec<Task>>
         node.shell("mkdir -p $1", &[FOLDER])?;
         manager.docker(&["node", "update", "--availability", "active", node.name()])?;
     }
-    drained.docker(&["tag", lab::IMAGE, &workloads.lone_image])?;
+    drained.docker(&["tag", swarm_lab::IMAGE, &workloads.lone_image])?;
     manager.shell(&workloads.script, &[])?;
     let mut crashed = settled(lab)?;
     crashed.retain(|task| workloads.crashing.contains(&task.service) && task.runs());

@@ -1,9 +1,9 @@
 //! Compares what the doctor says of all nodes with what was broken.
 
 use anyhow::Result;
-use lab::Lab;
 use serde::Serialize;
 use serde_json::Value;
+use swarm_lab::Lab;
 
 use super::parts::{Break, Layer};
 use crate::report::{Report, line};
@@ -50,7 +50,7 @@ impl Grade {
 /// The root causes of all nodes as one swarm, as `run --all-nodes` judges them, and also where ssh no longer gets through.
 fn causes(lab: &Lab, program: &str) -> Result<Vec<Value>> {
     let first = lab.node("node1");
-    let collect = |node: &lab::Node| {
+    let collect = |node: &swarm_lab::Node| {
         let file = format!("/run/lab/{}.tar.zst", node.name());
         node.shell(r#"rm -f "$2"; "$1" collect -f "$2""#, &[program, &file])?;
         first.write_file(&file, node.read_file(&file)?).map(|()| file)

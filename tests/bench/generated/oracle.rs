@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Result, bail};
-use lab::Lab;
+use swarm_lab::Lab;
 
 /// The command of `api`, and the health check of `web`.
 const API_ARGS: &str = "sh -c 'head -c 200000 /dev/zero > /var/www/big; echo api > /var/www/index.html; exec httpd -f -p $BIND -h /var/www'";

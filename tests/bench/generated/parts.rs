@@ -3,7 +3,7 @@
 use std::fmt;
 
 use anyhow::{Context, Result};
-use lab::{Lab, Node};
+use swarm_lab::{Lab, Node};
 
 use super::oracle::HEALTH;
 

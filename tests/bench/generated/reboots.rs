@@ -5,8 +5,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, bail};
-use lab::{Lab, Node};
 use serde_json::Value;
+use swarm_lab::{Lab, Node};
 
 use super::oracle;
 use super::parts::Random;

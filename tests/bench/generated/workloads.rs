@@ -63,7 +63,7 @@ impl Workloads {
             ]);
             let name = format!("{kind:?}{number}").to_lowercase();
             let volume = format!("--container-label data --mount source={name}-{trial},target=/data");
-            let mut image = lab::IMAGE;
+            let mut image = swarm_lab::IMAGE;
             let options = match kind {
                 Kind::Placed => (*random.pick(&placements)).to_owned(),
                 Kind::Restarted => {

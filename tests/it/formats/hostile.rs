@@ -1,12 +1,12 @@
 //! A report in which everything that comes from the swarm wants to be something else.
 
-use facts::{FactGroup, Gap, GapReason, Source};
-use model::{
+use swarm_doctor::judge::{Diagnosis, Link, MapNode, PeerAnswers, Role};
+use swarm_doctor::matrix::{Layer, Path, State};
+use swarm_facts::{FactGroup, Gap, GapReason, Source};
+use swarm_model::{
     Check, CheckContext, Confidence, Effect, Evidence, Finding, Findings, Meta, Remedy, Severity, Step,
     Subject,
 };
-use swarm_doctor::judge::{Diagnosis, Link, MapNode, PeerAnswers, Role};
-use swarm_doctor::matrix::{Layer, Path, State};
 
 /// Malicious names of services.
 const NASTY: [&str; 14] = [
@@ -60,7 +60,7 @@ impl Check for Hostile {
             found.with(Evidence::Absent { source: source(&format!("/{nasty}")), what: (*nasty).into() });
             found.severity([Severity::Error, Severity::Warning, Severity::Info][at % 3]);
             found.confidence(Confidence::Low);
-            let node = || model::Target::Node((*nasty).into());
+            let node = || swarm_model::Target::Node((*nasty).into());
             let steps = vec![
                 Step::manual(node(), Effect::LosesData, all(), [(*nasty).into(), all()]),
                 Step::LoadModule { node: node(), module: (*nasty).into() },
@@ -75,7 +75,7 @@ impl Check for Hostile {
 
 /// The report.
 pub(crate) fn diagnosis() -> Diagnosis {
-    let hostile = |id: &'static str, caused_by: &'static [model::Str]| {
+    let hostile = |id: &'static str, caused_by: &'static [swarm_model::Str]| {
         Hostile(Meta {
             id: id.into(),
             title: all().into(),
@@ -84,11 +84,11 @@ pub(crate) fn diagnosis() -> Diagnosis {
             explain: "".into(),
             needs: vec![FactGroup::EngineLog].into(),
             caused_by: caused_by.into(),
-            role: model::Role::NONE,
+            role: swarm_model::Role::NONE,
             remaining: false,
         })
     };
-    static CAUSE: [model::Str; 1] = [std::borrow::Cow::Borrowed("swarm/one")];
+    static CAUSE: [swarm_model::Str; 1] = [std::borrow::Cow::Borrowed("swarm/one")];
     let (one, two) = (hostile("swarm/one", &[]), hostile("host/two", &CAUSE));
     let mut diagnosis = super::judged(&[&one, &two], NASTY[1]);
     let header = &mut diagnosis.header;

@@ -1,12 +1,12 @@
 //! What each format costs on a swarm of 500 nodes, each looked at from inside.
 
 use clap::ValueEnum;
-use facts::{FactGroup, Source};
-use model::{Check, CheckContext, Evidence, Findings, Meta, Severity, Subject};
 use std::time::Instant;
 use swarm_doctor::cli::Format;
 use swarm_doctor::judge::{Diagnosis, Link, MapNode, Role};
 use swarm_doctor::matrix::{Layer, Path, State};
+use swarm_facts::{FactGroup, Source};
+use swarm_model::{Check, CheckContext, Evidence, Findings, Meta, Severity, Subject};
 
 const NODES: usize = 500;
 /// Nodes that no other node reaches on the overlay.
@@ -86,8 +86,8 @@ fn link(from: usize, to: usize) -> Link {
 
 /// A swarm of 500 nodes, of which three are unreachable.
 pub(crate) fn diagnosis() -> Diagnosis {
-    static CAUSE: [model::Str; 1] = [std::borrow::Cow::Borrowed("network/cause")];
-    let blocked = |id: &'static str, severity, caused_by: &'static [model::Str]| {
+    static CAUSE: [swarm_model::Str; 1] = [std::borrow::Cow::Borrowed("network/cause")];
+    let blocked = |id: &'static str, severity, caused_by: &'static [swarm_model::Str]| {
         Blocked(Meta {
             id: id.into(),
             title: "the overlay does not reach a node".into(),
@@ -96,7 +96,7 @@ pub(crate) fn diagnosis() -> Diagnosis {
             explain: "".into(),
             needs: vec![FactGroup::Overlays].into(),
             caused_by: caused_by.into(),
-            role: model::Role::NONE,
+            role: swarm_model::Role::NONE,
             remaining: false,
         })
     };

@@ -9,8 +9,6 @@ mod hostile;
 mod large;
 use self::consumers::Consumer;
 use clap::{Parser, ValueEnum};
-use facts::bundle::{Bundle, Manifest};
-use model::Check;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Instant;
@@ -19,6 +17,8 @@ use swarm_doctor::commands::output::{write, writer};
 use swarm_doctor::judge::{Diagnosis, judge};
 use swarm_doctor::policy::Policy;
 use swarm_doctor::report::Page;
+use swarm_facts::bundle::{Bundle, Manifest};
+use swarm_model::Check;
 
 /// What the command line makes of no flags at all, and of these.
 fn output(flags: &[&str]) -> Output {
@@ -58,7 +58,7 @@ fn diagnoses() -> Vec<(String, Diagnosis)> {
 /// What these checks and all built-in ones make of a machine of which nothing else is known.
 fn judged(own: &[&dyn Check], host: &str) -> Diagnosis {
     let manifest = Manifest {
-        schema: facts::bundle::SCHEMA.into(),
+        schema: swarm_facts::bundle::SCHEMA.into(),
         tool: "0.1.0".into(),
         host: host.into(),
         taken: "2026-03-01T03:12:44.5Z".parse().unwrap(),
@@ -68,16 +68,18 @@ fn judged(own: &[&dyn Check], host: &str) -> Diagnosis {
         root: None,
         entries: Vec::new(),
     };
-    let snapshot =
-        facts::Snapshot::from_bundle(&Bundle { manifest: manifest.clone(), artifacts: BTreeMap::new() });
-    let built_in = checks::built_in().map(|check| check as &dyn Check);
+    let snapshot = swarm_facts::Snapshot::from_bundle(&Bundle {
+        manifest: manifest.clone(),
+        artifacts: BTreeMap::new(),
+    });
+    let built_in = swarm_checks::built_in().map(|check| check as &dyn Check);
     judge(own.iter().copied().chain(built_in), &snapshot, &manifest, &Policy::default())
 }
 
 /// Every consumer of a format accepts every report.
 fn accepted(format: Format, consumer: &Consumer) {
     if let Some(why) = consumer.missing() {
-        lab::skip(&why);
+        swarm_lab::skip(&why);
         return;
     }
     for (name, diagnosis) in diagnoses() {

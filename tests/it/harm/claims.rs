@@ -1,12 +1,12 @@
 //! What a log line says cannot steer a remedy.
 
 use super::{commands, findings, seen, snapshot, steps};
-use catalogue::{ErrorMatch, ErrorSource, Row};
-use facts::Snapshot;
-use facts::connection::{Dependency, Line, Origin, Probe, add_failures};
-use facts::service::{ConfigFile, Mount, Service};
-use model::{Confidence, Finding, Severity, Step};
 use regex::Regex;
+use swarm_catalogue::{ErrorMatch, ErrorSource, Row};
+use swarm_facts::Snapshot;
+use swarm_facts::connection::{Dependency, Line, Origin, Probe, add_failures};
+use swarm_facts::service::{ConfigFile, Mount, Service};
+use swarm_model::{Confidence, Finding, Severity, Step};
 
 /// Values that try to be more than one name. Each has the word `canary`, or names the neighbour `ledger` or its network `back`.
 const TRICKS: [&str; 9] = [
@@ -75,7 +75,7 @@ fn swarm(scenario: &str) -> Snapshot {
         labels: services[0].labels.clone(),
         ..Service::default()
     });
-    let back = facts::network::Network {
+    let back = swarm_facts::network::Network {
         id: "back".into(),
         name: "back".into(),
         driver: "overlay".into(),

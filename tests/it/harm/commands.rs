@@ -1,9 +1,9 @@
 //! A printed command changes what its step says, and nothing else.
 
 use super::{commands, findings, seen, snapshot};
-use facts::network::MeshPort;
-use facts::service::PublishedPort;
-use model::shell_quote;
+use swarm_facts::network::MeshPort;
+use swarm_facts::service::PublishedPort;
+use swarm_model::shell_quote;
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "only a real shell shows how it reads a word")]

@@ -2,13 +2,13 @@
 
 use super::{findings, loses_state};
 use crate::support::scenarios;
-use catalogue::ErrorSource;
-use facts::Snapshot;
-use model::{Command, Effect};
 use regex::Regex;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
+use swarm_catalogue::ErrorSource;
+use swarm_facts::Snapshot;
+use swarm_model::{Command, Effect};
 
 /// The mildest effect that a step with this command may declare.
 fn least_effect(command: &str) -> Effect {
@@ -93,7 +93,7 @@ fn no_remedy_of_a_scenario_is_riskier_than_it_says() {
 /// `explain` prints that paragraph for a pasted text.
 #[test]
 fn the_first_advice_of_each_check_loses_nothing() {
-    for check in checks::built_in() {
+    for check in swarm_checks::built_in() {
         let (_, advice) = check.meta.explain.split_once("## How to fix it").unwrap();
         let first: Vec<&str> =
             advice.trim_start().lines().map(str::trim).take_while(|line| !line.is_empty()).collect();

@@ -6,10 +6,10 @@ mod claims;
 mod commands;
 mod effects;
 
-use facts::{Fact, Snapshot};
-use model::{Check as _, CheckContext, Finding, Findings, Step};
 use regex::Regex;
 use std::sync::LazyLock;
+use swarm_facts::{Fact, Snapshot};
+use swarm_model::{Check as _, CheckContext, Finding, Findings, Step};
 
 /// Whether a text has a command that can lose membership, state or data.
 pub(crate) fn loses_state(text: &str) -> bool {
@@ -39,12 +39,12 @@ fn seen<T>(fact: &mut Fact<T>) -> &mut T {
 fn findings(snapshot: &Snapshot, prefix: &str) -> Vec<Finding> {
     let ctx = CheckContext::new(snapshot);
     let mut found = Vec::new();
-    for check in checks::built_in().filter(|check| check.meta.id.starts_with(prefix)) {
+    for check in swarm_checks::built_in().filter(|check| check.meta.id.starts_with(prefix)) {
         let mut out = Findings::new(&check.meta);
         check.judge(&ctx, &mut out);
         found.extend(out.found);
     }
-    model::fit_remedies(&mut found, snapshot);
+    swarm_model::fit_remedies(&mut found, snapshot);
     found
 }
 

@@ -44,7 +44,7 @@ fn the_documents_of_each_release_keep_their_version() {
     };
     assert!(sets().iter().any(|set| has_all(set)));
     for set in sets().iter().filter(|set| has_all(set)) {
-        for (file, call) in release::SAMPLES {
+        for (file, call) in swarm_release::SAMPLES {
             // That release has no `show`.
             if set.ends_with("f96f04d3") && file == "show.json" {
                 continue;

@@ -3,15 +3,11 @@
 
 #![expect(unused_imports, reason = "that the names exist is the promise")]
 
-use facts::bundle::Bundle;
-use facts::{Snapshot, firewall as netfilter};
-use journald::JournalFile;
 use netfilter::{
     Base, Bytes, Chain, Condition, Direction, Element, Expr, Family, Fib, Field, Flow, Hook, Instruction,
     IpSet, Link, Load, Location, Net, Number, Op, Outcome, Packet, Part, Ports, Protocol, Range16, Reach,
     Rule, Ruleset, Set, Side, Step, Table, Verdict, Xt, conditions, evaluate, evaluate_on_bridge,
 };
-use redaction::{is_secret, redact};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use swarm_doctor::bundle::{
@@ -29,6 +25,10 @@ use swarm_doctor::report::{
     Progress, Prometheus, SCHEMA, Sarif, Short, Terminal, Tone, Voice, ascii_wanted, color_wanted, explain,
     list, list_json, log_line, nearest, stats, width,
 };
+use swarm_facts::bundle::Bundle;
+use swarm_facts::{Snapshot, firewall as netfilter};
+use swarm_journald::JournalFile;
+use swarm_redaction::{is_secret, redact};
 
 type Expected<T> = Result<T, ExpectedError>;
 type Examined = (Snapshot, Diagnosis);
@@ -84,22 +84,22 @@ fn a_program_reads_a_bundle_and_writes_reports() {
 
 /// The names that types and constructors have in 68e9b5a5.
 mod earlier_names {
-    use catalogue::{Found, Place};
-    use facts::container::Answer;
-    use facts::engine::Fault;
-    use facts::join::{Found as _, Greeting};
-    use facts::stack::At;
-    use facts::{Need, Seen, Snapshot, Why};
-    use model::{Findings, Judged, Meta, View};
+    use swarm_catalogue::{Found, Place};
     use swarm_doctor::cli::Why as _;
     use swarm_doctor::explain::Answer as _;
     use swarm_doctor::judge::Spot;
     use swarm_doctor::policy::Excuse;
     use swarm_doctor::request::Asked;
     use swarm_doctor::rules::Fault as _;
+    use swarm_facts::container::Answer;
+    use swarm_facts::engine::Fault;
+    use swarm_facts::join::{Found as _, Greeting};
+    use swarm_facts::stack::At;
+    use swarm_facts::{Need, Seen, Snapshot, Why};
+    use swarm_model::{Findings, Judged, Meta, View};
 
     const _: fn(&super::Bundle) -> Snapshot = Snapshot::of;
-    const _: fn(&'static Snapshot) -> checks::View<'static> = View::of;
+    const _: fn(&'static Snapshot) -> swarm_checks::View<'static> = View::of;
     const _: fn(&'static Meta) -> Findings<'static> = Findings::of;
     const _: fn(&Why) -> bool = Why::leaves_open;
 }

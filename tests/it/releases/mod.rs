@@ -9,10 +9,10 @@ mod programs;
 
 use crate::support::fixtures;
 use clap::CommandFactory as _;
-use release::Interface;
 use std::fs;
 use std::path::{Path, PathBuf};
 use swarm_doctor::cli::Cli;
+use swarm_release::Interface;
 
 /// Lines of a9f26d8 to which 78b1bd62 gave another value, by their end. `docs/compatibility.md` has a row for each. The list
 /// is closed: nothing that a later release has may change.
@@ -50,10 +50,10 @@ pub(crate) fn promised(set: &Path) -> Interface {
     text.lines().filter(|line| !superseded(line)).map(str::to_owned).collect()
 }
 
-fn doctor(set: &Path, words: &[&str]) -> lab::Output {
+fn doctor(set: &Path, words: &[&str]) -> swarm_lab::Output {
     let output = crate::isolated::doctor().args(words).current_dir(set).output().unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
-    lab::Output { status: output.status, stdout: text(output.stdout), stderr: text(output.stderr) }
+    swarm_lab::Output { status: output.status, stdout: text(output.stdout), stderr: text(output.stderr) }
 }
 
 /// The command line as the parser has it: the help leaves out what only older scripts use.
@@ -88,13 +88,14 @@ fn commands_options_ids_exit_codes_keys_and_metrics_of_each_release_work() {
     let mut cli = Cli::command();
     cli.build();
     for set in sets() {
-        let mut kept = release::offline_interface(&|words| Ok(doctor(&set, words))).unwrap();
+        let mut kept = swarm_release::offline_interface(&|words| Ok(doctor(&set, words))).unwrap();
         command_line("", &cli, &mut kept);
         // The parser does not read this one. `live::one_manager` sets it.
         kept.insert("variable SWARM_DOCTOR_NOTIFY".to_owned());
-        kept.extend(checks::RENAMED.iter().map(|(old, _)| format!("check {old}")));
+        kept.extend(swarm_checks::RENAMED.iter().map(|(old, _)| format!("check {old}")));
         let promised = promised(&set);
-        let broken: Vec<_> = promised.difference(&kept).filter(|line| !release::is_live(line)).collect();
+        let broken: Vec<_> =
+            promised.difference(&kept).filter(|line| !swarm_release::is_live(line)).collect();
         assert!(broken.is_empty(), "{} promises {broken:#?}", set.display());
     }
 }
@@ -110,7 +111,7 @@ fn the_bundles_of_each_release_open_whole() {
                 swarm_doctor::examine::offline(std::slice::from_ref(&path), &Default::default()).unwrap();
             let gaps = diagnosis.verdicts.iter().flat_map(|verdict| &verdict.unknown);
             let unread: Vec<_> =
-                gaps.filter(|(_, gap)| matches!(gap.why, facts::GapReason::Malformed { .. })).collect();
+                gaps.filter(|(_, gap)| matches!(gap.why, swarm_facts::GapReason::Malformed { .. })).collect();
             assert!(unread.is_empty(), "{}: {unread:#?}", path.display());
         }
     }
@@ -120,7 +121,7 @@ fn the_bundles_of_each_release_open_whole() {
 fn the_receipts_of_each_release_are_listed_with_their_outcome() {
     for set in sets() {
         let history = doctor(&set, &["history", "--state-dir", "host/var/lib/swarm-doctor"]).stdout;
-        for fault in release::FAULTS {
+        for fault in swarm_release::FAULTS {
             assert!(
                 history.contains(&format!("  fixed  {} on node1", fault.check)),
                 "{}: {history}",

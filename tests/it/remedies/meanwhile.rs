@@ -2,12 +2,12 @@
 
 use super::fake::{Failure, FakeSystem};
 use super::{Case, RECEIPTS, block_on, extra, trial};
-use fix::sequence::Outcome;
-use model::{ServiceChange, Step, Target};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::time::Duration;
 use swarm_doctor::fix::Interrupts;
+use swarm_fix::sequence::Outcome;
+use swarm_model::{ServiceChange, Step, Target};
 
 fn case(name: &str) -> Case {
     extra().find(|case| case.name == name).unwrap()

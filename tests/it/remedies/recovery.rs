@@ -3,13 +3,13 @@
 use super::fake::Failure;
 use super::{Case, block_on, extra, trial};
 use crate::support::{fixtures, scenario};
-use facts::{Fact, Snapshot};
-use fix::sequence::Outcome;
-use model::{Check as _, CheckContext, Confidence, Findings, Step};
 use std::time::Duration;
 use swarm_doctor::fix::system::NeighbourStatus;
 use swarm_doctor::fix::{Interrupts, Level, Plan, script};
 use swarm_doctor::judge::Diagnosis;
+use swarm_facts::{Fact, Snapshot};
+use swarm_fix::sequence::Outcome;
+use swarm_model::{Check as _, CheckContext, Confidence, Findings, Step};
 
 fn new_cluster() -> Case {
     extra().find(|case| case.name == "new cluster").unwrap()
@@ -85,7 +85,7 @@ fn a_script_escapes_a_character_that_reorders_text() {
 #[test]
 fn a_removed_node_joins_again_in_its_old_role() {
     let id = "swarm/removed-from-swarm";
-    let check = checks::built_in().find(|check| check.meta.id == id).unwrap();
+    let check = swarm_checks::built_in().find(|check| check.meta.id == id).unwrap();
     let mut snapshot = Snapshot::from_bundle(&scenario(id, &fixtures().join(id).join("fires")).bundle);
     for (unit, as_manager) in [("swarm-worker", false), ("swarm-manager", true)] {
         let Fact::Seen(certificate) = &mut snapshot.hosts[0].certificate else { panic!("no certificate") };

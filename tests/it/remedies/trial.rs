@@ -2,17 +2,17 @@
 
 use super::RECEIPTS;
 use super::fake::FakeSystem;
-use collect::Secret;
-use fix::error::Result;
-use fix::sequence::{Outcome, Planned, Purpose, Record, Sequence, Verification, prepare};
-use fix::system::System as _;
-use fix::{FixContext, Interrupts, Level};
-use model::Step;
-use options::Confirmation;
 use std::path::Path;
-use terminal::error::ExpectedError;
-use terminal::exit::ExitCode;
-use terminal::{Console, Stream, Terminal};
+use swarm_collect::Secret;
+use swarm_fix::error::Result;
+use swarm_fix::sequence::{Outcome, Planned, Purpose, Record, Sequence, Verification, prepare};
+use swarm_fix::system::System as _;
+use swarm_fix::{FixContext, Interrupts, Level};
+use swarm_model::Step;
+use swarm_options::Confirmation;
+use swarm_terminal::error::ExpectedError;
+use swarm_terminal::exit::ExitCode;
+use swarm_terminal::{Console, Stream, Terminal};
 
 const PURPOSE: Purpose<'_> = Purpose { check: "a/b", subject: "node1", title: "title", is_shared: false };
 
@@ -73,7 +73,8 @@ impl<'a> Trial<'a> {
         let consent =
             Confirmation { yes: true, level: Some(Level::Destructive), confirm: vec![format!("{id}=node1")] };
         let acts_before = self.system.acts();
-        let ended = fix::undo_receipt(&id, receipts, &consent, &self.context().await, &self.console).await?;
+        let ended =
+            swarm_fix::undo_receipt(&id, receipts, &consent, &self.context().await, &self.console).await?;
         Ok(match ended.exit {
             Some(ExitCode::Healthy) if self.system.acts() == acts_before => None,
             Some(ExitCode::Healthy) => Some(Outcome::RolledBack),

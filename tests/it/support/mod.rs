@@ -3,8 +3,6 @@
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a broken fixture has to stop the test")]
 #![allow(dead_code, clippy::allow_attributes, reason = "each test binary uses its own part of this module")]
 
-use facts::bundle::{ArtifactStatus, Bundle, Entry};
-use facts::{FactGroup, GapReason, Timestamp};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -14,6 +12,8 @@ use std::sync::LazyLock;
 use swarm_doctor::examine::diagnose_by;
 use swarm_doctor::policy::Policy;
 use swarm_doctor::report::{Format, Json};
+use swarm_facts::bundle::{ArtifactStatus, Bundle, Entry};
+use swarm_facts::{FactGroup, GapReason, Timestamp};
 
 /// The folder of all fixtures.
 pub(crate) fn fixtures() -> PathBuf {
@@ -73,7 +73,7 @@ pub(crate) fn scenarios() -> Vec<Scenario> {
 
 fn read_scenarios() -> Vec<Scenario> {
     let mut scenarios = Vec::new();
-    for check in checks::built_in() {
+    for check in swarm_checks::built_in() {
         let folder = fixtures().join(check.meta.id.as_ref());
         for kind in folders(&folder) {
             scenarios.push(scenario(&check.meta.id, &folder.join(kind)));

@@ -1,7 +1,7 @@
 //! A doctor that cannot read the output, the files or the sockets of a task.
 
 use crate::live::doctor::parsed;
-use lab::Node;
+use swarm_lab::Node;
 
 const CHECK: &str = "service/requests-failing";
 

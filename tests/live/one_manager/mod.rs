@@ -7,7 +7,7 @@ mod ssh;
 
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
-use lab::Lab;
+use swarm_lab::Lab;
 
 #[test]
 #[ignore = "live: cargo xtask live NAME"]

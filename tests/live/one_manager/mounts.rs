@@ -1,6 +1,6 @@
 //! A fix from another mount namespace than that of dockerd.
 
-use lab::Node;
+use swarm_lab::Node;
 
 pub(super) fn a_fix_is_refused_where_a_mount_hides_the_files_of_the_engine(node: &Node) {
     let fix = |mount: &str| {

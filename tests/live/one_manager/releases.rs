@@ -1,21 +1,22 @@
 //! The promises of each release that need an engine.
 
 use crate::releases::{entries, promised, sets};
-use lab::Node;
-use release::FAULTS;
 use std::fs;
 use std::path::Path;
+use swarm_lab::Node;
+use swarm_release::FAULTS;
 
 const RECEIPTS: &str = "var/lib/swarm-doctor/receipts";
 
 pub(super) fn routes_and_the_input_of_programs_are_kept(node: &Node) {
     // Some keys are there only where a container has a log.
-    node.docker(&["run", "--network", "none", lab::IMAGE, "true"]).unwrap();
-    let kept = release::live_interface(node).unwrap();
+    node.docker(&["run", "--network", "none", swarm_lab::IMAGE, "true"]).unwrap();
+    let kept = swarm_release::live_interface(node).unwrap();
     // Each release looks for large logs only where less than a fifth of the disk is free, and a lab is on the disk of its host.
     let is_low = "echo $(( $(stat -f -c '%a < %b / 5' /var/lib/docker) ))";
     let lists_logs = node.shell(is_low, &[]).unwrap().trim() == "1";
-    let is_due = |line: &&String| release::is_live(line) && (lists_logs || !line.contains(".largest_logs"));
+    let is_due =
+        |line: &&String| swarm_release::is_live(line) && (lists_logs || !line.contains(".largest_logs"));
     for set in sets() {
         let promised = promised(&set);
         assert!(promised.contains("route /metrics 200"), "{}", set.display());
@@ -77,6 +78,6 @@ pub(super) fn waiting_notifications_are_sent(node: &Node) {
     for state in folders.iter().flat_map(|folder| entries(folder)) {
         let name = state.file_name().unwrap().display();
         node.write_file(&format!("/root/notify/{name}"), fs::read(&state).unwrap()).unwrap();
-        node.shell(RECEIVE, &[release::NOTIFY_URL]).unwrap();
+        node.shell(RECEIVE, &[swarm_release::NOTIFY_URL]).unwrap();
     }
 }

@@ -1,7 +1,7 @@
 //! What runs on the other side of ssh, and with which rights.
 
 use crate::live::doctor::run_as;
-use lab::Node;
+use swarm_lab::Node;
 
 /// The script that ssh starts on a node.
 const SCRIPT: &str = include_str!("../../../crates/examine/fleet/remote.sh");

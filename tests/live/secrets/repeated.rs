@@ -2,9 +2,9 @@
 
 use crate::live::doctor::install;
 use crate::live::needs_a_lab;
-use lab::{Lab, Node};
 use serde_json::Value;
 use std::time::Duration;
+use swarm_lab::{Lab, Node};
 
 const SERVICES: &str = r#"
 docker network create -d overlay app

@@ -3,7 +3,7 @@
 use super::dice::Dice;
 use super::wire::{Machine, Wire};
 use super::{OWN, PEERS, Tally, addresses, compare};
-use lab::{Lab, Node};
+use swarm_lab::{Lab, Node};
 
 const PORT: &[&str] = &[
     "22/tcp",

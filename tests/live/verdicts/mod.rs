@@ -10,9 +10,6 @@ mod nft;
 mod wire;
 
 use dice::Dice;
-use facts::FactGroup;
-use facts::firewall::{Flow, Location, Outcome, Ruleset, evaluate};
-use facts::host::Protocol;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::env;
@@ -21,6 +18,9 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use swarm_doctor::collect::{Endpoint, Options, Session};
+use swarm_facts::FactGroup;
+use swarm_facts::firewall::{Flow, Location, Outcome, Ruleset, evaluate};
+use swarm_facts::host::Protocol;
 use wire::{Machine, Question, Seen, Wire};
 
 const OWN: [&str; 2] = ["192.0.2.1", "2001:db8::1"];
@@ -96,7 +96,7 @@ enum Said {
 #[ignore = "live: cargo xtask live NAME"]
 fn the_kernel_does_what_the_doctor_says() {
     if !nix::unistd::geteuid().is_root() {
-        lab::skip("not root");
+        swarm_lab::skip("not root");
         return;
     }
     let number = |name: &str| env::var(name).ok().map(|value| value.parse::<u64>().unwrap());
@@ -130,9 +130,9 @@ fn the_kernel_does_what_the_doctor_says() {
         tallies
     };
     let daemons: [Daemon; 2] = [(Tool::Firewalld, daemons::firewalld, 10), (Tool::Ufw, daemons::ufw, 8)];
-    let missing = lab::missing();
+    let missing = swarm_lab::missing();
     if !missing.is_empty() {
-        lab::skip(&format!("firewalld and ufw: {}", missing.join(", ")));
+        swarm_lab::skip(&format!("firewalld and ufw: {}", missing.join(", ")));
     }
     std::thread::scope(|scope| {
         let of_daemons =
@@ -158,7 +158,7 @@ fn the_kernel_does_what_the_doctor_says() {
 #[ignore = "live: cargo xtask live NAME"]
 fn the_kernel_forwards_what_the_doctor_says() {
     if !nix::unistd::geteuid().is_root() {
-        lab::skip("not root");
+        swarm_lab::skip("not root");
         return;
     }
     let number = |name: &str| env::var(name).ok().map(|value| value.parse::<u64>().unwrap());

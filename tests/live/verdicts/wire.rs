@@ -1,7 +1,5 @@
 //! Two hosts connected by a veth pair: which packets are delivered.
 
-use facts::firewall::{Direction, Flow, Link, Packet};
-use facts::host::Protocol;
 use nix::sched::{CloneFlags, setns, unshare};
 use socket2::{Domain, Socket, Type};
 use std::collections::BTreeSet;
@@ -11,6 +9,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::process::{Command, Stdio};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
+use swarm_facts::firewall::{Direction, Flow, Link, Packet};
+use swarm_facts::host::Protocol;
 
 /// Destination ports.
 pub(super) const PORTS: [u16; 4] = [22, 2377, 4789, 7946];

@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::{env, fs};
 
 use anyhow::{Result, ensure};
-use lab::{Engine, Guest};
+use swarm_lab::{Engine, Guest};
 
 /// The time limit of a boot.
 const LIMIT: Duration = Duration::from_secs(12 * 3600);
@@ -26,7 +26,7 @@ pub(crate) fn run(
     }
     if has_site {
         let engine = engines.first().map_or_else(Engine::host, |wanted| Engine::find(wanted))?;
-        guest = guest.with_ssh(&engine)?.with_image(bench::generated::site::PACKAGES)?;
+        guest = guest.with_ssh(&engine)?.with_image(swarm_bench::generated::site::PACKAGES)?;
     }
     let folder = tempfile::tempdir()?;
     let payload = folder.path().join("payload");
@@ -37,7 +37,8 @@ pub(crate) fn run(
     copy(faults, &payload.join("faults"))?;
 
     // A later option overrides an earlier one.
-    let given = env::args().skip(2).filter(|word| word != "--guest").map(|word| model::shell_quote(&word));
+    let given =
+        env::args().skip(2).filter(|word| word != "--guest").map(|word| swarm_model::shell_quote(&word));
     let mut words: Vec<String> = given.collect();
     words.push("--doctor /payload/swarm-doctor --folder /payload/faults".to_owned());
     let results: Vec<_> = results.into_iter().filter_map(|(option, path)| Some((option, path?))).collect();

@@ -4,13 +4,13 @@ mod record;
 
 use super::below::{Root, is_absent};
 use super::{Artifact, ArtifactLocation, Span, broken, gap, mebibytes, why};
-use facts::parse::log::{Reading, read, without_echoes};
-use facts::{FactGroup, GapReason, Timestamp};
-use journald::JournalFile;
 use record::Records;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
+use swarm_facts::parse::log::{Reading, read, without_echoes};
+use swarm_facts::{FactGroup, GapReason, Timestamp};
+use swarm_journald::JournalFile;
 
 /// Where journald keeps its files, in a directory with the id of the machine.
 pub(super) const DIRECTORIES: [&str; 2] = ["/var/log/journal", "/run/log/journal"];

@@ -1,9 +1,9 @@
 //! An entry of the journal in the form of `journalctl -o json`.
 
-use journald::JournalFile;
 use serde_json::{Map, Value};
 use std::collections::HashMap;
 use std::io;
+use swarm_journald::JournalFile;
 
 /// What the reader of the log uses, beside the time.
 pub(super) const WANTED: [&str; 9] = [

@@ -1,14 +1,14 @@
 //! Against journals that journald's own code wrote, and what `journalctl` reads from them.
 
 use super::*;
-use facts::bundle::ArtifactStatus;
 use flate2::read::GzDecoder;
-use fuzz::Mutator;
 use serde_json::Value;
 use std::fs::{File, OpenOptions};
 use std::io::Read as _;
 use std::os::unix::fs::FileExt as _;
 use std::time::Duration;
+use swarm_facts::bundle::ArtifactStatus;
+use swarm_fuzz::Mutator;
 
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../fixtures/journal");
 

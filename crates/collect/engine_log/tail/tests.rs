@@ -1,6 +1,6 @@
 use super::*;
-use fuzz::Mutator;
 use std::io::Write as _;
+use swarm_fuzz::Mutator;
 
 const DATES: &str = "2026-08-01T12:00:00Z";
 

@@ -2,8 +2,8 @@
 
 use super::{LineFilter, Reading, read, select};
 use crate::log::{Level, Line, Program};
-use fuzz::Mutator;
 use std::fmt::Write as _;
+use swarm_fuzz::Mutator;
 
 /// When the first line is written; the lines are a second apart.
 const BEGINNING: i64 = 1_785_600_000;

@@ -70,7 +70,7 @@ impl LineFilter {
 mod tests {
     use super::*;
     use crate::log::{Level, Line, Log, Program};
-    use fuzz::Mutator;
+    use swarm_fuzz::Mutator;
 
     fn reading() -> Reading {
         Reading { written: "2026-09-01T00:00:00Z".parse().unwrap(), offset_seconds: 7200, since: None }
@@ -442,7 +442,7 @@ Jan  1 00:00:02 h kernel: IPVS: c
         let long = include_str!("../../../../fixtures/healthy/one-manager/node1/log/messages");
         let seeds =
             [SEED, &long[..long.floor_char_boundary(20_000)], "panic: x\n\ngoroutine 1 [running]:\nx\n"];
-        fuzz::fuzz("logs", 1_000, &seeds, |bytes| {
+        swarm_fuzz::fuzz("logs", 1_000, &seeds, |bytes| {
             let text = String::from_utf8_lossy(bytes);
             let whole = log(&text);
             let mut selected = Vec::new();

@@ -4,9 +4,9 @@ use super::syslog::unfolded;
 use super::{logrus, select};
 use crate::log::Program;
 use memchr::memmem::Finder;
-use rows::{Row, embedded};
 use serde::Deserialize;
 use std::sync::LazyLock;
+use swarm_rows::{Row, embedded};
 
 /// The rows of `words/host-log.toml`, which describes them.
 #[derive(Deserialize)]

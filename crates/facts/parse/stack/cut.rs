@@ -2,9 +2,9 @@
 //! looks like a secret by itself.
 
 use super::redact::MARK;
-use redaction::redact;
 use saphyr_parser::{Event, Parser, ScalarStyle};
 use std::borrow::Cow;
+use swarm_redaction::redact;
 
 /// The text without such secrets. An entry that YAML reads as a mapping stays one, because docker refuses it.
 pub(super) fn without_secrets(text: &str) -> Cow<'_, str> {

@@ -82,7 +82,7 @@ fn a_damaged_file_is_redacted_without_a_panic() {
 #[test]
 fn fuzz_compose() {
     let seeds: Vec<_> = files("accepted").into_iter().chain(files("refused")).map(|(_, text)| text).collect();
-    fuzz::fuzz("compose", 1_000, &seeds, |bytes| {
+    swarm_fuzz::fuzz("compose", 1_000, &seeds, |bytes| {
         let text = String::from_utf8_lossy(bytes);
         refusals(&text);
         let clean = redact(&text);

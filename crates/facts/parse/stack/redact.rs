@@ -1,15 +1,15 @@
 //! Takes secrets out of a compose file and leaves its structure as docker reads it.
 //!
-//! [`redaction::redact`] works on lines and knows no YAML: `KEY: hunter2` becomes `KEY: ***`, which
+//! [`swarm_redaction::redact`] works on lines and knows no YAML: `KEY: hunter2` becomes `KEY: ***`, which
 //! is an alias that no anchor defines. Here the file is parsed first, and only values are replaced.
 
 use super::cut;
 use super::dollars::{IsSet, masked, restored};
 use super::yaml::{Yaml, indented, parse as parse_yaml};
 use crate::stack::{SINGLE_DOLLAR_HASH, SINGLE_DOLLAR_SECRET};
-use redaction::{is_secret, redact as redact_text};
 use saphyr_parser::{Event, Parser, ScalarStyle, Span};
 use std::borrow::Cow;
+use swarm_redaction::{is_secret, redact as redact_text};
 
 /// What stands in a secret's place.
 pub(super) const MARK: &str = "***";

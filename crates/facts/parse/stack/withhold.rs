@@ -2,7 +2,7 @@
 
 use super::redact::{Level, edited};
 use super::yaml::indented;
-use redaction::{Harmless, WITHHELD};
+use swarm_redaction::{Harmless, WITHHELD};
 
 /// The keys below which all is a value.
 const VALUES: &str = "args command content driver_opts entrypoint environment labels options sysctls test";

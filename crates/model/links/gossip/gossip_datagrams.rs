@@ -5,15 +5,15 @@ use crate::links::extent::{ends, grouped};
 use crate::links::open_port::{Direction, open_port};
 use crate::links::reachability::by_peer;
 use crate::{CheckContext, Confidence, Evidence, Findings, Flow, Remedy, Subject};
-use catalogue::{Kind, match_signature};
-use facts::gossip_capture::{Gossip, PeerCapture};
-use facts::join_progress::since_gossip_start;
-use facts::link::Outcome;
-use facts::log::{Line, Log};
-use facts::swarm::{GOSSIP_PORT, LocalState};
-use facts::{Host, NodeName, SignedDuration, Sourced};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use swarm_catalogue::{Kind, match_signature};
+use swarm_facts::gossip_capture::{Gossip, PeerCapture};
+use swarm_facts::join_progress::since_gossip_start;
+use swarm_facts::link::Outcome;
+use swarm_facts::log::{Line, Log};
+use swarm_facts::swarm::{GOSSIP_PORT, LocalState};
+use swarm_facts::{Host, NodeName, SignedDuration, Sourced};
 
 /// memberlist probes one node each second, so that it repeats its complaint every 1 to 5 seconds in a small swarm, and
 /// less often in a large one. Complaints of the last three rounds count, and of this much time at least.

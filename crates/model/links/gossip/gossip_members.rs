@@ -1,9 +1,9 @@
 //! The names that nodes have in gossip.
 
-use facts::Host;
-use facts::log::Line;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use swarm_facts::Host;
+use swarm_facts::log::Line;
 
 /// A node joined or left gossip: `Node 5f0c/192.0.2.1, joined gossip cluster`.
 pub struct Event<'a> {

@@ -1,11 +1,11 @@
 //! When the other nodes came and went, by the log of one node.
 
 use super::gossip_members;
-use facts::log::{Level, Log};
-use facts::swarm::GOSSIP_PORT;
-use facts::{SignedDuration, Timestamp};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use swarm_facts::log::{Level, Log};
+use swarm_facts::swarm::GOSSIP_PORT;
+use swarm_facts::{SignedDuration, Timestamp};
 
 /// The longest pause between two lines about the same silence.
 const MAX_PAUSE: SignedDuration = SignedDuration::from_secs(90);

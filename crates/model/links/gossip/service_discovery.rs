@@ -1,14 +1,14 @@
 //! The endpoints that the managers expect on a network, and the records of them in NetworkDB of one node.
 
 use crate::{CheckContext, Findings};
-use catalogue::engine_version::EngineVersion;
-use facts::container::{Container, Netns};
-use facts::network::{EndpointRecord, Network};
-use facts::service::{Service, Task};
-use facts::swarm::{Node, NodeState};
-use facts::{Host, NodeId, SignedDuration, Sourced, TaskId, TaskState, Timestamp};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
+use swarm_catalogue::engine_version::EngineVersion;
+use swarm_facts::container::{Container, Netns};
+use swarm_facts::network::{EndpointRecord, Network};
+use swarm_facts::service::{Service, Task};
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_facts::{Host, NodeId, SignedDuration, Sourced, TaskId, TaskState, Timestamp};
 
 /// How long a state must have lasted until every node has to know it. Gossip sends a change within seconds;
 /// what it loses is repaired by the bulk sync, which each node does with one other node every 30 s.
@@ -29,7 +29,7 @@ pub struct Expected<'a> {
     pub services: &'a Sourced<Vec<Service>>,
     taken: Timestamp,
     /// Where to find an entry, because each of many hosts is compared with all lists.
-    services_by_id: HashMap<&'a facts::ServiceId, &'a Service>,
+    services_by_id: HashMap<&'a swarm_facts::ServiceId, &'a Service>,
     ready: BTreeMap<&'a NodeId, &'a Node>,
     node_addresses: BTreeSet<IpAddr>,
 }
@@ -51,7 +51,7 @@ pub fn examined_containers<'a>(
 }
 
 impl<'a> Expected<'a> {
-    pub fn of(ctx: &CheckContext<'a>) -> Result<Self, facts::Gap> {
+    pub fn of(ctx: &CheckContext<'a>) -> Result<Self, swarm_facts::Gap> {
         let snapshot = ctx.snapshot;
         let (tasks, services) = (snapshot.tasks.get()?, snapshot.services.get()?);
         let nodes = snapshot.nodes.get()?;

@@ -11,11 +11,11 @@ use crate::phrase::join_names;
 use crate::service_edit::edit_config;
 use crate::tasks::mounted_files::{Extent, chown, is_own_data, make_private, neighbours};
 use crate::{CheckContext, Effect, Remedy, Step, Target, shell_quote};
-use catalogue::Kind;
-use catalogue::claim::{Claim, Writer};
-use catalogue::quote::field;
-use facts::service::{Mount, Service, name_and_tag};
 use std::path::Path;
+use swarm_catalogue::Kind;
+use swarm_catalogue::claim::{Claim, Writer};
+use swarm_catalogue::quote::field;
+use swarm_facts::service::{Mount, Service, name_and_tag};
 
 impl Explained<'_> {
     /// What to do for the service with this name; `node` ran the task. A worker does not have the specification.

@@ -5,12 +5,12 @@ mod oracle;
 
 use super::parts::Random;
 use anyhow::{Context, Result, anyhow};
-use lab::{Lab, Node};
 use operator::Operator;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{fmt, thread};
+use swarm_lab::{Lab, Node};
 
 /// The managers that lose their power. node1 is the third manager, and node4 a worker.
 const LOST: [&str; 2] = ["node2", "node3"];

@@ -4,11 +4,11 @@ use super::Way;
 use super::oracle::PATIENCE;
 use crate::report::Report;
 use anyhow::{Context, Result, ensure};
-use lab::Lab;
 use serde_json::Value;
 use std::fmt::Write as _;
 use std::thread::sleep;
 use std::time::Duration;
+use swarm_lab::Lab;
 
 pub(super) const BACKUP: &str = "/root/swarm.tar.zst";
 const FIX: &str =

@@ -1,9 +1,9 @@
 //! Whether the hosts that are on form one working swarm. Only `docker` and real requests judge that.
 
 use anyhow::{Result, ensure};
-use lab::{Lab, Node};
 use std::thread::sleep;
 use std::time::Duration;
+use swarm_lab::{Lab, Node};
 
 pub(super) const PATIENCE: Duration = Duration::from_secs(300);
 /// `db` runs only if node2 keeps its label and its role. No service has a VIP, which would need IPVS.
@@ -27,7 +27,7 @@ const FETCH: &str = r#"
 "#;
 
 pub(super) fn deploy(lab: &Lab) -> Result<()> {
-    lab.node("node1").shell(DEPLOY, &[lab::IMAGE])?;
+    lab.node("node1").shell(DEPLOY, &[swarm_lab::IMAGE])?;
     wait_until_whole(lab)
 }
 

@@ -1,10 +1,10 @@
 //! Whether a restored swarm is the old one, and whether it works.
 
 use anyhow::{Context, Result, ensure};
-use lab::{Lab, Node};
 use std::collections::BTreeSet;
 use std::thread::sleep;
 use std::time::Duration;
+use swarm_lab::{Lab, Node};
 
 pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 /// One line for each object and setting, except the configs of the busy client.

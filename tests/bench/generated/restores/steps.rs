@@ -3,8 +3,8 @@
 use super::oracle::{self, Acknowledged, PATIENCE};
 use super::{Drill, Feature, LastChange, Programs};
 use anyhow::{Context, Result, ensure};
-use lab::{Lab, Node};
 use std::time::Duration;
+use swarm_lab::{Lab, Node};
 
 const FILE: &str = "/root/swarm.tar.zst";
 /// `web` serves its secret and its config on each node. It has no VIP, which would need IPVS.
@@ -59,7 +59,7 @@ impl Drill {
 
     fn arrange_disks(&self, node: &Node) -> Result<()> {
         if self.has(Feature::DataRoot) {
-            node.docker(&["save", "-o", "/root/image.tar", lab::IMAGE])?;
+            node.docker(&["save", "-o", "/root/image.tar", swarm_lab::IMAGE])?;
             node.stop_engine()?;
             // The init script reads this file, and passes its arguments on to dockerd.
             node.shell(r#"echo 'set -- "$@" --data-root /srv/docker' >> /etc/default/docker"#, &[])?;
@@ -93,7 +93,7 @@ impl Drill {
         for manager in &managers[1..] {
             manager.docker(&["swarm", "join", "--token", &token, first.address()])?;
         }
-        first.shell(OBJECTS, &[lab::IMAGE])?;
+        first.shell(OBJECTS, &[swarm_lab::IMAGE])?;
         if self.has(Feature::RotatedCa) {
             first.docker(&["swarm", "ca", "--rotate", "--detach"])?;
             let rotates = || first.docker(&["info", "--format", "{{.Swarm.Cluster.RootRotationInProgress}}"]);

@@ -5,9 +5,9 @@ use crate::fault::Swarm;
 use crate::run::Bench;
 use crate::scene::Scene;
 use anyhow::{Result, bail};
-use lab::{Lab, Node};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::time::Duration;
+use swarm_lab::{Lab, Node};
 
 /// The first and the last have large bodies.
 pub(super) const URLS: [&str; 3] =

@@ -23,7 +23,7 @@ pub(super) const LAYOUTS: [Layout; 4] = [
 impl Layout {
     /// The nodes that clients connect to: that of the proxy, or both with the routing mesh.
     pub(super) fn entrances(self) -> Vec<&'static str> {
-        if lab::balances() { vec!["node1", "node2"] } else { vec![self.node_of("front")] }
+        if swarm_lab::balances() { vec!["node1", "node2"] } else { vec![self.node_of("front")] }
     }
 
     pub(super) fn node_of(self, service: &str) -> &'static str {
@@ -77,7 +77,8 @@ pub(super) struct Stack {
 
 impl Stack {
     pub(super) fn new(layout: Layout) -> Self {
-        let (publishing, endpoint) = if lab::balances() { ("ingress", "vip") } else { ("host", "dnsrr") };
+        let (publishing, endpoint) =
+            if swarm_lab::balances() { ("ingress", "vip") } else { ("host", "dnsrr") };
         let mut services = json!({
             "front": {
                 "image": "nginx:1.22",

@@ -16,7 +16,7 @@ mod of_f96f04d3;
 /// What the entry points take and return.
 struct Entries {
     asked: swarm_doctor::examine::Asked,
-    bundle: facts::bundle::Bundle,
+    bundle: swarm_facts::bundle::Bundle,
     diagnosis: swarm_doctor::judge::Diagnosis,
     difference: swarm_doctor::diff::Difference,
     matrix: swarm_doctor::matrix::Matrix,
@@ -24,7 +24,7 @@ struct Entries {
     page: swarm_doctor::report::Page,
     policy: swarm_doctor::policy::Policy,
     run: swarm_doctor::cli::Run,
-    snapshot: facts::Snapshot,
+    snapshot: swarm_facts::Snapshot,
 }
 
 /// An argument of whatever type a method takes.
@@ -34,7 +34,7 @@ fn any<T>() -> T {
 
 #[test]
 fn an_action_on_the_engine_can_be_given_as_text() {
-    use facts::engine::{EngineService, ServiceManager};
+    use swarm_facts::engine::{EngineService, ServiceManager};
     let service = EngineService { manager: ServiceManager::Openrc, ..Default::default() };
     assert_eq!(service.command("restart"), "rc-service docker restart");
     assert_eq!(service.instead_of("systemctl stop docker.socket docker"), "rc-service docker stop");

@@ -60,7 +60,7 @@ fn program(entries: &Entries) -> Option<()> {
     let detail = &host.details.get().ok()?.value[0];
     uses! { detail: service, output, files, unmounted, covered }
     let engine_service = &host.engine_service();
-    uses! { engine_service: command(facts::engine::EngineAction::Start) }
+    uses! { engine_service: command(swarm_facts::engine::EngineAction::Start) }
     let hidden = &service.hidden;
     uses! { hidden: withheld }
     let edit = &service.edits[0];

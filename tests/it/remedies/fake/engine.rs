@@ -1,11 +1,11 @@
 //! The engine's API.
 
 use super::{CERTIFICATE, NODE, PEM, STATE, State};
-use facts::GapReason;
 use hyper::Method;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
+use swarm_facts::GapReason;
 
 impl State {
     pub(super) fn read_api(&self, path: &str) -> std::result::Result<Value, GapReason> {

@@ -5,15 +5,7 @@ mod engine;
 mod prepare;
 mod programs;
 
-use facts::join::{RootCa, TlsAnswer, TlsHandshake};
-use facts::log::Log;
-use facts::swarm::RaftLog;
-use facts::{GapReason, Timestamp};
-use fix::error::{CommandFailure, FixError, Result};
-use fix::system::{Identity, NeighbourStatus, Pending, ServiceManager, System};
-use fix::{Interrupts, Signal};
 use hyper::Method;
-use model::Step;
 use serde_json::{Value, json};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +13,14 @@ use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use swarm_facts::join::{RootCa, TlsAnswer, TlsHandshake};
+use swarm_facts::log::Log;
+use swarm_facts::swarm::RaftLog;
+use swarm_facts::{GapReason, Timestamp};
+use swarm_fix::error::{CommandFailure, FixError, Result};
+use swarm_fix::system::{Identity, NeighbourStatus, Pending, ServiceManager, System};
+use swarm_fix::{Interrupts, Signal};
+use swarm_model::Step;
 
 /// Where the engine keeps its swarm state.
 const STATE: &str = "/var/lib/docker/swarm";
@@ -522,9 +522,9 @@ impl System for FakeSystem {
     }
 
     fn greet(&self, _addr: SocketAddr, _limit: Duration) -> Pending<'_, TlsHandshake> {
-        let digest = match facts::parse::token(TOKEN) {
-            facts::join::Token::Valid { root_ca, .. } => root_ca,
-            facts::join::Token::Malformed { .. } => String::new(),
+        let digest = match swarm_facts::parse::token(TOKEN) {
+            swarm_facts::join::Token::Valid { root_ca, .. } => root_ca,
+            swarm_facts::join::Token::Malformed { .. } => String::new(),
         };
         let root_ca = RootCa::Returned { certificate: None, digest };
         let answer = TlsAnswer { protocol: None, certificate: None, root_ca };

@@ -1,9 +1,9 @@
 //! The state that a step expects to find.
 
 use super::{CERTIFICATE, NODE, PEM, State};
-use model::{FirewallChange, ServiceChange, Step};
 use serde_json::{Value, json};
 use std::net::IpAddr;
+use swarm_model::{FirewallChange, ServiceChange, Step};
 
 impl State {
     /// Makes room for a step: what it changes exists in the old form.

@@ -1,9 +1,9 @@
 //! The programs that fixes call.
 
 use super::{State, program_failed};
-use fix::error::{CommandFailure, FixError, Result};
 use std::io::ErrorKind;
 use std::net::IpAddr;
+use swarm_fix::error::{CommandFailure, FixError, Result};
 
 impl State {
     pub(super) fn run(&mut self, argv: &[String]) -> Result<String> {

@@ -9,13 +9,13 @@ use std::process::{Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use lab::{Engine, IMAGE, Lab, Node, SUITES};
+use swarm_lab::{Engine, IMAGE, Lab, Node, SUITES};
 
 /// Whether this machine can run a lab.
 fn able() -> bool {
-    let missing = lab::missing();
+    let missing = swarm_lab::missing();
     if !missing.is_empty() {
-        lab::skip(&missing.join(", "));
+        swarm_lab::skip(&missing.join(", "));
     }
     missing.is_empty()
 }
@@ -83,7 +83,7 @@ impl Traces {
         assert!(!self.dir.exists(), "{} is left", self.dir.display());
         let mounts = fs::read_to_string("/proc/self/mountinfo").unwrap();
         assert!(!mounts.contains(self.dir.to_str().unwrap()), "mounts are left: {mounts}");
-        assert!(!lab::names().unwrap().contains(&self.name), "{} is still registered", self.name);
+        assert!(!swarm_lab::names().unwrap().contains(&self.name), "{} is still registered", self.name);
     }
 }
 
@@ -256,7 +256,7 @@ fn engines_of_four_debian_releases_form_one_swarm() {
     let absent: Vec<&str> =
         SUITES.iter().map(|(suite, _)| *suite).filter(|suite| !available(suite)).collect();
     if !absent.is_empty() {
-        lab::skip(&format!("not fetched, try `cargo xtask lab engines {}`", absent.join(" ")));
+        swarm_lab::skip(&format!("not fetched, try `cargo xtask lab engines {}`", absent.join(" ")));
         return;
     }
     if !able() {
@@ -295,11 +295,11 @@ fn a_lab_whose_owner_was_killed_is_swept_up() {
     let lab = Lab::open(&name).unwrap();
     assert!(lab.node("node1").engine_answers());
     let traces = Traces::of(&lab);
-    lab::sweep().unwrap();
+    swarm_lab::sweep().unwrap();
     assert!(lab.node("node1").engine_answers(), "a lab was swept up under its owner");
 
     owner.kill().unwrap();
     owner.wait().unwrap();
-    lab::sweep().unwrap();
+    swarm_lab::sweep().unwrap();
     traces.assert_gone();
 }
