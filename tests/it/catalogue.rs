@@ -185,7 +185,7 @@ fn each_remedy_is_used_with_the_values_that_it_names() {
         .map(|it| (it[1].to_owned(), names(&value, &inner.replace_all(&it[2], ""))))
         .collect();
     let mut written = BTreeSet::new();
-    for path in files("crates/model/remedies/tables/*.toml") {
+    for path in files("crates/model/src/remedies/tables/*.toml") {
         let tables: toml::Table = toml::from_str(&std::fs::read_to_string(&path).unwrap()).unwrap();
         let category = path.file_stem().unwrap().display();
         let entry =

@@ -34,7 +34,7 @@ fn the_id_is_the_path_of_the_check_its_fixtures_and_its_page() {
     for check in built_in() {
         let id = check.meta.id.as_ref();
         let (category, name) = id.split_once('/').unwrap();
-        let (folder, file) = (format!("checks/{category}/"), format!("/{}.rs", name.replace('-', "_")));
+        let (folder, file) = (format!("checks/src/{category}/"), format!("/{}.rs", name.replace('-', "_")));
         assert!(check.file.starts_with(&folder) && check.file.ends_with(&file), "{id} is in {}", check.file);
         assert!(fixtures().join(id).is_dir(), "fixtures/{id} is missing");
         let page = root.join("docs/checks").join(format!("{id}.md"));

@@ -36,7 +36,7 @@ fn imports(source: &str) -> Imports {
 
 #[test]
 fn no_parts_import_each_other_in_a_circle() {
-    for source in ["src", "checks", "crates/facts", "crates/model", "crates/diagnosis"] {
+    for source in ["src", "checks/src", "crates/facts/src", "crates/model/src", "crates/diagnosis/src"] {
         let left = in_circles(imports(source));
         assert!(left.is_empty(), "a circle in {source} is among {left:?}");
     }

@@ -6,7 +6,7 @@ use std::process::Command;
 #[expect(clippy::disallowed_methods, reason = "shellcheck is the judge here")]
 fn shellcheck_accepts_the_scripts_of_the_lab() {
     let scripts = ["assemble.sh", "lab-nifi", "start.sh", "zookeeper.sh", "../programs/lab-mesh"];
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/nifi");
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/src/nifi");
     match Command::new("shellcheck").current_dir(folder).args(scripts).output() {
         Ok(output) => assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout)),
         Err(error) => swarm_lab::skip(&format!("shellcheck does not start: {error}")),

@@ -46,7 +46,7 @@ pub(crate) fn new_check(id: &str) -> anyhow::Result<()> {
     let plain = |part: &str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_lowercase() || b == b'-');
     ensure!(plain(category) && plain(name), "an id has lower-case letters and hyphens only");
     let module = name.replace('-', "_");
-    let folder = crate::root().join("checks").join(category);
+    let folder = crate::root().join("checks/src").join(category);
     let list = folder.join("mod.rs");
     let text = fs::read_to_string(&list).with_context(|| format!("there is no category {category}"))?;
     let file = folder.join(format!("{module}.rs"));

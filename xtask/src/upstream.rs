@@ -34,7 +34,7 @@ pub(crate) fn upstream(checkout: &Path) -> anyhow::Result<ExitCode> {
     let (lost, keys) = (lost_phrases(&sources)?, missing_keys(&sources)?);
     for (title, list) in [
         ("Rows whose words the engine no longer has", &lost),
-        ("Keys of daemon.json that checks/engine/daemon-json.toml lacks", &keys),
+        ("Keys of daemon.json that checks/src/engine/daemon-json.toml lacks", &keys),
         ("Error lines about the swarm that no row knows", &unknown_lines(&sources)?),
     ] {
         println!("{title}: {}", list.len());

@@ -60,7 +60,7 @@ impl Vm {
         fs::create_dir(&payload)?;
         fs::copy(doctor, payload.join("swarm-doctor"))?;
         fs::copy(env::current_exe()?, payload.join("xtask"))?;
-        fs::write(payload.join("run"), include_str!("../../tests/lab/guest/scenarios.sh"))?;
+        fs::write(payload.join("run"), include_str!("../../tests/lab/src/guest/scenarios.sh"))?;
         let words: &[&str] = if ipvs { &[] } else { &["without=ip_vs"] };
         let began = Instant::now();
         let (mut wrong, mut seen) = (Vec::new(), Vec::new());

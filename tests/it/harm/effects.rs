@@ -53,7 +53,7 @@ fn each_table_and_row_declares_the_effect_of_its_commands() {
         assert_eq!(row.harmless.is_some(), row.effect.needs_two_facts(), "{}", row.id);
     }
     for path in
-        glob::glob(concat!(env!("CARGO_MANIFEST_DIR"), "/crates/model/remedies/tables/*.toml")).unwrap()
+        glob::glob(concat!(env!("CARGO_MANIFEST_DIR"), "/crates/model/src/remedies/tables/*.toml")).unwrap()
     {
         let text = std::fs::read_to_string(path.unwrap()).unwrap();
         for (name, table) in toml::from_str::<std::collections::BTreeMap<String, Table>>(&text).unwrap() {

@@ -4,7 +4,7 @@ use crate::live::doctor::run_as;
 use swarm_lab::Node;
 
 /// The script that ssh starts on a node.
-const SCRIPT: &str = include_str!("../../../crates/examine/fleet/remote.sh");
+const SCRIPT: &str = include_str!("../../../crates/examine/src/fleet/remote.sh");
 
 pub(super) fn sudo_is_used_only_where_it_needs_no_password(node: &Node) {
     node.add_admin().unwrap();

@@ -46,7 +46,7 @@ pub fn entries(source: &Source) -> anyhow::Result<Vec<(PathBuf, Entry)>> {
     entries.push((documents.join("README.md"), read(repository.join("README.md"))?));
     entries.push((
         documents.join("swarm-doctor.toml"),
-        read(repository.join("crates/diagnosis/policy/swarm-doctor.toml"))?,
+        read(repository.join("crates/diagnosis/src/policy/swarm-doctor.toml"))?,
     ));
     let changes = std::fs::read(repository.join("CHANGELOG.md"))?;
     entries.push((documents.join("changelog.gz"), Entry::File(0o644, gzip(&changes)?)));

@@ -1,0 +1,51 @@
+use super::{compose, files, line, subject};
+use swarm_model::apps::loopback_servers::loopback_server;
+use swarm_model::{CheckContext, CheckResult, Confidence, Findings};
+
+check! {
+    /// A service is to be reachable from outside, and its program listens only on the loopback address of its container.
+    ///
+    /// ## Why it matters
+    /// Development servers such as uvicorn, `flask run`, `manage.py runserver` and vite listen on 127.0.0.1 where no option says
+    /// otherwise. Each container has a loopback address of its own: the published port, other services and a proxy get
+    /// `connection refused`, while the program and a health check on localhost work.
+    ///
+    /// ## How to fix it
+    /// Let the program listen on 0.0.0.0.
+    ///
+    /// ## When it is wrong
+    /// A configuration file in the image sets another address.
+    ///
+    /// Source: the manuals of the programs, listed in `crates/model/src/apps/loopback_servers.rs`.
+    "stack/loopback-listener": Error, "a published service listens only on the loopback address of its container";
+    healthy "no published service of the stack listens only on its loopback address";
+    needs Stack;
+    for each Cluster: run
+}
+
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let stack = ctx.snapshot.stack.get()?;
+    for service in &compose(stack)?.services {
+        // A label such as `traefik.http.services.web.loadbalancer.server.port` asks for a route to it.
+        let routed = service.labels.iter().find(|(name, _)| name.ends_with(".port"));
+        let wanted =
+            service.ports.first().map(|port| (port.line, format!("publishes port {}", port.value.target)));
+        let wanted = wanted
+            .or_else(|| routed.map(|(_, port)| (port.line, format!("has a route to port {}", port.value))));
+        let Some((number, wanted)) = wanted else { continue };
+        let variables = service.env.keys().map(String::as_str);
+        let Some(server) = loopback_server(&service.command, variables) else { continue };
+        let name = &service.name.value;
+        let why = match &server.option {
+            Some(option) => format!("{} is configured to listen on {option}", server.program),
+            None => format!("{} listens on 127.0.0.1 by default", server.program),
+        };
+        let summary = format!("{name} {wanted} but is unreachable from outside its container because {why}");
+        let finding = out.report(subject(service), summary, line(stack, number));
+        if !server.certain {
+            finding.confidence(Confidence::Medium);
+        }
+        finding.remedy(edit!("stack/listen-by-command", &files(stack), name, fix = server.fix));
+    }
+    Ok(())
+}

@@ -1,0 +1,135 @@
+//! `GET /tasks`.
+
+use super::or_default;
+use super::template::Template;
+use super::values::{bare, stamp};
+use crate::service::{Task, TaskAttachment};
+use crate::{ContainerId, NetworkId, NodeId, ServiceId, TaskId, TaskState};
+use serde::Deserialize;
+use std::sync::LazyLock;
+use swarm_rows::{Row, embedded};
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub(crate) struct TaskAnswer {
+    #[serde(rename = "ID")]
+    id: TaskId,
+    #[serde(rename = "ServiceID", default, deserialize_with = "or_default")]
+    service: ServiceId,
+    #[serde(rename = "NodeID", default, deserialize_with = "or_default")]
+    node: NodeId,
+    #[serde(default, deserialize_with = "or_default")]
+    slot: u64,
+    #[serde(default, deserialize_with = "or_default")]
+    created_at: String,
+    #[serde(default)]
+    spec: Template,
+    #[serde(default, deserialize_with = "or_default")]
+    status: TaskStatus,
+    #[serde(default, deserialize_with = "or_default")]
+    desired_state: TaskState,
+    #[serde(default, deserialize_with = "or_default")]
+    networks_attachments: Vec<Attachment>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct TaskStatus {
+    #[serde(default, deserialize_with = "or_default")]
+    state: TaskState,
+    #[serde(default, deserialize_with = "or_default")]
+    message: String,
+    #[serde(default, deserialize_with = "or_default")]
+    err: String,
+    #[serde(default, deserialize_with = "or_default")]
+    timestamp: String,
+    #[serde(default)]
+    container_status: Option<ContainerStatus>,
+}
+
+#[derive(Deserialize)]
+struct ContainerStatus {
+    #[serde(rename = "ContainerID", default, deserialize_with = "or_default")]
+    id: ContainerId,
+    #[serde(rename = "ExitCode", default, deserialize_with = "or_default")]
+    exit_code: i64,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Attachment {
+    #[serde(default, deserialize_with = "or_default")]
+    network: AttachedNetwork,
+    #[serde(default, deserialize_with = "or_default")]
+    addresses: Vec<String>,
+}
+
+#[derive(Default, Deserialize)]
+struct AttachedNetwork {
+    #[serde(rename = "ID", default, deserialize_with = "or_default")]
+    id: NetworkId,
+    #[serde(rename = "Spec", default, deserialize_with = "or_default")]
+    spec: NetworkSpec,
+}
+
+#[derive(Default, Deserialize)]
+struct NetworkSpec {
+    #[serde(rename = "Ingress", default, deserialize_with = "or_default")]
+    ingress: bool,
+}
+
+#[derive(Deserialize)]
+struct TaskWords {
+    blocked: Row,
+}
+
+static WORDS: LazyLock<TaskWords> = LazyLock::new(|| embedded(include_str!("../../words/tasks.toml")));
+
+/// Why a task does not run.
+fn error(status: &TaskStatus) -> String {
+    if status.err.is_empty() && WORDS.blocked.matches(&status.message) {
+        status.message.clone()
+    } else {
+        status.err.clone()
+    }
+}
+
+impl From<Attachment> for TaskAttachment {
+    fn from(answer: Attachment) -> Self {
+        Self {
+            network: answer.network.id,
+            ingress: answer.network.spec.ingress,
+            addresses: answer.addresses.iter().filter_map(|addr| bare(addr)).collect(),
+        }
+    }
+}
+
+pub(crate) fn tasks(answers: Vec<TaskAnswer>) -> Vec<Task> {
+    let one = |answer: TaskAnswer| {
+        let attachments: Vec<TaskAttachment> =
+            answer.networks_attachments.into_iter().map(TaskAttachment::from).collect();
+        let error = error(&answer.status);
+        let container = answer.status.container_status.filter(|it| !it.id.as_str().is_empty());
+        Task {
+            id: answer.id,
+            service: answer.service,
+            node: Some(answer.node).filter(|node| !node.as_str().is_empty()),
+            slot: answer.slot,
+            state: answer.status.state,
+            desired: answer.desired_state,
+            error,
+            message: answer.status.message,
+            exit_code: container.as_ref().map(|container| container.exit_code),
+            container: container.map(|container| container.id),
+            created: stamp(&answer.created_at),
+            since: stamp(&answer.status.timestamp),
+            image: answer.spec.image,
+            template: answer.spec.digest,
+            addresses: attachments.iter().flat_map(|it| it.addresses.iter().copied()).collect(),
+            attachments,
+        }
+    };
+    let mut tasks: Vec<_> = answers.into_iter().map(one).collect();
+    tasks.sort_by(|a, b| a.id.cmp(&b.id));
+    tasks
+}
