@@ -119,7 +119,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, found: &[Finding], out: &mut Finding
         (!routine || group.lasts()) && !answers_again(group.last, host, end)
     });
     let (connections, others): (Vec<_>, Vec<_>) =
-        groups.into_iter().map(|(_, group)| group).partition(|group| is_of_connection(group.last));
+        groups.into_values().partition(|group| is_of_connection(group.last));
     // A service without tasks is no reason for a connection that fails.
     report(host, ctx, log, connections, Layer::Data, out);
     report(host, ctx, log, others, Layer::Task, out);

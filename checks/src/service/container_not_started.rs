@@ -72,7 +72,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         *count += line.repeated;
         *last = line;
     }
-    let lasting = by_state.into_iter().map(|(_, group)| group).filter(|(_, count, last)| {
+    let lasting = by_state.into_values().filter(|(_, count, last)| {
         let is_over = last.is_task_failure() && got_to_its_image(log, last);
         !log.shows_less(*count, MIN_FAILURES)
             && age(last).is_some_and(|age| age.as_secs() <= MAX_LAST_FAILURE_AGE.as_secs())

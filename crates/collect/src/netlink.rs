@@ -79,7 +79,7 @@ pub(super) fn links() -> io::Result<Vec<Interface>> {
             interface.addresses.push(Address { addr, prefix: message.header.prefix_len });
         }
     }
-    Ok(interfaces.into_iter().map(|(_, interface)| interface).collect())
+    Ok(interfaces.into_values().collect())
 }
 
 /// The names of these interfaces, by index.

@@ -139,11 +139,8 @@ impl Expression {
         if !reader.wrong.is_empty() {
             return Err(reader.wrong);
         }
-        let (facts, values, parts) = (
-            reader.facts,
-            reader.values.into_iter().map(|(_, value)| value).collect::<BTreeSet<_>>(),
-            reader.parts,
-        );
+        let (facts, values, parts) =
+            (reader.facts, reader.values.into_values().collect::<BTreeSet<_>>(), reader.parts);
         let is_value = |step: &Step| matches!(step, Step::Field(name) if VALUES.contains(&name.as_str()));
         budget::count(&mut tree, parts.keys().flat_map(|path| &path.steps).any(is_value));
         Ok(Self { text: text.to_owned(), facts, values, parts, tree })

@@ -37,7 +37,7 @@ pub(super) async fn exited(session: &Session, here: &[Exited]) -> Vec<Exited> {
             crashed.entry(&task.service).or_default().push(task);
         }
     }
-    let often = crashed.into_iter().map(|(_, tasks)| tasks).filter(|tasks| tasks.len() >= TIMES);
+    let often = crashed.into_values().filter(|tasks| tasks.len() >= TIMES);
     let newest = often.filter_map(|tasks| tasks.into_iter().max_by_key(|task| task.since));
     let read = newest.take(MAX_TASKS).map(|task| async move {
         if is_container_gone(session, task).await {

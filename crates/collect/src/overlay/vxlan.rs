@@ -117,7 +117,7 @@ fn narrow(namespace: &str, links: &[Interface]) -> Vec<NarrowInterface> {
 
 fn read(namespace: Option<&String>, found: &mut Vec<VxlanDevice>) -> Result<(), GapReason> {
     let devices = tables::devices().map_err(|error| why(&error, "read VXLAN devices over netlink"))?;
-    found.extend(devices.into_iter().map(|(_, device)| VxlanDevice {
+    found.extend(devices.into_values().map(|device| VxlanDevice {
         namespace: namespace.cloned(),
         name: device.name,
         vni: device.vni,

@@ -99,7 +99,7 @@ impl Model<'_> {
             (weight, position_of(finding), finding.subject.clone(), finding.summary.clone())
         };
         let impacts = Impacts::new(self.ctx);
-        let mut causes: Vec<Cause> = by_root.into_iter().map(|(_, cause)| cause).collect();
+        let mut causes: Vec<Cause> = by_root.into_values().collect();
         if causes.len() > 1 {
             causes.sort_by_cached_key(|cause| (self.priority(cause, &impacts), tie_break(&cause.finding)));
         }

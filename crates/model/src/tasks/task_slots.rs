@@ -41,7 +41,7 @@ fn all_slots<'a>(service: &Service, ctx: &CheckContext<'a>) -> Vec<Slot<'a>> {
         let node = task.node.as_ref().filter(|_| task.slot == 0);
         slots.entry((task.slot, node)).or_default().push(task);
     }
-    let mut slots: Vec<Slot<'_>> = slots.into_iter().map(|(_, tasks)| Slot { tasks }).collect();
+    let mut slots: Vec<Slot<'_>> = slots.into_values().map(|tasks| Slot { tasks }).collect();
     for slot in &mut slots {
         slot.tasks.sort_by(|a, b| (b.created, &b.id).cmp(&(a.created, &a.id)));
     }
