@@ -14,31 +14,16 @@ use swarm_facts::{FactGroup, Snapshot};
 use swarm_model::conditions::Model;
 use swarm_model::{CheckContext, Severity, Subject};
 
-/// Each bundle with its name, and with the facts that its fault is most likely to rest on.
-fn all_fixtures() -> Vec<(String, Bundle, Vec<FactGroup>)> {
+/// The bundles that are not scenarios, by path.
+fn recordings() -> Vec<(String, Bundle)> {
     let mut all = Vec::new();
-    for scenario in scenarios() {
-        let check = swarm_checks::built_in().find(|check| check.meta.id == scenario.check).unwrap();
-        all.push((
-            format!("{}/{}", scenario.check, scenario.kind),
-            scenario.bundle,
-            check.meta.needs.to_vec(),
-        ));
-    }
     let paths =
         |pattern| glob::glob(&format!("{}/{pattern}", fixtures().display())).unwrap().map(Result::unwrap);
     for path in paths("field/*.tar.zst").chain(paths("*.tar.zst")) {
-        swarm_bundle::each(&path, &mut |bundle| {
-            all.push((path.display().to_string(), bundle, FactGroup::ALL.to_vec()))
-        })
-        .unwrap();
+        swarm_bundle::each(&path, &mut |bundle| all.push((path.display().to_string(), bundle))).unwrap();
     }
     for path in paths("healthy/*/*/manifest.json") {
-        all.push((
-            path.display().to_string(),
-            folder_bundle(path.parent().unwrap()),
-            FactGroup::ALL.to_vec(),
-        ));
+        all.push((path.display().to_string(), folder_bundle(path.parent().unwrap())));
     }
     all
 }
@@ -56,20 +41,25 @@ fn questions(snapshot: &Snapshot) -> BTreeMap<String, Option<Subject>> {
     questions
 }
 
+fn judge(bundle: &Bundle) -> (Snapshot, Diagnosis) {
+    let snapshot = Snapshot::from_bundle(bundle);
+    let run = swarm_diagnosis::judged(&snapshot, &bundle.manifest, &Policy::default());
+    (snapshot, run)
+}
+
 /// The best state of each hop of each question. What an answer gets wrong is added to `wrong`.
 fn ask(
-    bundle: &Bundle,
+    snapshot: &Snapshot,
+    run: &Diagnosis,
     questions: &BTreeMap<String, Option<Subject>>,
     wrong: &mut Vec<String>,
 ) -> BTreeMap<String, State> {
-    let snapshot = Snapshot::from_bundle(bundle);
-    let run = swarm_diagnosis::judged(&snapshot, &bundle.manifest, &Policy::default());
     let mut states = BTreeMap::new();
     for (question, subject) in questions {
         // With a fact hidden, the name may be unknown.
-        let Ok(answer) = explain(question, None, &snapshot, &run) else { continue };
+        let Ok(answer) = explain(question, None, snapshot, run) else { continue };
         wrong.extend(
-            disagreement(&answer, subject.as_ref(), &run, &snapshot)
+            disagreement(&answer, subject.as_ref(), run, snapshot)
                 .map(|what| format!("why {question}: {what}")),
         );
         for hop in answer.hops {
@@ -116,19 +106,31 @@ fn why_agrees_with_run_and_a_hidden_fact_makes_no_tick() {
     let mut random =
         fastrand::Rng::with_seed(std::env::var("SWARM_DOCTOR_SEED").map_or(49, |seed| seed.parse().unwrap()));
     let (mut failures, mut ticks) = (Vec::new(), 0);
-    for (name, bundle, likely) in all_fixtures() {
-        let (questions, mut wrong) = (questions(&Snapshot::from_bundle(&bundle)), Vec::new());
-        let before = ask(&bundle, &questions, &mut wrong);
-        if let Some(need) = random.choice(likely) {
-            for (hop, state) in ask(&hide(&bundle, need), &questions, &mut wrong) {
-                ticks += usize::from(state == State::Holds);
-                if state == State::Holds && before.get(&hop) > Some(&State::Holds) {
-                    wrong.push(format!("without {need:?} it is a tick: {hop}"));
+    let mut test =
+        |name: &str, bundle: &Bundle, snapshot: &Snapshot, run: &Diagnosis, likely: &[FactGroup]| {
+            let (questions, mut wrong) = (questions(snapshot), Vec::new());
+            let before = ask(snapshot, run, &questions, &mut wrong);
+            if let Some(need) = random.choice(likely) {
+                let (snapshot, run) = judge(&hide(bundle, *need));
+                for (hop, state) in ask(&snapshot, &run, &questions, &mut wrong) {
+                    ticks += usize::from(state == State::Holds);
+                    if state == State::Holds && before.get(&hop) > Some(&State::Holds) {
+                        wrong.push(format!("without {need:?} it is a tick: {hop}"));
+                    }
                 }
             }
-        }
-        wrong.dedup();
-        failures.extend(wrong.iter().map(|what| format!("{name}: {what}")));
+            wrong.dedup();
+            failures.extend(wrong.iter().map(|what| format!("{name}: {what}")));
+        };
+    for scenario in scenarios() {
+        // The fault most likely rests on a fact that its check needs.
+        let check = swarm_checks::built_in().find(|check| check.meta.id == scenario.check).unwrap();
+        let name = format!("{}/{}", scenario.check, scenario.kind);
+        test(&name, &scenario.bundle, scenario.snapshot(), scenario.diagnosis(), &check.meta.needs);
+    }
+    for (name, bundle) in recordings() {
+        let (snapshot, run) = judge(&bundle);
+        test(&name, &bundle, &snapshot, &run, &FactGroup::ALL);
     }
     assert!(failures.is_empty() && ticks > 1_000, "{ticks} ticks: {failures:#?}");
 }

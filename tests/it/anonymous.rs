@@ -22,17 +22,19 @@ fn said(diagnosis: &Diagnosis, pseudonym: &dyn Fn(&str) -> String) -> BTreeMap<S
     said
 }
 
-fn bundles() -> BTreeMap<String, Bundle> {
-    let scenarios = scenarios().into_iter().map(|it| (it.folder.display().to_string(), it.bundle));
-    scenarios.chain(healthy()).collect()
+fn bundles() -> impl Iterator<Item = (String, Diagnosis, Bundle)> {
+    let scenarios = scenarios().iter().map(|scenario| {
+        (scenario.folder.display().to_string(), scenario.diagnosis().clone(), scenario.bundle.clone())
+    });
+    scenarios.chain(healthy().into_iter().map(|(name, bundle)| (name, diagnose(&bundle), bundle)))
 }
 
 #[test]
 fn no_name_is_left_and_the_same_causes_are_named_on_the_pseudonyms() {
     let mut differ = Vec::new();
-    for (at, bundle) in bundles() {
+    for (at, original, bundle) in bundles() {
         let pseudonyms = Pseudonyms::of(&bundle);
-        let mut expected = said(&diagnose(&bundle), &|text| pseudonyms.text(text));
+        let mut expected = said(&original, &|text| pseudonyms.text(text));
         let bundle = pseudonyms.bundle(bundle);
         // Near misses have the artifacts of the scenarios that fire.
         if !at.contains("/near-miss") {

@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
-use crate::support::{fixtures, healthy, hide, report, scenarios};
+use crate::support::{Scenario, as_json, fixtures, healthy, hide, report, scenarios};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use swarm_checks::built_in;
@@ -61,7 +61,6 @@ fn no_check_is_silent_when_it_is_blind() {
 
 #[test]
 fn checks_read_only_what_they_say_they_need() {
-    let bundles = scenarios().into_iter().map(|scenario| scenario.bundle).chain(healthy().into_values());
     let field = [
         "join-rejected",
         "join-rejected-on-worker",
@@ -71,13 +70,13 @@ fn checks_read_only_what_they_say_they_need() {
         "stale-log-line",
     ]
     .map(|name| fixtures().join(format!("field/{name}.tar.zst")));
-    let bundles = bundles.chain(field.iter().map(|path| read(path).unwrap()));
+    let bundles = healthy().into_values().chain(field.iter().map(|path| read(path).unwrap()));
+    let recorded: Vec<Snapshot> = bundles.map(|bundle| Snapshot::from_bundle(&bundle)).collect();
     let mut read: BTreeMap<&str, BTreeSet<FactGroup>> = BTreeMap::new();
     let mut wrong = BTreeSet::new();
-    for bundle in bundles {
-        let snapshot = Snapshot::from_bundle(&bundle);
+    for snapshot in scenarios().iter().map(Scenario::snapshot).chain(&recorded) {
         for check in built_in() {
-            let (_, needs) = judge(check, &snapshot);
+            let (_, needs) = judge(check, snapshot);
             for need in &needs {
                 if !check.meta.needs.contains(need) {
                     wrong.insert(format!("{} reads {need:?} and does not say so", check.meta.id));
@@ -154,7 +153,7 @@ fn the_order_of_the_input_does_not_show_in_the_report() {
                 *content = serde_json::to_vec(&list).unwrap();
             }
         }
-        assert_eq!(report(&scenario.bundle), report(&turned), "{}", scenario.folder.display());
+        assert_eq!(as_json(scenario.diagnosis()), report(&turned), "{}", scenario.folder.display());
     }
 }
 
@@ -163,7 +162,7 @@ fn the_order_of_the_input_does_not_show_in_the_report() {
 fn a_bundle_written_and_read_back_gives_the_same_report() {
     let path = std::env::temp_dir().join(format!("swarm-doctor-contract-{}.tar.zst", std::process::id()));
     // The archive does not depend on the check, so one scenario of each is enough.
-    for scenario in scenarios().into_iter().filter(|scenario| scenario.kind == "fires") {
+    for scenario in scenarios().iter().filter(|scenario| scenario.kind == "fires") {
         write(&scenario.bundle, &path).unwrap();
         let back = read(&path).unwrap();
         assert_eq!(report(&withheld(&scenario.bundle)), report(&back), "{}", scenario.folder.display());
@@ -176,12 +175,12 @@ fn a_bundle_written_and_read_back_gives_the_same_report() {
 fn no_worker_is_given_a_command_for_managers() {
     let for_managers = ["service", "node", "stack", "config", "secret"].map(|noun| format!("docker {noun} "));
     for scenario in scenarios().iter().filter(|scenario| scenario.kind.starts_with("fires")) {
-        let snapshot = Snapshot::from_bundle(&scenario.bundle);
+        let snapshot = scenario.snapshot();
         let nodes = snapshot.nodes.get().into_iter().flat_map(|nodes| &nodes.value);
         let workers = nodes.filter(|node| node.manager.is_none()).map(|node| &node.name);
         let hosts = snapshot.hosts.iter().filter(|host| host.is_manager() == Ok(false));
         let workers: BTreeSet<&NodeName> = workers.chain(hosts.map(|host| &host.name)).collect();
-        let (out, _) = judge(check_named(&scenario.check), &snapshot);
+        let (out, _) = judge(check_named(&scenario.check), snapshot);
         for step in out.found.iter().filter_map(|finding| finding.remedy.as_ref()).flat_map(|it| &it.steps) {
             let Target::Node(name) = step.target() else { continue };
             let commands = step.commands();
@@ -215,15 +214,15 @@ fn a_check_that_is_asked_alone_says_what_it_says_among_all() {
             };
             diagnosis.findings.iter().find(holds).map(|cause| cause.finding.check.clone())
         };
-        let all = match scenario.check.split_once('/') {
-            Some(("posture", _)) => {
-                Policy::from(Selection::of(&["posture".to_owned()], "a test", &Catalogue::default()).unwrap())
-            }
-            _ => Policy::default(),
+        let among = if scenario.check.starts_with("posture/") {
+            let posture = Selection::of(&["posture".to_owned()], "a test", &Catalogue::default()).unwrap();
+            &diagnose_by(&scenario.bundle, &Policy::from(posture))
+        } else {
+            scenario.diagnosis()
         };
-        let (among, alone) = (diagnose_by(&scenario.bundle, &all), diagnose_by(&bundle, &alone));
-        assert_eq!(said(&among), said(&alone), "{}", scenario.folder.display());
-        assert_eq!(top(&among), top(&alone), "{}", scenario.folder.display());
+        let alone = diagnose_by(&bundle, &alone);
+        assert_eq!(said(among), said(&alone), "{}", scenario.folder.display());
+        assert_eq!(top(among), top(&alone), "{}", scenario.folder.display());
     }
 }
 

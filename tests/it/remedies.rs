@@ -56,8 +56,8 @@ fn cases() -> &'static [Case] {
 fn find_cases() -> Vec<Case> {
     let mut cases: BTreeMap<String, Case> = BTreeMap::new();
     for scenario in scenarios() {
-        let diagnosis = swarm_doctor::examine::diagnose(&scenario.bundle);
-        let snapshot = swarm_facts::Snapshot::from_bundle(&scenario.bundle);
+        let diagnosis = scenario.diagnosis();
+        let snapshot = scenario.snapshot();
         let files: Vec<_> = snapshot
             .hosts
             .iter()
@@ -298,10 +298,10 @@ fn the_script_of_every_fixture_is_valid_sh() {
     let folder = tempfile::tempdir().unwrap();
     let mut scripts: BTreeMap<String, PathBuf> = BTreeMap::new();
     for scenario in scenarios() {
-        let diagnosis = swarm_doctor::examine::diagnose(&scenario.bundle);
+        let diagnosis = scenario.diagnosis();
         let here = &diagnosis.header.host;
         for level in [Level::Safe, Level::Destructive] {
-            let text = script(&Plan::all(&diagnosis, here), level, "2026-11-22 19:21:04 UTC");
+            let text = script(&Plan::all(diagnosis, here), level, "2026-11-22 19:21:04 UTC");
             let path = folder.path().join(format!("{}.sh", scripts.len()));
             scripts.entry(text).or_insert(path);
         }

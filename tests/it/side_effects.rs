@@ -9,7 +9,7 @@
     reason = "a broken fixture has to stop the test, which prints its counts"
 )]
 
-use crate::support::scenarios;
+use crate::support::{Scenario, scenarios};
 use serde_json::Value;
 use swarm_doctor::judge::judge;
 use swarm_doctor::policy::Policy;
@@ -24,8 +24,7 @@ fn no_remedy_makes_another_check_fire() {
     let (mut applied, mut wrong) = (0, Vec::new());
     for scenario in scenarios() {
         let manifest = &scenario.bundle.manifest;
-        for (variant, snapshot) in variants(Snapshot::from_bundle(&scenario.bundle), &scenario.check) {
-            let found = findings(&snapshot, manifest);
+        for (variant, snapshot, found) in variants(scenario) {
             for finding in &found {
                 let Some(remedy) = &finding.remedy else { continue };
                 let Some(new) = new_findings(&remedy.steps, &snapshot, manifest, &found) else { continue };
@@ -44,32 +43,33 @@ fn no_remedy_makes_another_check_fire() {
 
 #[test]
 fn one_hostname_for_three_replicas_is_found_as_a_side_effect() {
-    let fires =
-        scenarios().into_iter().filter(|scenario| scenario.check.starts_with("apps/")).any(|scenario| {
-            let (snapshot, manifest) =
-                (scaled(&Snapshot::from_bundle(&scenario.bundle), Some(3)), &scenario.bundle.manifest);
-            let rename = |service: &Service| Step::UpdateService {
-                node: swarm_model::Target::AnyManager,
-                service: service.name.clone(),
-                text: String::new(),
-                changes: vec![ServiceChange::Hostname("member".into())],
-            };
-            let steps: Vec<Step> =
-                snapshot.services.get().iter().flat_map(|all| all.iter()).map(rename).collect();
-            let new = new_findings(&steps, &snapshot, manifest, &findings(&snapshot, manifest));
-            new.iter().flatten().any(|finding| finding.check == "apps/shared-identity")
-        });
+    let fires = scenarios().iter().filter(|scenario| scenario.check.starts_with("apps/")).any(|scenario| {
+        let (snapshot, manifest) = (scaled(scenario.snapshot(), Some(3)), &scenario.bundle.manifest);
+        let rename = |service: &Service| Step::UpdateService {
+            node: swarm_model::Target::AnyManager,
+            service: service.name.clone(),
+            text: String::new(),
+            changes: vec![ServiceChange::Hostname("member".into())],
+        };
+        let steps: Vec<Step> =
+            snapshot.services.get().iter().flat_map(|all| all.iter()).map(rename).collect();
+        let new = new_findings(&steps, &snapshot, manifest, &findings(&snapshot, manifest));
+        new.iter().flatten().any(|finding| finding.check == "apps/shared-identity")
+    });
     assert!(fires);
 }
 
-/// The facts as they are; for checks that change services also with other numbers of tasks.
-fn variants(snapshot: Snapshot, check: &str) -> Vec<(&'static str, Snapshot)> {
-    let mut variants = Vec::new();
-    if check.starts_with("apps/") || check.starts_with("dns/") {
-        let modes = [("1 replica", Some(1)), ("3 replicas", Some(3)), ("global", None)];
-        variants.extend(modes.map(|(name, replicas)| (name, scaled(&snapshot, replicas))));
+/// The scenario as it was recorded, and in other modes where the number of replicas matters. Each comes with its findings.
+fn variants(scenario: &Scenario) -> Vec<(&'static str, Snapshot, Vec<Finding>)> {
+    let recorded = scenario.diagnosis().all_findings().cloned().collect();
+    let mut variants = vec![("as recorded", scenario.snapshot().clone(), recorded)];
+    if scenario.check.starts_with("apps/") || scenario.check.starts_with("dns/") {
+        for (name, replicas) in [("1 replica", Some(1)), ("3 replicas", Some(3)), ("global", None)] {
+            let snapshot = scaled(scenario.snapshot(), replicas);
+            let found = findings(&snapshot, &scenario.bundle.manifest);
+            variants.push((name, snapshot, found));
+        }
     }
-    variants.push(("as recorded", snapshot));
     variants
 }
 

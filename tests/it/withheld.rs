@@ -49,7 +49,7 @@ fn lines_with(bundle: &Bundle, words: &[&str]) -> Vec<String> {
 
 #[test]
 fn every_fixture_keeps_its_results() {
-    let scenarios = scenarios().into_iter().map(|it| (it.folder.display().to_string(), it.bundle));
+    let scenarios = scenarios().iter().map(|it| (it.folder.display().to_string(), it.bundle.clone()));
     let mut lost = Vec::new();
     for (at, bundle) in scenarios.chain(healthy()) {
         let notes = withheld(&bundle).manifest.entries.split_off(bundle.manifest.entries.len());
@@ -167,7 +167,7 @@ fn withholding_costs_no_live_remedy_its_commands() {
             continue;
         }
         let (_, live) = together(vec![member], &Policy::default()).unwrap();
-        for (whole, masked) in steps(&diagnose(&scenario.bundle)).iter().zip(steps(&live)) {
+        for (whole, masked) in steps(scenario.diagnosis()).iter().zip(steps(&live)) {
             rewritten += usize::from(whole.commands() != masked.commands());
             if (whole.kind(), whole.commands().len()) != (masked.kind(), masked.commands().len()) {
                 lost.push(format!("{at}: {:?} became {:?}", whole.commands(), masked.text()));

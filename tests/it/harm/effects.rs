@@ -7,7 +7,6 @@ use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 use swarm_catalogue::ErrorSource;
-use swarm_facts::Snapshot;
 use swarm_model::{Command, Effect};
 
 /// The mildest effect that a step with this command may declare.
@@ -76,7 +75,7 @@ fn each_table_and_row_declares_the_effect_of_its_commands() {
 fn no_remedy_of_a_scenario_is_riskier_than_it_says() {
     let mut wrong = BTreeSet::new();
     for scenario in scenarios().iter().filter(|scenario| scenario.kind.starts_with("fires")) {
-        let found = findings(&Snapshot::from_bundle(&scenario.bundle), &scenario.check);
+        let found = findings(scenario.snapshot(), &scenario.check);
         for remedy in found.iter().flat_map(|finding| &finding.remedy) {
             for step in &remedy.steps {
                 wrong.extend(understated(&scenario.check, step.effect(), step.commands()));

@@ -8,12 +8,13 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
+use std::sync::{LazyLock, OnceLock};
 use swarm_doctor::examine::diagnose_by;
+use swarm_doctor::judge::Diagnosis;
 use swarm_doctor::policy::Policy;
 use swarm_doctor::report::{Format, Json};
 use swarm_facts::bundle::{ArtifactStatus, Bundle, Entry};
-use swarm_facts::{FactGroup, GapReason, Timestamp};
+use swarm_facts::{FactGroup, GapReason, Snapshot, Timestamp};
 
 /// The folder of all fixtures.
 pub(crate) fn fixtures() -> PathBuf {
@@ -21,7 +22,6 @@ pub(crate) fn fixtures() -> PathBuf {
 }
 
 /// One scenario of one check.
-#[derive(Clone)]
 pub(crate) struct Scenario {
     /// The id of the check it is for.
     pub(crate) check: String,
@@ -33,6 +33,21 @@ pub(crate) struct Scenario {
     pub(crate) say: String,
     /// The bundle it makes.
     pub(crate) bundle: Bundle,
+    snapshot: OnceLock<Snapshot>,
+    diagnosis: OnceLock<Diagnosis>,
+}
+
+/// Many tests go through all scenarios, so each one is parsed and judged only once.
+impl Scenario {
+    pub(crate) fn snapshot(&self) -> &Snapshot {
+        self.snapshot.get_or_init(|| Snapshot::from_bundle(&self.bundle))
+    }
+
+    pub(crate) fn diagnosis(&self) -> &Diagnosis {
+        self.diagnosis.get_or_init(|| {
+            swarm_diagnosis::judged(self.snapshot(), &self.bundle.manifest, &Policy::default())
+        })
+    }
 }
 
 /// `scenario.toml`.
@@ -66,9 +81,9 @@ struct Plan {
 }
 
 /// Every scenario, in the order of its path.
-pub(crate) fn scenarios() -> Vec<Scenario> {
+pub(crate) fn scenarios() -> &'static [Scenario] {
     static ALL: LazyLock<Vec<Scenario>> = LazyLock::new(read_scenarios);
-    ALL.clone()
+    &ALL
 }
 
 fn read_scenarios() -> Vec<Scenario> {
@@ -144,6 +159,8 @@ pub(crate) fn scenario(check: &str, folder: &Path) -> Scenario {
         check: check.to_owned(),
         kind: folder.file_name().unwrap().to_string_lossy().into_owned(),
         folder: folder.to_owned(),
+        snapshot: OnceLock::new(),
+        diagnosis: OnceLock::new(),
         say: plan.say,
         bundle,
     }
@@ -220,8 +237,12 @@ pub(crate) fn report(bundle: &Bundle) -> String {
 
 /// The same with a policy.
 pub(crate) fn report_by(bundle: &Bundle, policy: &Policy) -> String {
+    as_json(&diagnose_by(bundle, policy))
+}
+
+pub(crate) fn as_json(diagnosis: &Diagnosis) -> String {
     let mut out = Vec::new();
-    Json.render(&diagnose_by(bundle, policy), &mut out).unwrap();
+    Json.render(diagnosis, &mut out).unwrap();
     String::from_utf8(out).unwrap()
 }
 
