@@ -21,3 +21,12 @@ jobs:
         with:
           persist-credentials: false
       - run: .ci/run
+  minimum-rust:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    container: rust:1.88.0-bookworm
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: cargo +1.88.0 check --locked --workspace --all-targets

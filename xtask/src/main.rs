@@ -9,6 +9,7 @@ mod dist;
 mod drills;
 mod errors_page;
 mod faults;
+mod features;
 mod fuzz;
 mod generate;
 mod generated;

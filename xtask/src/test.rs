@@ -1,35 +1,42 @@
 //! `cargo xtask test`: installs missing packages, then runs all checks and tests.
 
-use crate::{consumers, deny, dist, skips, steady};
+use crate::{consumers, deny, dist, features, skips, steady};
 use anyhow::{anyhow, bail, ensure};
 use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
 const LINTS: &[&str] = &["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"];
-/// The tests that judge each fixture again. They compute for minutes and have no time limits, so they run beside the live tests.
-const SWEEPS: [&str; 4] =
-    ["agreement::why_", "anonymous::", "contract::", "remedies::every_remedy_of_every_fixture"];
+/// The tests that go through every fixture. They compute for minutes and have no time limits, so they run beside the live tests,
+/// in one process that judges each fixture once.
+const SWEEPS: [&str; 6] =
+    ["agreement::", "anonymous::", "contract::", "remedies::", "side_effects::", "withheld::"];
 const LIVE_TESTS: &str = "live tests";
 
 /// Runs the steps until the first failure; with `all` also the slow ones, with `quick` only those that need neither root nor
 /// an engine.
 pub(crate) fn test(all: bool, quick: bool) -> anyhow::Result<()> {
+    features::ensure_shared()?;
     if !quick {
         install(all)?;
         consumers::fetch(all);
         consumers::python()?;
         deny::check()?;
     }
-    let mut steps: Vec<(&str, &[&str])> =
-        vec![("format", &["fmt", "--all", "--check"]), ("pages", &["xtask", "generate", "--check"])];
+    let mut steps: Vec<(&str, &[&str])> = vec![
+        ("format", &["fmt", "--all", "--check"]),
+        ("lints", LINTS),
+        ("pages", &["xtask", "generate", "--check"]),
+    ];
     let mut offline = vec!["test", "--workspace", "--no-fail-fast", "--"];
     if !quick {
         offline.extend(SWEEPS.iter().flat_map(|name| ["--skip", name]));
     }
     steps.push(("unit and fixture tests", &offline));
     let live = [steady::PROGRAMS_WITH_LABS, &["--ignored", "live::"]].concat();
-    steps.push(if quick { ("lints", LINTS) } else { (LIVE_TESTS, &live) });
+    if !quick {
+        steps.push((LIVE_TESTS, &live));
+    }
     if all {
         steps.push(("optimised static binary", &["xtask", "dist"]));
         steps.push((
@@ -70,14 +77,12 @@ pub(crate) fn test(all: bool, quick: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The lints, the static binary and the sweeps, in the time in which the live tests wait for their engines.
+/// The static binary and the sweeps, in the time in which the live tests wait for their engines.
 fn in_spare_time(all: bool) -> anyhow::Result<()> {
     // `cargo test` needs the lock of the target directory until its first test starts.
     thread::sleep(Duration::from_secs(10));
     // The priority is that of this thread, and of the programs that it starts.
     rustix::process::setpriority_process(None, 19)?;
-    ensure!(crate::cargo().args(LINTS).env("CARGO_BUILD_JOBS", "1").status()?.success(), "lints failed");
-    println!("== lints: passed");
     if !all {
         dist::on_an_empty_root(&dist::build("dev")?)?;
         println!("== static binary, not optimised: passed");

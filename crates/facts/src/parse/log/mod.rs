@@ -440,8 +440,7 @@ Jan  1 00:00:02 h kernel: IPVS: c
     #[test]
     fn fuzz_logs() {
         let long = include_str!("../../../../../fixtures/healthy/one-manager/node1/log/messages");
-        let seeds =
-            [SEED, &long[..long.floor_char_boundary(20_000)], "panic: x\n\ngoroutine 1 [running]:\nx\n"];
+        let seeds = [SEED, &long[..20_000.min(long.len())], "panic: x\n\ngoroutine 1 [running]:\nx\n"];
         swarm_fuzz::fuzz("logs", 1_000, &seeds, |bytes| {
             let text = String::from_utf8_lossy(bytes);
             let whole = log(&text);

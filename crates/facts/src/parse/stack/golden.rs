@@ -68,7 +68,7 @@ fn a_damaged_file_is_redacted_without_a_panic() {
             let damaged: Vec<&str> =
                 lines.iter().enumerate().filter(|(at, _)| *at != cut).map(|(_, line)| *line).collect();
             let damaged = damaged.join("\n");
-            let half = &text[..text.floor_char_boundary(text.len() * cut / lines.len())];
+            let half = (0..=text.len() * cut / lines.len()).rev().find_map(|end| text.get(..end)).unwrap();
             for damaged in [damaged.as_str(), half] {
                 let clean = redact(damaged);
                 if yaml::parse(damaged).is_ok() {
