@@ -8,6 +8,7 @@ pub mod version;
 
 use crate::fleet::Login;
 use std::path::Path;
+use std::sync::LazyLock;
 use std::time::Duration;
 use swarm_catalogue::ErrorSource;
 use swarm_diagnosis::judge::{Diagnosis, Member, Profile};
@@ -15,6 +16,7 @@ use swarm_diagnosis::matrix::Matrix;
 use swarm_diagnosis::policy::Policy;
 use swarm_facts::Snapshot;
 use swarm_model::Check;
+use swarm_model::engine::regressions::REGRESSIONS;
 use swarm_options::{Run, Source};
 use swarm_terminal::error::ExpectedError;
 
@@ -84,16 +86,20 @@ pub async fn live(
     policy: &Policy,
     asked: ExtraFacts,
 ) -> Result<Member, ExpectedError> {
-    // All checks would wait for these rows, and now only the engine is waited for. Without a thread they are read later.
-    drop(
-        std::thread::Builder::new()
-            .spawn(|| [ErrorSource::Sign, ErrorSource::EngineLog].map(ErrorSource::rows)),
-    );
+    // If no thread can be started, the first check that needs a table parses it.
+    drop(std::thread::Builder::new().spawn(parse_tables));
     let bundle = collect(source, policy, asked).await?;
     if let Some(path) = save {
         swarm_bundle::write(&bundle, path)?;
     }
     Ok(Member::collected(bundle))
+}
+
+/// Parses the embedded tables that every run needs, while the collectors wait for the engine.
+fn parse_tables() {
+    ErrorSource::Sign.rows();
+    ErrorSource::EngineLog.rows();
+    LazyLock::force(&REGRESSIONS);
 }
 
 /// Judges the nodes that were examined; those that were not are an incomplete check.

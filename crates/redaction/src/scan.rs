@@ -3,7 +3,6 @@
 use std::ops::Range;
 
 /// Whether a word starts here; in a string, `\n` may stand before it.
-#[inline(always)]
 pub(crate) fn starts_word(text: &str, at: usize) -> bool {
     match text.as_bytes()[..at] {
         [.., b'\\', _] => true,
@@ -200,7 +199,6 @@ pub(crate) fn name_before(text: &str, end: usize) -> Range<usize> {
 }
 
 /// Whether a text begins with a word. Most do not even have its first byte, which is cheaper to compare than all.
-#[inline(always)]
 pub(crate) fn begins(text: &str, word: &str) -> bool {
     text.as_bytes().first() == word.as_bytes().first() && text.starts_with(word)
 }

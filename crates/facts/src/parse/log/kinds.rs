@@ -53,13 +53,11 @@ impl Shape {
         Some(Self { words: words.collect(), number })
     }
 
-    /// The program is built for size, where the compiler would compare a loop over bytes one by one.
     fn fits(&self, line: &[u8]) -> bool {
         self.words.iter().all(|it| word(line, it.at).is_some_and(|bytes| bytes & it.mask == it.masked))
     }
 }
 
-#[inline(always)]
 fn word(bytes: &[u8], at: usize) -> Option<u64> {
     bytes.get(at..)?.first_chunk().copied().map(u64::from_ne_bytes)
 }
