@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 
 /// Fails if a dev-dependency turns on a feature in a crate of the program. Cargo would then compile most crates twice.
 pub(crate) fn ensure_shared() -> Result<()> {
-    let program = crates_with_features("normal,build")?;
-    let tests = crates_with_features("normal,build,dev")?;
+    // Macros get their own copy of a crate, which would hide a difference.
+    let program = crates_with_features("no-proc-macro,normal")?;
+    let tests = crates_with_features("no-proc-macro,normal,dev")?;
     let rebuilt: Vec<_> = program.difference(&tests).collect();
     ensure!(rebuilt.is_empty(), "the tests add features to {rebuilt:#?}; turn them on in Cargo.toml too");
     Ok(())
