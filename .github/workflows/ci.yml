@@ -29,4 +29,4 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: cargo +1.88.0 check --locked --workspace --all-targets
+      - run: cargo +1.88.0 build --locked

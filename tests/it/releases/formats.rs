@@ -25,7 +25,8 @@ fn the_page_lists_each_format_that_the_code_names() {
         rows.extend(named.find_iter(&code).map(|name| name.as_str().to_owned()));
         // A format with a plain number goes by the folder of its code.
         for number in numbered.captures_iter(&code) {
-            let folder = path.parent().and_then(Path::file_name).unwrap().to_string_lossy();
+            let folder =
+                path.parent().unwrap().iter().rfind(|name| *name != "src").unwrap().to_string_lossy();
             rows.push(format!("| {} | {} |", folder.replace("journal", "receipt"), &number[1]));
         }
     }
