@@ -148,7 +148,7 @@ impl ServiceMap {
         let called: BTreeSet<usize> =
             self.services.iter().flat_map(|service| service.calls.keys().copied()).collect();
         let mut roots: Vec<usize> = (0..self.services.len()).collect();
-        roots.sort_by_key(|at| {
+        roots.sort_by_cached_key(|at| {
             let service = &self.services[*at];
             (service.ports.is_empty(), called.contains(at), service.calls.is_empty())
         });
@@ -158,7 +158,7 @@ impl ServiceMap {
                 trees.push(self.branch(root, None, &mut shown));
             }
         }
-        trees.sort_by_key(|tree| !tree.has_fault());
+        trees.sort_by_cached_key(|tree| !tree.has_fault());
         trees
     }
 
