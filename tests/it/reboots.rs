@@ -127,8 +127,8 @@ fn managers_that_hang_elect_no_leader() {
 }
 
 #[test]
-fn a_booting_peer_that_gossip_still_lists_has_no_blocked_port() {
-    for name in ["worker-booting", "manager-booting", "worker-not-missed-yet"] {
+fn a_rebooting_peer_has_neither_a_blocked_port_nor_a_lossy_path() {
+    for name in ["worker-booting", "manager-booting", "worker-not-missed-yet", "worker-switching-off"] {
         let causes = causes(&examine(name, |_| {}).1);
         assert!(
             matches!(&causes[..], [cause] if cause.starts_with("network/peer-unreachable")),

@@ -1,4 +1,5 @@
 use swarm_facts::Host;
+use swarm_facts::link::Outcome;
 use swarm_model::links::bursts::{Affected, report};
 use swarm_model::{CheckContext, CheckResult, Findings, Severity, paths};
 
@@ -32,6 +33,10 @@ const SEVERE_PERCENT: u32 = 50;
 fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let paths = paths(host)?;
     let lossy = paths.iter().filter_map(|path| {
+        // A host whose engine has stopped may switch off during the burst. Its closed ports have their own finding.
+        if matches!(path.reach.gossip(), Some(Outcome::Refused { .. })) && !path.reach.engine_answers() {
+            return None;
+        }
         let (_, burst) = path.bursts().max_by_key(|(_, burst)| burst.loss_percent())?;
         let severity =
             if burst.loss_percent() >= SEVERE_PERCENT { Severity::Error } else { Severity::Warning };
