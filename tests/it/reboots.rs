@@ -138,6 +138,18 @@ fn a_rebooting_peer_has_neither_a_blocked_port_nor_a_lossy_path() {
 }
 
 #[test]
+fn a_forwarding_entry_that_engine_29_could_not_add_counts_once_a_probe_fails() {
+    let found = causes(&examine("forwarding-entry-refused", |_| {}).1);
+    assert!(matches!(&found[..], [cause] if cause.starts_with("network/fdb-stale")), "{found:#?}");
+
+    let (_, unprobed) = examine("forwarding-entry-refused", |snapshot| {
+        let Fact::Seen(clients) = &mut snapshot.hosts[0].clients else { unreachable!("it has clients") };
+        clients.value.clear();
+    });
+    assert!(unprobed.all_findings().all(|finding| finding.check != "network/fdb-stale"));
+}
+
+#[test]
 fn a_refused_unit_stands_in_the_way_of_a_reboot() {
     let mistake = UnitMistake { kind: UnitMistakeKind::SecondCommand, file: "/etc/a.conf".into(), line: 2 };
     let (snapshot, diagnosis) =

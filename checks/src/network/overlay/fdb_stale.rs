@@ -3,6 +3,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use swarm_catalogue::{Kind, match_signature};
 use swarm_facts::host::mac_bytes;
 use swarm_facts::join_progress::since_start;
+use swarm_facts::link::Outcome;
 use swarm_facts::log::Line;
 use swarm_facts::network::Network;
 use swarm_facts::overlay::{DataPlane, Overlay};
@@ -137,6 +138,8 @@ fn lost_entries(
 
 /// The error of an engine that could not add the permanent entry, because the kernel had learned one. That one expires.
 const REFUSED: &str = "could not add fdb entry into the sandbox: neighbor entry already present";
+/// The same in engine 29. It also logs this after a reboot while the learned entry works, so a probe has to confirm it.
+const REFUSED_IN_29: &str = "could not add fdb entry into the sandbox: neighbor entry already exists";
 
 /// Reports tasks on other nodes for which the engine could not add an entry since its last start.
 fn refused_entries(
@@ -148,7 +151,11 @@ fn refused_entries(
     let Some(log) = out.known(host, host.log.get()) else { return };
     let lines = since_start(log);
     let mut reported = BTreeSet::new();
-    for (at, line) in lines.iter().enumerate().filter(|(_, line)| line.error().contains(REFUSED)) {
+    for (at, line) in lines.iter().enumerate() {
+        let needs_probe = line.error().contains(REFUSED_IN_29);
+        if !needs_probe && !line.error().contains(REFUSED) {
+            continue;
+        }
         // The line before it names the MAC address, which contains the address of the endpoint.
         let before = lines.get(..at).and_then(<[Line]>::last).and_then(|line| line.fields.get("mac"));
         let Some(endpoint) = before.and_then(|mac| endpoint_of(mac)) else { continue };
@@ -160,6 +167,9 @@ fn refused_entries(
             continue;
         };
         let Some(node) = record.host.filter(|_| reported.insert(endpoint)) else { continue };
+        if needs_probe && !(was_probed_in_vain(host, endpoint) && answers_on_overlay(host, node)) {
+            continue;
+        }
         let to = ctx.name_of(node);
         let summary = format!(
             "dockerd on {} could not add a permanent forwarding entry for {endpoint} ({}) on {to}, on the network {}",
@@ -170,6 +180,20 @@ fn refused_entries(
             .confidence(Confidence::Medium)
             .remedy(remedy!("network/renew-fdb-entries", Target::AnyManager, service = record.service));
     }
+}
+
+/// Whether a connection from a container on this host to an endpoint got no answer.
+fn was_probed_in_vain(host: &Host, endpoint: Ipv4Addr) -> bool {
+    let dependencies = host.clients.peek().into_iter().flatten().flat_map(|client| &client.dependencies);
+    let mut connects =
+        dependencies.flat_map(|dependency| &dependency.probe).flat_map(|probe| &probe.connects);
+    connects.any(|connect| connect.addr == endpoint && connect.outcome == Outcome::Filtered)
+}
+
+/// Whether some endpoint on a node answers. Otherwise the fault is not in a single entry.
+fn answers_on_overlay(host: &Host, node: IpAddr) -> bool {
+    let planes = host.overlays.items().iter().flat_map(|overlay| &overlay.data_plane);
+    planes.flat_map(|plane| &plane.peers).any(|peer| peer.node == node && peer.answers())
 }
 
 /// How many times an engine reports an address within [`COUNTING_WINDOW`], if connections to it go on.
