@@ -1,5 +1,4 @@
 use swarm_facts::Host;
-use swarm_facts::link::Outcome;
 use swarm_model::links::bursts::{Affected, report};
 use swarm_model::{CheckContext, CheckResult, Findings, Severity, paths};
 
@@ -34,7 +33,7 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
     let paths = paths(host)?;
     let lossy = paths.iter().filter_map(|path| {
         // A host whose engine has stopped may switch off during the burst. Its closed ports have their own finding.
-        if matches!(path.reach.gossip(), Some(Outcome::Refused { .. })) && !path.reach.engine_answers() {
+        if path.reach.looks_stopped() {
             return None;
         }
         let (_, burst) = path.bursts().max_by_key(|(_, burst)| burst.loss_percent())?;

@@ -230,8 +230,7 @@ impl<'a> Joins<'a> {
 
 /// Whether a node that is silent on the overlays is up: its host answers, and no probe shows that its engine is stopped.
 pub fn is_up(reach: &Reach<'_>) -> bool {
-    let refused = matches!(reach.gossip(), Some(Outcome::Refused { .. }));
-    reach.host_answers() && (!refused || reach.engine_answers())
+    reach.host_answers() && !reach.looks_stopped()
 }
 
 /// The separate address for VXLAN packets (`--data-path-addr`), if this node has one. Then the remote VTEP addresses need

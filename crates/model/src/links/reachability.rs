@@ -74,6 +74,11 @@ impl<'a> Reach<'a> {
         self.probes.iter().any(|probe| probe.attempt != Attempt::Echo && probe.outcome == Outcome::Open)
     }
 
+    /// Whether it refuses the gossip port and has no swarm port open, as a host does whose engine is stopped.
+    pub fn looks_stopped(&self) -> bool {
+        matches!(self.gossip(), Some(Outcome::Refused { .. })) && !self.engine_answers()
+    }
+
     /// Whether its manager completed a TLS handshake. That is tried only while this node has no working swarm.
     pub fn has_shaken_hands(&self) -> bool {
         self.probes.iter().any(|probe| probe.answered_by.is_some())
