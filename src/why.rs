@@ -1,20 +1,23 @@
 //! `why`: collects the facts that a question needs.
 
 use std::time::{Duration, Instant};
+use swarm_diagnosis::policy::Policy;
 use swarm_diagnosis::why::{Deployment, Question, State};
-use swarm_examine::asking;
-use swarm_options::WhyArgs;
+use swarm_examine::{asking, examination_by, masking_listed};
+use swarm_model::Interest;
+use swarm_options::{Scope, WhyArgs};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::{Console, MessageKind};
 
 pub use swarm_diagnosis::why::{Explanation, explain};
 
 /// Examines what the options name, and answers.
-pub(crate) async fn why(why: &WhyArgs, subject: &str) -> Result<Explanation, ExpectedError> {
+pub(crate) async fn why(why: &WhyArgs, subject: &str, policy: Policy) -> Result<Explanation, ExpectedError> {
     let question = Question::of(subject, why.target.as_deref()).map_err(ExpectedError::usage)?;
-    let mut scope = asking(&why.scope, question);
+    let mut scope = asking(&masking(why, &policy), question.clone());
+    let policy = policy.for_question(question.interest());
     scope.source.request.take_if(|_| why.no_request);
-    let seen = swarm_examine::examination(&scope, why.save.as_deref()).await?;
+    let seen = examination_by(&scope, why.save.as_deref(), &policy).await?;
     explain(subject, why.target.as_deref(), &seen.snapshot, &seen.diagnosis)
 }
 
@@ -23,12 +26,21 @@ pub(crate) async fn deployed(
     why: &WhyArgs,
     name: &str,
     limit: Duration,
+    policy: Policy,
     console: &Console,
 ) -> Result<Explanation, ExpectedError> {
-    let (began, mut seen) = (Instant::now(), swarm_examine::examination(&why.scope, None).await?);
+    let scope = masking(why, &policy);
+    let mut policy = policy.for_question(Interest::default());
+    let (began, mut seen) = (Instant::now(), examination_by(&scope, None, &policy).await?);
     let (deployment, mut printed) = (Deployment::find(name, &seen)?, Vec::new());
     loop {
         let mut verdict = deployment.verdict(&seen);
+        // Until the new version runs, a request would only try the old one.
+        if verdict.state() == State::Holds && why.sites && !policy.sites {
+            policy = policy.with_sites(true);
+            seen = examination_by(&scope, None, &policy).await?;
+            continue;
+        }
         if verdict.state() != State::Unknown {
             return Ok(verdict.with_missing_nodes(&seen.diagnosis));
         }
@@ -40,7 +52,12 @@ pub(crate) async fn deployed(
             console.say(MessageKind::Plain, &format!("Waiting for {}: {}", hop.what, hop.detail));
         }
         printed = verdict.hops;
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        seen = swarm_examine::examination(&why.scope, None).await?;
+        tokio::time::sleep(Duration::from_secs(if policy.sites { 3 } else { 1 })).await;
+        seen = examination_by(&scope, None, &policy).await?;
     }
+}
+
+/// The scope, set to take the secret parts of the configured URLs out of logs.
+fn masking(why: &WhyArgs, policy: &Policy) -> Scope {
+    Scope { source: masking_listed(&why.scope.source, policy), ..why.scope.clone() }
 }

@@ -12,7 +12,6 @@ pub mod join;
 pub mod network;
 pub mod posture;
 mod renamed;
-pub mod request_failed;
 pub mod service;
 pub mod stack;
 pub mod swarm;

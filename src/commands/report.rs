@@ -33,6 +33,7 @@ pub(super) fn run(run: &Run, checks: &[String], began: Instant) -> Result<ExitCo
         }
         _ => error,
     })?;
+    let policy = policy.with_sites(run.sites);
     if run.watch.is_none() && (run.notify.notify_test || !run.notify.urls.is_empty()) {
         return Err(ExpectedError::usage("--notify needs --watch, such as --watch 30s"));
     }
@@ -156,7 +157,7 @@ async fn patiently(
 pub(super) fn fix(fix: Fix, began: Instant) -> Result<ExitCode, ExpectedError> {
     let name = fix.check.clone();
     let run = Run::from(fix);
-    let policy = Policy::of(&run.gate, &[])?.for_one();
+    let policy = Policy::of(&run.gate, &[])?.for_one().with_sites(run.sites);
     let found = check_id::find(&name, &policy.catalogue).map_err(ExpectedError::usage)?;
     found.notice().iter().for_each(|text| notice(text));
     to_the_end(fix_and_report(&run, run.fix.flatten(), Some(found.id()), &policy, began))

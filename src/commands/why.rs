@@ -5,19 +5,23 @@ use crate::cli::{Layout, Receipts, WhyArgs};
 use crate::report::{self, Format as _, Human, Json, Page};
 use swarm_diagnosis::policy::Policy;
 use swarm_model::Findings;
+use swarm_options::Gate;
 use swarm_terminal::error::{ExpectedError, notice};
-use swarm_terminal::exit::{ExitCode, FailOn};
+use swarm_terminal::exit::ExitCode;
 use swarm_terminal::{Console, Stream, Terminal};
 
 pub(super) fn why(question: &WhyArgs) -> Result<ExitCode, ExpectedError> {
     let terminal = Terminal::stdout(question.output.color);
+    let gate = Gate { config: question.config.clone(), rules: question.rules.clone(), ..Gate::default() };
+    let policy = Policy::of(&gate, &[])?;
     interruptible(async {
         let answer = match (&question.subject, question.wait) {
             (Some(stack), Some(limit)) => {
-                crate::why::deployed(question, stack, limit, &Console::new(terminal, Stream::Error)).await?
+                crate::why::deployed(question, stack, limit, policy, &Console::new(terminal, Stream::Error))
+                    .await?
             }
-            (Some(subject), None) => crate::why::why(question, subject).await?,
-            (None, _) => return what_is_broken(question, terminal).await,
+            (Some(subject), None) => crate::why::why(question, subject, policy).await?,
+            (None, _) => return what_is_broken(question, &policy, terminal).await,
         };
         print(|out| match question.output.format {
             Layout::Json => report::why_json(&answer, out),
@@ -30,17 +34,21 @@ pub(super) fn why(question: &WhyArgs) -> Result<ExitCode, ExpectedError> {
     })
 }
 
-async fn what_is_broken(question: &WhyArgs, terminal: Terminal) -> Result<ExitCode, ExpectedError> {
+async fn what_is_broken(
+    question: &WhyArgs,
+    policy: &Policy,
+    terminal: Terminal,
+) -> Result<ExitCode, ExpectedError> {
     let mut diagnosis =
-        swarm_examine::examination(&question.scope, question.save.as_deref()).await?.diagnosis;
+        swarm_examine::examination_by(&question.scope, question.save.as_deref(), policy).await?.diagnosis;
     if let Some(findings) = interrupted_fixes(question) {
-        diagnosis.add_first(findings, &Policy::default());
+        diagnosis.add_first(findings, policy);
     }
     print(|out| match question.output.format {
         Layout::Json => Json.render(&diagnosis, out),
         Layout::Table => Human { page: Page { terminal, ..Page::PLAIN } }.render(&diagnosis, out),
     })?;
-    Ok(diagnosis.exit_code(FailOn::Error, false))
+    Ok(diagnosis.exit_code(policy.fail_on, policy.allow_unknown))
 }
 
 fn interrupted_fixes(question: &WhyArgs) -> Option<Findings<'static>> {

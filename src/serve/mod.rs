@@ -40,7 +40,7 @@ pub async fn serve(serve: &Serve, ready: impl FnOnce(SocketAddr)) -> Result<Infa
     if Login::of(&serve.source)?.is_none() {
         request::options(&serve.source, ExtraFacts::default())?;
     }
-    let policy = Policy::of(&serve.gate, &[])?;
+    let policy = Policy::of(&serve.gate, &[])?.with_sites(serve.sites);
     let notifier = swarm_notify::Notifier::start(&serve.notify, policy.fail_on, &serve.receipts.state_dir)?;
     ready(bound);
     let shared = Rc::new((serve.clone(), policy));
@@ -67,23 +67,17 @@ pub async fn serve(serve: &Serve, ready: impl FnOnce(SocketAddr)) -> Result<Infa
 
 async fn diagnose(serve: &Serve, policy: &Policy) -> Result<Diagnosis, ExpectedError> {
     let asked = ExtraFacts { clocks: serve.fleet.all_nodes, ..ExtraFacts::default() };
+    let source = swarm_examine::requesting(&serve.source, policy);
     let mut diagnosis = if serve.fleet.all_nodes {
         swarm_examine::all_nodes(
-            fleet::gather(
-                &swarm_examine::masking_listed(&serve.source, policy),
-                &serve.fleet,
-                asked,
-                Wanted::default(),
-            )
-            .await?,
+            fleet::gather(&source, &serve.fleet, asked, Wanted::default()).await?,
             policy,
         )?
         .1
     } else {
-        let member = swarm_examine::live(&serve.source, None, policy, asked).await?;
+        let member = swarm_examine::live(&source, None, policy, asked).await?;
         swarm_diagnosis::judged(&member.snapshot, &member.manifest, policy)
     };
-    swarm_examine::request_listed(&serve.source, &serve.fleet, policy, &mut diagnosis).await?;
     if let Some(findings) = swarm_fix::interrupted_fixes(&serve.source, &serve.receipts.state_dir) {
         diagnosis.add_first(findings, policy);
     }

@@ -1,18 +1,23 @@
 //! Properties of the model on all fixtures: `why` agrees with `run`, and a tick needs an observation.
 //!
-//! Each fixture is judged whole, and again with one kind of fact hidden that the seed picks. `SWARM_DOCTOR_SEED` sets another seed.
+//! Each fixture is judged whole, again with one kind of fact hidden, and again with a request whose answer the seed picks.
+//! `SWARM_DOCTOR_SEED` sets another seed.
 
 #![expect(clippy::unwrap_used, reason = "a broken fixture has to stop the test")]
 
 use crate::support::{fixtures, folder_bundle, hide, scenarios};
-use std::collections::BTreeMap;
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
 use swarm_diagnosis::judge::Diagnosis;
 use swarm_diagnosis::policy::Policy;
 use swarm_diagnosis::why::{Explanation, State, explain};
 use swarm_facts::bundle::Bundle;
+use swarm_facts::connection::Dependency;
+use swarm_facts::connection::request::{Reply, Url};
 use swarm_facts::{FactGroup, Snapshot};
-use swarm_model::conditions::Model;
-use swarm_model::{CheckContext, Severity, Subject};
+use swarm_model::conditions::{Layer, Model};
+use swarm_model::paths::callers;
+use swarm_model::{CheckContext, Condition, Finding, Flow, Severity, Subject};
 
 /// The bundles that are not scenarios, by path.
 fn recordings() -> Vec<(String, Bundle)> {
@@ -28,17 +33,90 @@ fn recordings() -> Vec<(String, Bundle)> {
     all
 }
 
-/// Each node, service and published port, with the subject that findings have for it.
-fn questions(snapshot: &Snapshot) -> BTreeMap<String, Option<Subject>> {
-    let mut questions = BTreeMap::new();
+/// The words of a question, and what the findings on its path are about.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Asked {
+    Name(String, Subject),
+    Port(u16),
+    Connection(String, String),
+    Url(String),
+}
+
+impl Asked {
+    fn words(&self) -> (String, Option<&str>) {
+        match self {
+            Self::Name(text, _) | Self::Url(text) => (text.clone(), None),
+            Self::Port(port) => (format!(":{port}"), None),
+            Self::Connection(client, target) => (client.clone(), Some(target)),
+        }
+    }
+
+    fn has_on_path(&self, finding: &Finding) -> bool {
+        match self {
+            Self::Name(_, subject) => finding.subject == *subject,
+            Self::Port(port) => {
+                finding.flows.contains(&Flow::tcp(*port)) && finding.role.layer() >= Some(Layer::Data)
+            }
+            Self::Connection(client, target) => {
+                finding.connections.contains(&(client.clone(), target.clone()))
+            }
+            Self::Url(url) => finding.urls.contains(&swarm_os::sha256::of(url)),
+        }
+    }
+}
+
+/// Each node, service, published port and connection, and the URL of each site.
+fn questions(snapshot: &Snapshot) -> BTreeSet<Asked> {
+    let mut questions = BTreeSet::new();
     for name in snapshot.nodes.items().iter().map(|node| &node.name).chain([&snapshot.hosts[0].name]) {
-        questions.insert(name.to_string(), Some(Subject::Node(name.clone())));
+        if snapshot.services.items().iter().all(|service| service.name != name.as_str()) {
+            questions.insert(Asked::Name(name.to_string(), Subject::Node(name.clone())));
+        }
     }
     for service in snapshot.services.items() {
-        questions.insert(service.name.clone(), Some(service.into()));
-        questions.extend(service.ports.iter().map(|port| (format!(":{}", port.published), None)));
+        questions.insert(Asked::Name(service.name.clone(), service.into()));
+        questions.extend(service.ports.iter().map(|port| Asked::Port(port.published)));
+    }
+    for caller in callers(&CheckContext::new(snapshot), |_, _| ()) {
+        questions.extend(caller.published().into_iter().map(|(port, _)| Asked::Port(port)));
+        questions.extend(
+            caller.dependencies.iter().map(|to| Asked::Connection(caller.name.into(), to.to_string())),
+        );
+        let hosts =
+            caller.routing().into_iter().flat_map(|table| &table.routes).flat_map(|route| &route.hosts);
+        questions.extend(
+            hosts.flat_map(|host| ["http", "https"].map(|scheme| Asked::Url(format!("{scheme}://{host}/")))),
+        );
+    }
+    // A bundle has only the digest of its URL.
+    if let Some(request) = snapshot.hosts[0].request.peek() {
+        questions.extend(
+            ["products", "report"].map(|page| Asked::Url(format!("https://shop.example/api/{page}"))),
+        );
+        questions.extend(request.url.iter().map(|url| Asked::Url(url.to_string())));
     }
     questions
+}
+
+/// Lets a request to a published port end in a way that the seed picks. Returns its URL.
+fn add_request(snapshot: &mut Snapshot, random: &mut fastrand::Rng) -> Option<Asked> {
+    let mut entrances = Vec::new();
+    for caller in callers(&CheckContext::new(snapshot), |_, _| ()) {
+        let backend = |to: &Dependency| Some(json!({"host": to.host, "port": to.port?, "tasks": []}));
+        let backends = Vec::from_iter(random.choice(&caller.dependencies).and_then(backend));
+        entrances
+            .extend(caller.published().into_iter().map(|(port, _)| (caller.name, port, backends.clone())));
+    }
+    let (service, port, backends) = random.choice(entrances)?;
+    let url: Url = format!("http://shop.example:{port}/").parse().ok()?;
+    let statuses = [200, 302, 401, 404, 500, 502, 504].map(Reply::Status);
+    let reply =
+        random.choice([&statuses[..], &[Reply::Refused, Reply::Unreachable, Reply::Silent]].concat())?;
+    let front = json!({"addr": format!("192.0.2.1:{port}"), "reply": reply, "took_ms": 3});
+    let request = json!({"digest": swarm_os::sha256::of(url.to_string()), "url": url, "service": service, "front": front, "backends": backends});
+    snapshot.hosts[0].request =
+        snapshot.hosts[0].ping.clone().map(|_| serde_json::from_value(request).unwrap());
+    Some(Asked::Url(url.to_string()))
 }
 
 fn judge(bundle: &Bundle) -> (Snapshot, Diagnosis) {
@@ -51,16 +129,17 @@ fn judge(bundle: &Bundle) -> (Snapshot, Diagnosis) {
 fn ask(
     snapshot: &Snapshot,
     run: &Diagnosis,
-    questions: &BTreeMap<String, Option<Subject>>,
+    questions: &BTreeSet<Asked>,
     wrong: &mut Vec<String>,
 ) -> BTreeMap<String, State> {
     let mut states = BTreeMap::new();
-    for (question, subject) in questions {
+    for asked in questions {
+        let (first, target) = asked.words();
+        let question = format!("{first} {}", target.unwrap_or_default());
         // With a fact hidden, the name may be unknown.
-        let Ok(answer) = explain(question, None, snapshot, run) else { continue };
+        let Ok(answer) = explain(&first, target, snapshot, run) else { continue };
         wrong.extend(
-            disagreement(&answer, subject.as_ref(), run, snapshot)
-                .map(|what| format!("why {question}: {what}")),
+            disagreement(&answer, asked, run, snapshot).map(|what| format!("why {question}: {what}")),
         );
         for hop in answer.hops {
             let best = states.entry(format!("why {question}: {}", hop.what)).or_insert(hop.state);
@@ -70,19 +149,17 @@ fn ask(
     states
 }
 
-fn disagreement(
-    answer: &Explanation,
-    subject: Option<&Subject>,
-    run: &Diagnosis,
-    snapshot: &Snapshot,
-) -> Option<String> {
+fn disagreement(answer: &Explanation, asked: &Asked, run: &Diagnosis, snapshot: &Snapshot) -> Option<String> {
     let found: Vec<_> = run.all_findings().cloned().collect();
     let model = Model { ctx: &CheckContext::new(snapshot), observed: &run.observed, found: &found };
     for hop in &answer.hops {
-        if hop.state == State::Holds && hop.detail.is_empty() {
-            return Some(format!("a tick without an observation: {}", hop.what));
+        if hop.detail.is_empty() || hop.observations.iter().all(|seen| seen.state != hop.state) {
+            return Some(format!("a hop without an observation: {}", hop.what));
         }
-        for seen in &hop.observations {
+        // A workload has many ports and connections, each with a state of its own.
+        let has_one_state =
+            |condition: Condition| condition.layer() < Layer::Data || condition == Condition::Replicas;
+        for seen in hop.observations.iter().filter(|seen| has_one_state(seen.condition)) {
             let states = [hop.state, model.state(seen.condition, &seen.subject)];
             if states.contains(&State::Holds) && states.contains(&State::Broken) {
                 return Some(format!("{:?} is {states:?}", seen.condition));
@@ -90,14 +167,23 @@ fn disagreement(
         }
     }
     let error =
-        found.iter().find(|finding| finding.severity == Severity::Error && Some(&finding.subject) == subject);
+        found.iter().find(|finding| finding.severity == Severity::Error && asked.has_on_path(finding));
     if let Some(error) = error.filter(|_| answer.state() != State::Broken || answer.causes.is_empty()) {
         return Some(format!("it misses {}", error.check));
     }
-    let ranks = answer
-        .causes
-        .iter()
-        .filter_map(|cause| run.findings.iter().position(|root| root.finding == cause.finding));
+    // A port that nothing publishes, or a node that has left, is wrong only for someone who asks about it.
+    let mut broken = answer.hops.iter().filter(|hop| hop.state == State::Broken);
+    if let Some(hop) = broken.find(|hop| matches!(hop.observations[0].subject, Subject::Service(_)))
+        && answer.causes.is_empty()
+    {
+        return Some(format!("the run has nothing on this broken hop: {}", hop.what));
+    }
+    let rank =
+        |finding: &Finding| run.findings.iter().position(|root| root.findings().any(|own| own == finding));
+    let ranks: Vec<_> = answer.causes.iter().map(|cause| rank(&cause.finding)).collect();
+    if ranks.contains(&None) || error.is_some_and(|error| !ranks.contains(&rank(error))) {
+        return Some("it names another cause".to_owned());
+    }
     (!ranks.is_sorted()).then(|| "its causes are in another order".to_owned())
 }
 
@@ -105,7 +191,7 @@ fn disagreement(
 fn why_agrees_with_run_and_a_hidden_fact_makes_no_tick() {
     let mut random =
         fastrand::Rng::with_seed(std::env::var("SWARM_DOCTOR_SEED").map_or(49, |seed| seed.parse().unwrap()));
-    let (mut failures, mut ticks) = (Vec::new(), 0);
+    let (mut failures, mut ticks, mut requests) = (Vec::new(), 0, 0);
     let mut test =
         |name: &str, bundle: &Bundle, snapshot: &Snapshot, run: &Diagnosis, likely: &[FactGroup]| {
             let (questions, mut wrong) = (questions(snapshot), Vec::new());
@@ -118,6 +204,12 @@ fn why_agrees_with_run_and_a_hidden_fact_makes_no_tick() {
                         wrong.push(format!("without {need:?} it is a tick: {hop}"));
                     }
                 }
+            }
+            let mut requested = snapshot.clone();
+            if let Some(url) = add_request(&mut requested, &mut random) {
+                let run = swarm_diagnosis::judged(&requested, &bundle.manifest, &Policy::default());
+                ask(&requested, &run, &[url].into(), &mut wrong);
+                requests += 1;
             }
             wrong.dedup();
             failures.extend(wrong.iter().map(|what| format!("{name}: {what}")));
@@ -132,5 +224,8 @@ fn why_agrees_with_run_and_a_hidden_fact_makes_no_tick() {
         let (snapshot, run) = judge(&bundle);
         test(&name, &bundle, &snapshot, &run, &FactGroup::ALL);
     }
-    assert!(failures.is_empty() && ticks > 1_000, "{ticks} ticks: {failures:#?}");
+    assert!(
+        failures.is_empty() && ticks > 1_000 && requests > 50,
+        "{ticks} ticks, {requests} requests: {failures:#?}"
+    );
 }

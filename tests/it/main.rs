@@ -32,6 +32,7 @@ mod releases;
 mod remedies;
 mod requests;
 mod rollback;
+mod routes;
 mod rules;
 mod scale;
 mod screen;

@@ -16,7 +16,7 @@ use swarm_diagnosis::why::explain;
 use swarm_diagnosis::{demo, diagnose};
 use swarm_examine::fleet::{Gathered, Missing};
 use swarm_facts::bundle::Bundle;
-use swarm_facts::connection::request::{Reply, Url};
+use swarm_facts::connection::request::{Reply, SiteRequests};
 use swarm_facts::{Fact, FactGroup, GapReason};
 use swarm_notify::Notifier;
 use swarm_terminal::error::ExpectedError;
@@ -126,19 +126,17 @@ async fn a_crash_loop_is_not_resolved_while_the_engine_is_silent() {
 #[test]
 fn a_url_that_wants_a_login_does_not_keep_the_outage_of_another_open() {
     let site = demo::site().unwrap();
-    let answer = |status| {
-        let mut snapshot = site.snapshot.clone();
-        let Fact::Seen(request) = &mut snapshot.hosts[0].request else { panic!("no request") };
-        request.value.front.reply = Reply::Status(status);
-        explain(demo::URL, None, &snapshot, &site.diagnosis).unwrap()
-    };
-    let [shop, admin] = [demo::URL, "https://admin.example/"].map(|url| url.parse::<Url>().unwrap());
     let [down, up, limited] = [500, 200, 429].map(|status| {
-        let mut run = diagnose(&healthy("one-manager/node1"));
-        run.add_requests(vec![(&shop, answer(status)), (&admin, answer(401))]);
-        run
+        let mut snapshot = site.snapshot.clone();
+        let Fact::Seen(shop) = &mut snapshot.hosts[0].request else { panic!("no request") };
+        shop.value.front.reply = Reply::Status(status);
+        let mut admin = shop.value.clone();
+        (admin.digest, admin.front.reply) = ("of another URL".into(), Reply::Status(401));
+        let requests = SiteRequests { sent: vec![admin], unsent: Vec::new() };
+        snapshot.hosts[0].site_requests = snapshot.hosts[0].request.clone().map(|_| requests);
+        swarm_diagnosis::judged(&snapshot, &site.manifest, &Policy::default())
     });
-    let check = &down.findings[0].finding.check;
+    let check = "service/request-failed";
     assert_eq!(notified(check, &[&down, &up, &down]), "+-+");
     assert_eq!(notified(check, &[&down, &limited, &down]), "+");
 }

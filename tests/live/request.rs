@@ -141,7 +141,7 @@ fn the_answer_agrees_with_curl_and_names_the_service() {
 
     for (url, status, exit, says) in [
         ("https://shop.example:8443/large", "200", 0, "gets HTTP 200"),
-        ("https://shop.example:8443/moved", "302", 0, "not followed"),
+        ("https://shop.example:8443/moved", "302", 1, "which answers 404"),
         ("https://shop.example:8443/login", "401", 3, "no login was sent"),
         ("https://shop.example:8443/cart", "404", 1, "front forwards the request to files (line 13"),
         ("https://shop.example:8443/old/", "502", 1, "files listens on 8000"),
@@ -152,7 +152,7 @@ fn the_answer_agrees_with_curl_and_names_the_service() {
         curl_gets(&lab, url, status);
         why(&lab, &[url], exit, says);
     }
-    assert!(!access_log().contains("/redirected"));
+    assert!(access_log().contains("/redirected"));
 
     for (path, exit, says, carried_out) in [
         ("denied", 3, "HTTP 403", 0),

@@ -175,13 +175,16 @@ fn inward(
             }
         };
         let remedy = match owner {
-            _ if lacks_engine_rule => publish_again(&ports),
+            _ if lacks_engine_rule => publish_again(&ports, host),
             RuleOwner::Ufw => let_in_by_ufw(host, &ports),
             _ => remedy(host, &owner, &location, &firewall.value),
         };
         let shown = Evidence::value(firewall, format!("published port {listed}: {rule}"));
         let severity = if for_all { Severity::Error } else { Severity::Warning };
-        out.report(host, summary, shown).severity(severity).remedy(remedy);
+        let finding = out.report(host, summary, shown).severity(severity).remedy(remedy);
+        finding
+            .flows
+            .extend(ports.iter().map(|port| swarm_model::Flow { protocol: port.protocol, port: port.port }));
     }
     match undetermined {
         Some(what) => Err(firewall.undecidable(what)),
@@ -190,7 +193,12 @@ fn inward(
 }
 
 /// The engine writes the rules for a port in host mode when it starts the container.
-fn publish_again(ports: &[Published<'_>]) -> Remedy {
+fn publish_again(ports: &[Published<'_>], host: &Host) -> Remedy {
+    let mut containers = host.clients.peek().into_iter().flatten();
+    if let Some(plain) = containers.find(|client| ports.iter().any(|port| port.service == client.name)) {
+        return remedy!("host/restore-task-rules", host, services = plain.name)
+            .running([format!("docker restart {}", shell_quote(&plain.name))]);
+    }
     let services: BTreeSet<&str> = ports.iter().map(|port| port.service).collect();
     remedy!(
         "host/restore-task-rules",

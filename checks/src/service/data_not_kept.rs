@@ -1,6 +1,7 @@
 use swarm_facts::Host;
 use swarm_facts::connection::AnonymousVolume;
-use swarm_model::{CheckContext, CheckResult, Evidence, Findings, Subject};
+use swarm_facts::detail::Unmounted;
+use swarm_model::{CheckContext, CheckResult, Confidence, Evidence, Findings, Subject};
 
 check! {
     /// A task writes its data to an anonymous volume, although its service asks for a mount.
@@ -57,5 +58,36 @@ fn run(host: &Host, _: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult
             ),
         );
     }
+    report_lost_files(host, out);
     Ok(())
+}
+
+/// Files that the previous task wrote outside any volume. They are looked for only if the user asks about the service.
+fn report_lost_files(host: &Host, out: &mut Findings<'_>) {
+    let Ok(details) = host.details.get() else { return };
+    for detail in details.iter() {
+        let Some(Unmounted { folder, files, container, .. }) =
+            detail.unmounted.iter().find(|written| written.is_lost)
+        else {
+            continue;
+        };
+        let service = &detail.service;
+        let shown = format!("files that its previous task left in {folder}: {files}");
+        let volume = format!("{service}-{container}");
+        let mount = format!("source={volume},{}", swarm_catalogue::quote::field("target", folder));
+        let remedy = remedy!(
+            "service/rescue-files",
+            host,
+            service,
+            folder,
+            volume,
+            mount,
+            from = format!("{container}:{folder}/.")
+        );
+        let summary =
+            format!("{service} loses {folder} with each new task because that folder is in no volume");
+        out.report(Subject::Service(service.to_owned()), summary, Evidence::value(details, shown))
+            .confidence(Confidence::Medium)
+            .remedy(remedy);
+    }
 }

@@ -1,11 +1,17 @@
+mod routes;
+
+use super::serving::name_port_setting;
+use routes::RouteVerdict;
 use std::collections::BTreeMap;
-use swarm_facts::SignedDuration;
 use swarm_facts::app::Program;
-use swarm_facts::connection::{Origin, Proxy, sockets};
+use swarm_facts::connection::request::Reply;
+use swarm_facts::connection::{Dependency, Origin, Proxy, sockets};
 use swarm_facts::service::Service;
+use swarm_facts::{GapReason, SignedDuration};
 use swarm_model::paths::listening::ListenerMismatch;
-use swarm_model::paths::{PathFailure, Trace, callers, is_internal, report};
-use swarm_model::{CheckContext, CheckResult, Findings, Severity, Subject};
+use swarm_model::paths::{ClientService, PathFailure, Trace, callers, is_internal, report};
+use swarm_model::requests::{self, SentRequest};
+use swarm_model::{CheckContext, CheckResult, Finding, Findings, Severity, Subject};
 
 check! {
     /// A service or container cannot reach what it connects to.
@@ -15,7 +21,8 @@ check! {
     /// The check takes the hosts from the environment, the command, the configuration of nginx, Caddy and HAProxy, Traefik's labels and
     /// files, mounted files, the last lines of output, and sockets that wait for an answer. It resolves and probes each from inside the
     /// container, and names the first hop that fails. For tasks on other nodes a manager reads their output and their configs.
-    /// It is an error where the program is seen to fail there, and a warning for a setting alone, for one or two lines about a host that
+    /// It is an error where the program is seen to fail there, where a route of a proxy leads there, or where you ask about it.
+    /// It is a warning for a setting alone, for one or two lines about a host that
     /// no setting names, or for a host outside the swarm.
     /// At an address of the container's own node it looks at the sockets and the firewall of that node.
     ///
@@ -61,23 +68,42 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     let dependencies =
         callers.iter().flat_map(|caller| caller.dependencies.iter().map(move |it| (caller, it)));
     // Settings name many hosts outside the swarm, which only a failure makes interesting.
-    let of_interest = dependencies.filter(|(_, it)| {
-        let name = it.host.trim_start_matches("tasks.");
-        it.origin != Origin::Asked
-            && (it.failure.is_some()
-                || it.is_polled()
-                || it.probe.is_some()
-                || ctx.services_called(name).next().is_some())
+    let of_interest = dependencies.filter(|(caller, dependency)| {
+        let is_service = ctx.services_called(dependency.host.trim_start_matches("tasks.")).next().is_some();
+        let is_used = dependency.failure.is_some() || dependency.is_polled() || dependency.probe.is_some();
+        is_asked(caller, dependency)
+            || dependency.origin != Origin::Asked && (is_used || is_service || caller.routing().is_some())
     });
+    let mut failed = requests::sent(ctx);
+    failed.retain(|sent| matches!(sent.request.front.reply, Reply::Status(500..) | Reply::Silent));
     let mut traces: Vec<_> =
         of_interest.map(|(caller, dependency)| Trace::of(caller, dependency, ctx)).collect();
-    traces.sort_by_cached_key(|trace| (!trace.is_tried(), trace.caller.name));
+    traces.retain(|trace| trace.fault.is_some());
+    traces.sort_by_cached_key(|trace| {
+        (!is_in_question(trace, &failed, ctx), !trace.is_tried(), trace.caller.name)
+    });
     for trace in &traces {
-        let Some((fault, severity)) =
-            trace.fault.as_ref().and_then(|it| Some((it, severity(trace, it, ctx)?)))
-        else {
-            continue;
+        let Some(fault) = &trace.fault else { continue };
+        let severity = match (routes::verdict(trace, fault, ctx), severity(trace, fault, ctx)) {
+            (RouteVerdict::OfLabels, usual) => usual,
+            _ if is_in_question(trace, &failed, ctx) => Some(Severity::Error),
+            (RouteVerdict::AtLeast(severity), usual) => usual.max(Some(severity)),
+            (RouteVerdict::StoppedOnPurpose(severity), _) => Some(severity),
+            (RouteVerdict::Starting, None) => {
+                let what = format!(
+                    "{} has just started, and does not accept connections from {} yet",
+                    trace.target(),
+                    trace.caller.name
+                );
+                out.inconclusive(
+                    Subject::workload(trace.target()),
+                    trace.caller.gap(GapReason::Starting { what }),
+                );
+                None
+            }
+            (RouteVerdict::Starting | RouteVerdict::NoRoute, usual) => usual,
         };
+        let Some(severity) = severity else { continue };
         // One finding says that a server is deaf or stopped, however many clients it has.
         let (client, to) = match (fault, &trace.server) {
             (
@@ -89,12 +115,56 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         };
         let at = *reported.entry((client, to)).or_insert(out.found.len());
         if at == out.found.len() {
-            super::lost_packet::locate(report(trace, fault, ctx, out).severity(severity), trace, ctx);
+            complete(report(trace, fault, ctx, out).severity(severity), trace, ctx);
         } else if let Some(first) = out.found.get_mut(at).filter(|_| client.is_empty()) {
             first.also_affects(Subject::Service(trace.caller.name.to_owned()));
         }
+        let finding = &mut out.found[at];
+        finding.severity = finding.severity.max(severity);
+        finding.connections.push(trace.ends());
+        if trace.is_forwarding() {
+            finding.leads_to.push(Subject::workload(trace.target()));
+        }
     }
     Ok(())
+}
+
+/// Adds what is known beyond the broken hop: where packets end, the setting with the port, and the route.
+fn complete(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) {
+    super::lost_packet::add_reason(finding, trace, ctx);
+    if let Some(PathFailure::Refused(_, Some(ListenerMismatch::OtherPorts(ports)))) = &trace.fault
+        && let Some(server) = trace.server.as_ref().and_then(|server| server.service)
+    {
+        name_port_setting(finding, server, ports);
+    }
+    routes::name_route(finding, trace);
+}
+
+/// Whether it is the dependency that stands for the connection in a question.
+fn is_asked(caller: &ClientService<'_>, dependency: &Dependency) -> bool {
+    let asked = caller.dependencies.iter().filter(|other| other.origin == Origin::Asked);
+    asked
+        .filter_map(|asked| caller.dependency(&asked.host, asked.port))
+        .any(|best| std::ptr::eq(best, dependency))
+}
+
+/// Whether the user asks about the connection, or one of the doctor's own requests has failed at it.
+fn is_in_question(trace: &Trace<'_, '_>, failed: &[SentRequest<'_>], ctx: &CheckContext<'_>) -> bool {
+    let (caller, dependency) = (trace.caller, trace.dependency);
+    if is_asked(caller, dependency) {
+        return true;
+    }
+    // The probes come after the request. By then, a task that was killed has lost its name and its address.
+    let is_gone = matches!(trace.fault, Some(PathFailure::NoRecord | PathFailure::Unanswered(_)));
+    if failed.is_empty() || is_gone && super::serving::blocking_limit(trace.target(), ctx).is_some() {
+        return false;
+    }
+    let is_logged_meanwhile =
+        dependency.failure.as_ref().is_some_and(|failure| failure.at >= Some(ctx.snapshot.taken));
+    let through_caller = failed.iter().filter(|sent| sent.request.service.as_deref() == Some(caller.name));
+    let mut backends = through_caller.flat_map(|sent| &sent.request.backends);
+    trace.is_tried() && is_logged_meanwhile && !trace.is_forwarding()
+        || backends.any(|backend| backend.host == dependency.host && Some(backend.port) == dependency.port)
 }
 
 /// The severity of a fault; `None` where it may be the normal state, or another check has better words for it.

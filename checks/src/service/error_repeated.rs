@@ -86,7 +86,7 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
             explained.push(other.name);
         }
         if is_repeated && !has_reason {
-            super::serving::point(finding, caller, false, ctx);
+            super::serving::name_quoted_setting(finding, caller, ctx);
         }
         explained.push(name);
     }

@@ -21,7 +21,7 @@ pub fn losses<'a>(ctx: &CheckContext<'a>) -> impl Iterator<Item = (&'a Host, &'a
 }
 
 /// Adds to the finding for a failed connection where its packets end, or what keeps the server from accepting it.
-pub fn locate(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) {
+pub(super) fn add_reason(finding: &mut Finding, trace: &Trace<'_, '_>, ctx: &CheckContext<'_>) {
     if let (Some(PathFailure::Refused(_, Some(ListenerMismatch::Silent))), Some(server)) =
         (&trace.fault, &trace.server)
         && let Some(lead) = blocking_limit(server.name, ctx)

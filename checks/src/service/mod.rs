@@ -1,6 +1,7 @@
 //! Why services do not run as configured: no node, no image, no container, a crashing program, a closed port.
 
 mod change_refused;
+mod container_down;
 mod container_not_started;
 mod container_paused;
 mod crash_loop;
@@ -21,9 +22,12 @@ mod not_listening;
 mod not_restarted;
 mod port_holder;
 mod port_shadows_program;
+mod port_unreachable;
 mod reasons;
 mod replicas_missing;
+mod request_failed;
 mod requests_failing;
+mod route_not_loaded;
 pub mod serving;
 mod setting_wrong;
 mod start_error;
@@ -60,6 +64,7 @@ pub const CHECKS: &[&BuiltIn] = &[
     &crashing_container::CHECK,
     &not_restarted::CHECK,
     &container_paused::CHECK,
+    &container_down::CHECK,
     &update_paused::CHECK,
     &change_refused::CHECK,
     &update_stalled::CHECK,
@@ -76,10 +81,13 @@ pub const CHECKS: &[&BuiltIn] = &[
     &target_port_closed::CHECK,
     &traefik_route::CHECK,
     &tasks_unseen::CHECK,
+    &route_not_loaded::CHECK,
     &dependency_unreachable::CHECK,
+    &port_unreachable::CHECK,
     &limit_reached::CHECK,
     &error_repeated::CHECK,
     &requests_failing::CHECK,
+    &request_failed::CHECK,
     &task_outdated::CHECK,
     &heap_exceeds_limit::CHECK,
     &unbalanced::CHECK,
@@ -88,5 +96,5 @@ pub const CHECKS: &[&BuiltIn] = &[
 
 pub use crashing_container::drop_removed_services;
 
-/// The check under whose id `why` reports files that a new task lacks.
-pub static DATA_NOT_KEPT: &swarm_model::Meta = &data_not_kept::CHECK.meta;
+/// The check of the requests that the user asks for.
+pub static REQUEST_FAILED: &swarm_model::Meta = &request_failed::CHECK.meta;

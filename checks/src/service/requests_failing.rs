@@ -96,7 +96,7 @@ fn follow<'a, 'c>(
     ctx: &CheckContext<'a>,
 ) -> Option<BadRoute<'a, 'c>> {
     let chain = match backend(requests, logger, callers, ctx) {
-        Some(backend) => chain(backend, symptom(requests), callers, &|_| false, ctx),
+        Some(backend) => chain(backend, symptom(requests), callers, ctx),
         None => vec![logger],
     };
     let culprit = *chain.last()?;

@@ -91,8 +91,12 @@ fn judge_plain(host: &Host, client: &Client, clients: &Sourced<Vec<Client>>, out
     let ports = list(&client.published.iter().map(|(from, to)| format!("{from}:{to}")).collect::<Vec<_>>());
     let summary = format!("the container {name} publishes {ports} but listens on {own} instead");
     let evidence = Evidence::value(clients, format!("listening in {name}: {}", shown(&client.listeners)));
-    let finding =
-        out.report(host, summary, evidence).severity(Severity::Warning).confidence(Confidence::Medium);
+    let finding = out.report(host, summary, evidence).confidence(Confidence::Medium);
+    finding.leads_to.push(Subject::workload(name));
+    // No visitor reaches the sites of a proxy then.
+    if client.routing.is_none() {
+        finding.severity(Severity::Warning);
+    }
     finding.remedy(remedy!("paths/publish-own-ports", host, name, own));
 }
 

@@ -30,8 +30,7 @@ struct Wrong {
 impl Defined {
     /// `None` unless there is one Traefik: with several, a route may be for another.
     pub(super) fn find(proxies: &[Traefik<'_>], services: &[Service]) -> Option<Self> {
-        let mut proxies =
-            proxies.iter().filter(|it| it.service.replicas != Some(0)).filter_map(Traefik::settings);
+        let mut proxies = proxies.iter().filter(|it| !it.is_scaled_down()).filter_map(Traefik::settings);
         let options = proxies.next().filter(|_| proxies.next().is_none())?;
         let below = |prefix: &str| {
             let names = options.iter().filter_map(|(name, _)| name.strip_prefix(prefix)?.split('.').next());

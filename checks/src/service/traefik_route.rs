@@ -46,23 +46,24 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
     };
     let mut proxies = Vec::new();
     let mut by_containers = false;
-    let all: Vec<Traefik<'_>> = services.iter().filter_map(|service| Traefik::find(service, ctx)).collect();
+    let all = Traefik::all(ctx);
     for proxy in &all {
-        let service = proxy.service;
-        super::unread_files::of_service(&service.name, ctx, out);
-        if let Some(wrong) = proxy.wrong_option().filter(|_| service.replicas != Some(0)) {
-            report_option(proxy, &wrong, services, ctx, out);
+        super::unread_files::of_service(proxy.name, ctx, out);
+        if let (false, Some(service), Some(wrong)) =
+            (proxy.is_scaled_down(), proxy.service, proxy.wrong_option())
+        {
+            report_option(service, proxy.file, &wrong, services, ctx, out);
         }
         match proxy.provider() {
             Some(provider) if provider.swarm => {
-                if !provider.remote {
+                if let (false, Some(service)) = (provider.remote, proxy.service) {
                     on_worker(service, ctx, out).unwrap_or_else(|gap| {
                         out.inconclusive(Subject::Service(service.name.clone()), gap);
                     });
                 }
                 by_containers |= provider.both;
-                let ports = service.ports.iter().map(|port| port.ingress);
-                proxies.push(Proxy::new(provider, networks_of(service), ports));
+                let ports = proxy.service.iter().flat_map(|service| &service.ports).map(|port| port.ingress);
+                proxies.push(Proxy::new(provider, proxy.networks(ctx), ports));
             }
             Some(_) => by_containers = true,
             None => {}
@@ -82,7 +83,8 @@ fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
         let found = if proxies.is_empty() {
             flaw_without_swarm(labels, on_containers)
         } else {
-            flaw(labels.clone(), on_containers.filter(|_| !by_containers))
+            let is_seen = by_containers && !all.iter().all(|proxy| proxy.is_apart_from(service, ctx));
+            flaw(labels.clone(), on_containers.filter(|_| !is_seen))
                 .or_else(|| proxy_flaw(labels.clone(), &proxies))
                 .or_else(|| {
                     // Traefik may also pick the address on the ingress network, which takes only published ports.
@@ -172,7 +174,8 @@ fn traefik_pid(socket: &Listener) -> Option<u32> {
 
 /// Reports an option with which a Traefik exits or finds no service.
 fn report_option(
-    Traefik { service: proxy, file, .. }: &Traefik<'_>,
+    proxy: &Service,
+    file: Option<&str>,
     wrong: &WrongOption,
     services: &Sourced<Vec<Service>>,
     ctx: &CheckContext<'_>,

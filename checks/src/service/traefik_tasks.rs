@@ -77,7 +77,13 @@ pub(super) fn closed_port(service: &Service, ctx: &CheckContext<'_>, out: &mut F
         _ => Vec::new(),
     };
     let labelled = Evidence::value(ctx.snapshot.services.get()?, format!("{name}: {label}={port}"));
-    out.report(Subject::Service(name.clone()), summary, labelled)
+    let finding = out.report(Subject::Service(name.clone()), summary, labelled);
+    super::serving::name_port_setting(
+        finding,
+        service,
+        &Vec::from_iter(open.iter().filter_map(|port| port.parse().ok())),
+    );
+    finding
         .with(Evidence::value(netns, format!("listening in {}: {list}", container.name)))
         .confidence(Confidence::Medium)
         .remedy(set_labels(

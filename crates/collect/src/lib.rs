@@ -29,6 +29,7 @@ mod kernel_stats;
 mod log_driver;
 mod manager_connections;
 mod modules;
+mod name_servers;
 mod namespaces;
 mod neighbour;
 mod netlink;
@@ -60,7 +61,7 @@ use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 use swarm_facts::artifact::{self, Id};
 use swarm_facts::bundle::{ArtifactStatus, Bundle, Entry, Manifest};
-use swarm_facts::connection::request::{Request, Url};
+use swarm_facts::connection::request::Url;
 use swarm_facts::link::Peer;
 use swarm_facts::redact::redacted;
 use swarm_facts::{Fact, FactGroup, GapReason, NodeName, Snapshot, Timestamp};
@@ -128,7 +129,11 @@ pub struct Options {
     pub connections: Vec<swarm_facts::connection::Connection>,
     /// The URL to send a request for.
     pub request: Option<Url>,
-    /// A node that serves its port, for a worker that knows of none.
+    /// The URLs of the configuration.
+    pub listed_urls: Vec<Url>,
+    /// Request each site that the proxies have a route for.
+    pub sites: bool,
+    /// A node that serves the port of `request`, for a worker that knows of none.
     pub request_at: Option<IpAddr>,
     /// Further URLs whose secret parts are taken out of what programs write.
     pub masked_urls: Vec<Url>,
@@ -142,6 +147,13 @@ pub struct Options {
     pub programs: Vec<Program>,
     /// The kinds to collect, with those they depend on; all others become a gap with the reason "not asked".
     pub needs: Vec<FactGroup>,
+}
+
+impl Options {
+    /// Whether the user asks for any HTTP request.
+    fn has_requests(&self) -> bool {
+        self.request.is_some() || self.sites || !self.listed_urls.is_empty()
+    }
 }
 
 /// One run of collecting.
@@ -160,7 +172,7 @@ pub struct Session {
     /// The engine's list of running containers.
     running: OnceCell<Result<Vec<u8>, GapReason>>,
     foreign: OnceLock<Foreign>,
-    request: OnceCell<Result<Request, GapReason>>,
+    requests: OnceCell<connections::request::Outcomes>,
     directory: OnceCell<std::sync::Arc<connections::Directory>>,
     secrets: secrets::KnownSecrets,
     /// The nodes to probe, and those that are not probed because the swarm is large.
@@ -245,7 +257,9 @@ impl Session {
         let taken = Timestamp::now();
         Self {
             utc_offset_seconds: files::utc_offset(&options.root, taken),
-            secrets: secrets::KnownSecrets::new(options.request.iter().chain(&options.masked_urls)),
+            secrets: secrets::KnownSecrets::new(
+                options.request.iter().chain(&options.listed_urls).chain(&options.masked_urls),
+            ),
             options,
             taken,
             began: Instant::now(),
@@ -253,7 +267,7 @@ impl Session {
             engine: OnceCell::new(),
             running: OnceCell::new(),
             foreign: OnceLock::new(),
-            request: OnceCell::new(),
+            requests: OnceCell::new(),
             directory: OnceCell::new(),
             parsed: Id::ALL.iter().map(|_| OnceLock::new()).collect(),
             peers: OnceCell::new(),
@@ -272,7 +286,7 @@ impl Session {
                 let place = unseen(need);
                 let deadline = match need {
                     FactGroup::GossipCapture => self.options.deadline.saturating_add(self.options.listen),
-                    FactGroup::Connections if self.options.request.is_some() => {
+                    FactGroup::Connections if self.options.has_requests() => {
                         self.options.deadline.saturating_add(connections::request::MAX_EXTRA_TIME)
                     }
                     FactGroup::Programs => {
@@ -389,7 +403,7 @@ impl Session {
 
     /// How long to wait for something that a run can do without. The answer to a question may depend on it.
     fn patience(&self, of_run: Duration) -> Duration {
-        let is_question = self.options.request.is_some() || self.options.focus.is_some();
+        let is_question = self.options.has_requests() || self.options.focus.is_some();
         if is_question { of_run.max(self.options.request_deadline) } else { of_run }
     }
 
@@ -568,6 +582,10 @@ fn collect(id: Id, session: &Session) -> LocalBoxFuture<'_, Vec<Artifact>> {
         Id::TaskNetns => Box::pin(netns::task_namespaces(session)),
         Id::Clients => Box::pin(connections::clients(session)),
         Id::Request => Box::pin(connections::request::request(session)),
+        Id::SiteRequests => Box::pin(connections::request::site_requests(session)),
+        Id::PortProbes => Box::pin(connections::published::port_probes(session)),
+        Id::Stopped => Box::pin(connections::stopped::stopped(session)),
+        Id::NameServers => Box::pin(name_servers::name_servers(session)),
         Id::Usage => Box::pin(usage::usage(session)),
         // They follow from the probes of the clients, and come with those.
         Id::Losses => Box::pin(async { Vec::new() }),

@@ -42,9 +42,10 @@ impl Unverified {
         let (own, issuers) = self.chain.get()?.split_first()?;
         let dates = swarm_facts::parse::certificate_of_der(own).ok()?;
         let (not_before, not_after) = (dates.not_before, dates.not_after);
+        let is_alone = issuers.is_empty();
         // A certificate of version 1 cannot be parsed, and lists no names that a browser would accept.
         let Ok(parsed) = ParsedCertificate::try_from(own) else {
-            return Some(Served { not_before, not_after, has_name: false, is_trusted: false });
+            return Some(Served { not_before, not_after, has_name: false, is_trusted: false, is_alone });
         };
         let has_name =
             ServerName::try_from(host).is_ok_and(|name| verify_server_name(&parsed, &name).is_ok());
@@ -56,7 +57,7 @@ impl Unverified {
         let is_signed =
             verify_server_cert_signed_by_trust_anchor(&parsed, &roots, issuers, UnixTime::now(), algorithms)
                 .is_ok();
-        Some(Served { not_before, not_after, has_name, is_trusted: is_pinned || is_signed })
+        Some(Served { not_before, not_after, has_name, is_trusted: is_pinned || is_signed, is_alone })
     }
 }
 

@@ -6,7 +6,7 @@ use swarm_facts::Snapshot;
 use swarm_facts::bundle::Manifest;
 use swarm_terminal::error::ExpectedError;
 
-/// The examined nodes, judged by the built-in checks.
+/// The examined nodes, and their diagnosis.
 pub struct Examination {
     /// The facts of the swarm. With several nodes it lacks those that only the checks of one host read.
     pub snapshot: Snapshot,
@@ -19,15 +19,23 @@ pub struct Examination {
 }
 
 impl Examination {
-    /// Judges these nodes.
+    /// Judges these nodes with the built-in checks.
     ///
     /// # Errors
     /// If there is none.
     pub fn of(members: Vec<Member>) -> Result<Self, ExpectedError> {
+        Self::with_policy(members, &Policy::default())
+    }
+
+    /// Judges them under the user's configuration.
+    ///
+    /// # Errors
+    /// If there is no node.
+    pub fn with_policy(members: Vec<Member>, policy: &Policy) -> Result<Self, ExpectedError> {
         let manifest = members.first().map(|member| member.manifest.clone());
         let several =
             members.iter().filter(|_| members.len() > 1).map(|member| member.snapshot.clone()).collect();
-        let judged = manifest.zip(crate::together(members, &Policy::default()));
+        let judged = manifest.zip(crate::together(members, policy));
         let (manifest, (snapshot, diagnosis)) =
             judged.ok_or_else(|| ExpectedError::usage("no node could be examined"))?;
         Ok(Self { snapshot, diagnosis, manifest, several })

@@ -1,8 +1,5 @@
 //! Runs the checks on facts, and answers questions from their result. Nothing here contacts a node.
 
-#[macro_use]
-extern crate swarm_model;
-
 mod bundles;
 pub mod demo;
 pub mod diff;

@@ -22,9 +22,9 @@ use swarm_terminal::error::ExpectedError;
 
 pub use crate::fleet::collect;
 pub use crate::request::ExtraFacts;
-pub use question::{asking, examination};
+pub use question::{asking, examination, examination_by};
 pub use swarm_diagnosis::{diagnose, diagnose_by, members, offline, together};
-pub use urls::{masking_listed, request_listed};
+pub use urls::{masking_listed, request_listed, requesting};
 
 // For programs that were written against earlier releases.
 #[doc(hidden)]
@@ -45,10 +45,8 @@ pub async fn examine(
         return offline(&run.bundle, policy);
     }
     if run.fleet.all_nodes {
-        let masking = Run { source: masking_listed(&run.source, policy), ..run.clone() };
-        let (snapshot, mut diagnosis) = all_nodes(gather(&masking).await?, policy)?;
-        Box::pin(request_listed(&run.source, &run.fleet, policy, &mut diagnosis)).await?;
-        return Ok((snapshot, diagnosis));
+        let run = Run { source: requesting(&run.source, policy), ..run.clone() };
+        return all_nodes(gather(&run).await?, policy);
     }
     this_host(run, policy, asked, None).await
 }
@@ -60,10 +58,8 @@ pub async fn this_host(
     asked: ExtraFacts,
     further: Option<&dyn Check>,
 ) -> Result<(Snapshot, Diagnosis), ExpectedError> {
-    let member = live(&run.source, run.save.as_deref(), policy, asked).await?;
-    let (snapshot, mut diagnosis) = swarm_diagnosis::alone(member, further, policy);
-    Box::pin(request_listed(&run.source, &run.fleet, policy, &mut diagnosis)).await?;
-    Ok((snapshot, diagnosis))
+    let member = live(&requesting(&run.source, policy), run.save.as_deref(), policy, asked).await?;
+    Ok(swarm_diagnosis::alone(member, further, policy))
 }
 
 /// Whether this host alone is examined as it is now, rather than a bundle, another host or the files of another system.

@@ -10,31 +10,42 @@ use swarm_facts::connection::Connection;
 use swarm_options::Scope;
 use swarm_terminal::error::ExpectedError;
 
-/// Examines what the options name. No finding is ignored: one that a gate accepts may still be the answer.
+/// Examines what the options name, with the built-in checks.
 pub fn examination<'a>(
     scope: &'a Scope,
     save: Option<&'a Path>,
 ) -> LocalBoxFuture<'a, Result<Examination, ExpectedError>> {
-    Box::pin(examine(scope, save))
+    Box::pin(async move { examination_by(scope, save, &Policy::default()).await })
 }
 
-async fn examine(scope: &Scope, save: Option<&Path>) -> Result<Examination, ExpectedError> {
+/// The same under the user's configuration.
+pub fn examination_by<'a>(
+    scope: &'a Scope,
+    save: Option<&'a Path>,
+    policy: &'a Policy,
+) -> LocalBoxFuture<'a, Result<Examination, ExpectedError>> {
+    Box::pin(examine(scope, save, policy))
+}
+
+async fn examine(scope: &Scope, save: Option<&Path>, policy: &Policy) -> Result<Examination, ExpectedError> {
     if !scope.bundle.is_empty() {
-        return Examination::of(crate::members(&scope.bundle)?);
+        return Examination::with_policy(crate::members(&scope.bundle)?, policy);
     }
+    let mut source = crate::requesting(&scope.source, policy);
     if !scope.fleet.all_nodes {
-        return Examination::of(vec![
-            crate::live(&scope.source, save, &Policy::default(), ExtraFacts::default()).await?,
-        ]);
+        return Examination::with_policy(
+            vec![crate::live(&source, save, policy, ExtraFacts::default()).await?],
+            policy,
+        );
     }
-    let mut source = scope.source.clone();
     if let Ok(options) = request::options(&source, ExtraFacts::default()) {
         source.request_at = swarm_collect::entrance(&swarm_collect::Session::new(options)).await;
     }
     let wanted = fleet::Wanted { save, ..fleet::Wanted::default() };
     let fleet::Gathered { members, missing, .. } =
         fleet::gather(&source, &scope.fleet, ExtraFacts::default(), wanted).await?;
-    let mut examination = Examination::of(members).map_err(|_| crate::none_examined(&missing))?;
+    let mut examination =
+        Examination::with_policy(members, policy).map_err(|_| crate::none_examined(&missing))?;
     fleet::report(&mut examination.diagnosis, &missing);
     Ok(examination)
 }

@@ -103,6 +103,8 @@ pub fn options(source: &Source, asked: ExtraFacts) -> Result<Options, ExpectedEr
         apps: source.apps.iter().map(|app| (app.service.clone(), app.program.clone())).collect(),
         connections: source.connections.clone(),
         request: source.request.clone(),
+        listed_urls: source.listed_urls.clone(),
+        sites: source.request_sites,
         request_at: source.request_at,
         masked_urls: source.masked_urls.clone(),
         swarm_only: source.swarm_only,

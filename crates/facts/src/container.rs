@@ -122,6 +122,17 @@ pub struct NameServer {
     pub result: Result<(), String>,
 }
 
+/// What a DNS server of a node answers when it is asked for the servers of the root zone.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerAnswer {
+    /// Its address.
+    pub addr: IpAddr,
+    /// The response code, such as `NOERROR`, or the reason why there was none.
+    pub result: Result<String, String>,
+    /// The duration in milliseconds.
+    pub took_ms: u64,
+}
+
 /// A TCP connection to an address of a service, from inside a container or a load balancer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Connect {

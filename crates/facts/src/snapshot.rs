@@ -3,9 +3,9 @@
 use crate::app::Apps;
 use crate::balancer::Sandbox;
 use crate::bundle::{Artifact, Bundle};
-use crate::connection::Client;
-use crate::connection::request::Request;
-use crate::container::{Container, HostsFile, ResolvConf};
+use crate::connection::request::{Request, SiteRequests};
+use crate::connection::{Client, PortProbe, StoppedContainer};
+use crate::container::{Container, HostsFile, ResolvConf, ServerAnswer};
 use crate::detail::Detail;
 use crate::engine::{DaemonJson, EngineProcess, EngineService, Info, Ping, ServiceManager, Version};
 use crate::events::Events;
@@ -275,6 +275,14 @@ declare! {
         join: Join = Join(Join, "join.json", RawArtifact::json);
         /// The request of `why URL`.
         request: Request = Request(Connections, "request.json", RawArtifact::json);
+        /// The requests for the configured URLs, and those of `--sites`.
+        site_requests: SiteRequests = SiteRequests(Connections, "site-requests.json", RawArtifact::json);
+        /// The connections of a manager to the published ports of all nodes.
+        port_probes: Vec<PortProbe> = PortProbes(Connections, "port-probes.json", RawArtifact::json);
+        /// The plain containers that served the swarm and no longer run.
+        stopped: Vec<StoppedContainer> = Stopped(Connections, "stopped.json", RawArtifact::json);
+        /// What its name servers answer, where the user asks about the node.
+        name_servers: Vec<ServerAnswer> = NameServers(Connections, "name-servers.json", RawArtifact::json);
         /// What its tasks use, beside their limits.
         usage: Vec<Usage> = Usage(Connections, "usage.json", RawArtifact::json);
         /// Where its unanswered probes end.

@@ -10,7 +10,7 @@ use swarm_diagnosis::why::{Question, explain};
 use swarm_diagnosis::{Examination, show};
 use swarm_examine::asking;
 use swarm_model::CheckContext;
-use swarm_options::{Moment, Scope};
+use swarm_options::{Gate, Moment, Scope};
 use swarm_report::{Format as _, Human, Page};
 use swarm_terminal::Terminal;
 use swarm_terminal::error::ExpectedError;
@@ -20,28 +20,36 @@ const WIDE: Terminal = Terminal { width: 1000, ..Terminal::PLAIN };
 
 pub(super) struct Answers {
     scope: Scope,
-    /// Bundles are read and judged once.
+    policy: Policy,
+    /// Bundles are judged once, unless a question adds a URL or a connection.
     recorded: Option<Arc<Examination>>,
 }
 
 impl Answers {
     pub(super) async fn new(scope: &Scope) -> Result<Self, ExpectedError> {
-        let recorded = if scope.bundle.is_empty() {
-            None
-        } else {
-            Some(Arc::new(swarm_examine::examination(scope, None).await?))
-        };
-        let mut scope = scope.clone();
+        let policy = Policy::of(
+            &Gate { config: std::env::var_os("SWARM_DOCTOR_CONFIG").map(Into::into), ..Gate::default() },
+            &[],
+        )?;
+        let mut scope =
+            Scope { source: swarm_examine::masking_listed(&scope.source, &policy), ..scope.clone() };
         scope.source.swarm_only = true;
-        Ok(Self { scope, recorded })
+        let mut answers = Self { scope, policy, recorded: None };
+        if !answers.scope.bundle.is_empty() {
+            answers.recorded = Some(answers.examine(None).await?);
+        }
+        Ok(answers)
     }
 
     async fn examine(&self, question: Option<Question>) -> Result<Arc<Examination>, ExpectedError> {
-        if let Some(recorded) = &self.recorded {
+        let adds_subject = matches!(question, Some(Question::Url(_) | Question::Connection { .. }));
+        if let (Some(recorded), false) = (&self.recorded, adds_subject) {
             return Ok(Arc::clone(recorded));
         }
+        let policy =
+            self.policy.clone().for_question(question.as_ref().map(Question::interest).unwrap_or_default());
         let scope = question.map_or_else(|| self.scope.clone(), |question| asking(&self.scope, question));
-        swarm_examine::examination(&scope, None).await.map(Arc::new)
+        swarm_examine::examination_by(&scope, None, &policy).await.map(Arc::new)
     }
 
     pub(super) async fn answer(&self, call: Call) -> Result<String, ExpectedError> {

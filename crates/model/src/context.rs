@@ -7,9 +7,20 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use swarm_catalogue::KnownErrors;
+use swarm_facts::connection::Connection;
+use swarm_facts::connection::request::Url;
 use swarm_facts::link::Peer;
 use swarm_facts::swarm::Node;
 use swarm_facts::{Gap, Host, NodeId, NodeName, SignedDuration, Snapshot, Timestamp};
+
+/// What a question adds to the subjects of a run. A bundle that was written without the question lacks it.
+#[derive(Clone, Debug, Default)]
+pub struct Interest {
+    /// A URL, of which a bundle may have only the digest.
+    pub url: Option<Url>,
+    /// A connection, which no setting of the client needs to name.
+    pub connection: Option<Connection>,
+}
 
 /// What a check sees.
 pub struct CheckContext<'a> {
@@ -27,6 +38,8 @@ pub struct CheckContext<'a> {
     pub examined: &'a [NodeName],
     /// Those of them whose firewall was read.
     pub with_firewall: &'a [NodeName],
+    /// What the user asks about.
+    pub interest: Interest,
     /// Look-ups in the lists of the snapshot.
     pub index: Index,
 }
@@ -43,6 +56,7 @@ impl<'a> CheckContext<'a> {
             roster: None,
             examined: &[],
             with_firewall: &[],
+            interest: Interest::default(),
             index: Index::default(),
         }
     }

@@ -73,6 +73,12 @@ pub struct Finding {
     pub rests_on: Vec<Condition>,
     /// A service that the subject depends on. An error of that service becomes the cause.
     pub needs: Option<Subject>,
+    /// Limits a finding about a proxy to its routes to these workloads.
+    pub leads_to: Vec<Subject>,
+    /// The connections that it is about, each as the client and its `HOST:PORT`.
+    pub connections: Vec<(String, String)>,
+    /// The digests of the URLs whose requests it is about.
+    pub urls: Vec<String>,
     /// The nodes on which it shows. A problem of one of them may be the cause.
     pub on_nodes: Vec<NodeName>,
     /// Limits a finding about a node to its paths to these peers. Empty means all peers.

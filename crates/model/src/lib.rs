@@ -7,6 +7,7 @@
 
 #[macro_use]
 pub mod remedies;
+pub mod requests;
 pub mod settling;
 
 mod check;
@@ -43,7 +44,7 @@ pub mod workloads;
 
 pub use check::{BuiltIn, Check, CheckResult, Meta, Run, Str};
 pub use conditions::{Condition, Role};
-pub use context::CheckContext;
+pub use context::{CheckContext, Interest};
 pub use finding::{Confidence, Evidence, Finding, Findings, Flow, Subject};
 pub use firewall_change::FirewallChange;
 pub use index::Index;

@@ -68,6 +68,7 @@ impl From<Fix> for Run {
             fleet: Fleet::default(),
             bundle: Vec::new(),
             save: None,
+            sites: false,
             output,
             gate: Gate::default(),
             wait: None,

@@ -45,6 +45,11 @@ pub struct Run {
     /// Also save the collected facts as a bundle
     #[arg(long, value_name = "PATH", conflicts_with = "bundle", help_heading = "Source options")]
     pub save: Option<PathBuf>,
+    /// Also request the start page of each site
+    ///
+    /// The sites are those in the routes of the proxies. One that a request would wake, or that has a login or a rate limit, is left out.
+    #[arg(long, conflicts_with = "bundle", help_heading = "Source options")]
+    pub sites: bool,
     /// How the report is written.
     #[command(flatten)]
     pub output: Output,
@@ -295,6 +300,11 @@ pub struct Serve {
     /// Maximum age of a report before the checks run again
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = values::duration, help_heading = "Server options")]
     pub fresh: Duration,
+    /// Also request the start page of each site
+    ///
+    /// The sites are those in the routes of the proxies. One that a request would wake, or that has a login or a rate limit, is left out.
+    #[arg(long, help_heading = "Source options")]
+    pub sites: bool,
     /// Where changes are sent.
     #[command(flatten)]
     pub notify: super::Notify,

@@ -79,6 +79,12 @@ pub struct Source {
     /// A node that serves the port of that URL
     #[arg(long, value_name = "ADDRESS", hide = true)]
     pub request_at: Option<std::net::IpAddr>,
+    /// A URL of the configuration that each node requests
+    #[arg(long = "request-listed", value_name = "URL", hide = true)]
+    pub listed_urls: Vec<swarm_facts::connection::request::Url>,
+    /// Have each node request the sites that it finds
+    #[arg(long, hide = true)]
+    pub request_sites: bool,
     /// A URL whose secret parts are taken out of logs
     #[arg(long = "mask-url", value_name = "URL", hide = true)]
     pub masked_urls: Vec<swarm_facts::connection::request::Url>,

@@ -23,12 +23,32 @@ pub struct WhyArgs {
     /// Run it after `docker stack deploy`. It exits with 0 once the new version runs, with 1 if it has failed, and with 3 if the time is over.
     #[arg(long, value_name = "DURATION", value_parser = super::values::duration, requires = "subject", conflicts_with_all = ["target", "bundle", "save"])]
     pub wait: Option<std::time::Duration>,
+    /// With --wait, also request the start page of each site
+    ///
+    /// The sites are those in the routes of the proxies. One that a request would wake, or that has a login or a rate limit, is left out.
+    #[arg(long, requires = "wait")]
+    pub sites: bool,
     /// What is examined.
     #[command(flatten)]
     pub scope: Scope,
     /// Also save the collected facts as a bundle
     #[arg(long, value_name = "PATH", conflicts_with = "bundle", help_heading = "Source options")]
     pub save: Option<PathBuf>,
+    /// Configuration file
+    ///
+    /// The default is /etc/swarm-doctor.toml, if it exists.
+    #[arg(
+        long,
+        value_name = "PATH",
+        env = "SWARM_DOCTOR_CONFIG",
+        hide_env = true,
+        hide_short_help = true,
+        help_heading = "Source options"
+    )]
+    pub config: Option<PathBuf>,
+    /// Where rules are.
+    #[command(flatten)]
+    pub rules: super::RuleFolders,
     /// How the answer is written.
     #[command(flatten)]
     pub output: TableOutput,

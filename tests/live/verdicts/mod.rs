@@ -315,6 +315,8 @@ fn collected(machine: &Machine) -> Ruleset {
             connections: Vec::new(),
             request: None,
             request_at: None,
+            listed_urls: Vec::new(),
+            sites: false,
             masked_urls: Vec::new(),
             swarm_only: false,
             focus: None,

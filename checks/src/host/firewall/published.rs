@@ -17,7 +17,7 @@ use swarm_model::networks::gateway_bridge::working;
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::host) struct Published<'a> {
     pub(in crate::host) service: &'a str,
-    port: u16,
+    pub(in crate::host) port: u16,
     pub(in crate::host) protocol: Protocol,
     /// The address and port of the task, where the port bypasses the routing mesh.
     task: Option<SocketAddr>,
@@ -186,6 +186,15 @@ pub(in crate::host) fn published_ports<'a>(
             port: port.published,
             protocol: Protocol::Tcp,
             task: Some(SocketAddr::new(addr, port.target)),
+        }));
+    }
+    for plain in host.clients.peek().into_iter().flatten() {
+        let Some(addr) = plain.outer_address.filter(|addr| subnet.covers(*addr)) else { continue };
+        ports.extend(plain.published.iter().map(|(port, inside)| Published {
+            service: &plain.name,
+            port: *port,
+            protocol: Protocol::Tcp,
+            task: Some(SocketAddr::new(addr, *inside)),
         }));
     }
     Ok(ports)

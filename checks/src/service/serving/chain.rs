@@ -25,12 +25,11 @@ pub fn servers<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Vec<Se
     servers
 }
 
-/// A service, and behind it each next one that is seen to fail too. `has_error` says whether a check has found a service broken.
+/// A service, and behind it each next one that is seen to fail too.
 pub fn chain<'a, 'c>(
     first: &'c ClientService<'a>,
     symptom: Symptom,
     callers: &'c [ClientService<'a>],
-    has_error: &dyn Fn(&str) -> bool,
     ctx: &CheckContext<'a>,
 ) -> Vec<&'c ClientService<'a>> {
     let (mut chain, mut last) = (vec![first], first);
@@ -42,9 +41,7 @@ pub fn chain<'a, 'c>(
         // A proxy in front of this service only repeats its failures.
         let calls_back =
             |server: &ClientService<'a>| servers(server, ctx).iter().any(|called| called.name == last.name);
-        let Some(next) = new.find(|server| {
-            !calls_back(server) && (has_error(server.name) || is_failing(server, symptom, ctx))
-        }) else {
+        let Some(next) = new.find(|server| !calls_back(server) && is_failing(server, symptom, ctx)) else {
             break;
         };
         chain.push(next);

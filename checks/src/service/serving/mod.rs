@@ -1,9 +1,9 @@
-//! Why a service that runs does not serve its requests. `service/requests-failing` and `why URL` share this.
+//! Why a service that runs does not serve its requests. `service/requests-failing` and `service/request-failed` share this.
 
 mod chain;
 mod limits;
+mod named_setting;
 mod overload;
-mod pointer;
 mod route;
 mod setting;
 mod waiting;
@@ -11,9 +11,9 @@ mod waiting;
 pub use chain::{chain, servers};
 pub use limits::{blocking_limit, describe as describe_gauge, usage_of};
 pub(super) use limits::{raise, state};
+pub(super) use named_setting::{name_port_setting, name_quoted_setting};
 pub use overload::overload;
-pub use pointer::point;
-pub use route::unrouted;
+pub use route::{scaled_down, unrouted};
 
 use super::reasons::reason;
 use swarm_catalogue::claim::Writer;
@@ -148,7 +148,7 @@ fn answering<'a>(error: &str, caller: &ClientService<'a>, ctx: &CheckContext<'a>
 }
 
 /// A line of a log without the date and the time at its start.
-fn without_time(line: &str) -> &str {
+pub(super) fn without_time(line: &str) -> &str {
     let is_time = |word: &str| {
         word.len() >= 8 && word.chars().all(|char| char.is_ascii_digit() || "-/:.,TZ+[]".contains(char))
     };

@@ -3,10 +3,12 @@
 use super::super::traefik_proxy::Traefik;
 use super::{Hypothesis, without_time};
 use strsim::levenshtein;
+use swarm_facts::connection::Proxy;
 use swarm_facts::connection::request::{Routed, Routing, Url};
 use swarm_facts::connection::router::Router;
+use swarm_facts::connection::routes::Route;
 use swarm_facts::service::Service;
-use swarm_model::paths::ClientService;
+use swarm_model::paths::{ClientService, Server, place_of, workload_of};
 use swarm_model::{CheckContext, Effect, Step, Target, shell_quote};
 
 /// How many letters of a host in a rule may be wrong.
@@ -28,8 +30,114 @@ pub fn unrouted<'a>(
             of_nginx(proxy.name, url, routing)?.with_update(proxy.service, has_new_config, ctx),
         ));
     }
-    let options = Traefik::find(proxy.service?, ctx)?.settings()?;
+    let routes = proxy.routing().map_or(&[][..], |table| &table.routes);
+    let is_in_file = routes.iter().any(|route| route.file.is_some() && route.names_host(url));
+    let by_labels = if is_in_file { None } else { in_labels(proxy, url, ctx) };
+    by_labels.or_else(|| in_table(proxy, routes, url, ctx))
+}
+
+/// The lead for a service that is meant to answer, and was stopped.
+pub fn scaled_down(service: &Service) -> Hypothesis {
+    let remedy = remedy!("service/scale-up", Target::AnyManager, service = service.name);
+    Hypothesis::reason(format!(" because {} is scaled to 0", service.name), remedy)
+}
+
+/// What the routes of any proxy lack for a URL.
+fn in_table<'a>(
+    proxy: &ClientService<'a>,
+    routes: &'a [Route],
+    url: &Url,
+    ctx: &CheckContext<'a>,
+) -> Option<(&'a str, Hypothesis)> {
+    let correct = |route: &'a Route, clause: String, advice: String| {
+        let remedy = remedy!("paths/correct-route", proxy.node(), route, advice, place = place_of(route));
+        Some((workload_of(route, proxy, ctx), Hypothesis::reason(clause, remedy)))
+    };
+    let port = proxy
+        .published()
+        .into_iter()
+        .find(|(published, _)| *published == url.port)
+        .map_or(url.port, |(_, inside)| inside);
+    let is_traefik = proxy.routing()?.proxy == Proxy::Traefik;
+    let fit = |route: &Route| {
+        (
+            url.path.starts_with(&route.path),
+            route.has_port(port),
+            !is_traefik || route.tls == url.tls,
+            route.is_loaded != Some(false),
+        )
+    };
+    let Some(route) = routes.iter().filter(|route| route.names_host(url)).max_by_key(|route| fit(route))
+    else {
+        let is_open = |route: &Route| {
+            route.hosts.is_empty()
+                && route.is_loaded != Some(false)
+                && (!route.backends.is_empty() || routes.len() == 1)
+        };
+        if routes.iter().any(is_open) {
+            return None;
+        }
+        let mut stopped = ctx
+            .snapshot
+            .hosts
+            .iter()
+            .flat_map(|host| host.stopped.items().iter().map(move |container| (host, container)));
+        if let Some((host, container)) =
+            stopped.find(|(_, container)| container.hosts.iter().any(|site| url.is_for(site)))
+        {
+            let name = container.name.as_str();
+            let clause = format!(" because the container {name} has stopped");
+            return Some((name, Hypothesis::reason(clause, remedy!("paths/start-container", host, name))));
+        }
+        let mut clause = format!(" because it has no route for {}", url.host);
+        let hosts = routes.iter().flat_map(|route| {
+            route.hosts.iter().map(move |host| (levenshtein(host, &url.host), host, route))
+        });
+        return match hosts.min_by_key(|(distance, ..)| *distance) {
+            Some((..=TYPOS, host, route)) => {
+                clause += &format!("; the closest is {host} in {}", place_of(route));
+                correct(route, clause, format!("write {} in place of {host}", url.host))
+            }
+            // The rule that Traefik rejects may be the one with this host.
+            _ => match routes.iter().find(|route| route.hosts.is_empty() && route.is_loaded == Some(false)) {
+                Some(route) => correct(route, clause, "correct the rule".to_owned()),
+                None => Some((
+                    proxy.name,
+                    check(proxy.name, clause, "the routes").with_update(proxy.service, false, ctx),
+                )),
+            },
+        };
+    };
+    let (flaw, advice) = match fit(route) {
+        (false, ..) => (format!("takes only paths below {}", route.path), "correct the path".to_owned()),
+        (_, false, ..) => {
+            (format!("is not served at port {}", url.port), format!("add a route at port {port}"))
+        }
+        (_, _, false, _) if url.tls => ("has no TLS".to_owned(), "add the key tls".to_owned()),
+        (_, _, false, _) => ("serves only https".to_owned(), "add a router without TLS".to_owned()),
+        (.., false) => ("is not loaded".to_owned(), "correct it".to_owned()),
+        _ => return None,
+    };
+    correct(route, format!(" because the route {route} in {} {flaw}", place_of(route)), advice)
+}
+
+fn in_labels<'a>(
+    proxy: &ClientService<'a>,
+    url: &Url,
+    ctx: &CheckContext<'a>,
+) -> Option<(&'a str, Hypothesis)> {
+    let options = Traefik::all(ctx).into_iter().find(|traefik| traefik.name == proxy.name)?.settings()?;
     let service = meant(url, ctx.snapshot.services.items())?;
+    if service.replicas == Some(0) {
+        return Some((&service.name, scaled_down(service)));
+    }
+    if Server::of(service, &[], ctx).instances.is_empty() {
+        let remedy = remedy!("paths/ask-about-server", Target::AnyManager, server = service.name);
+        return Some((
+            &service.name,
+            Hypothesis::reason(format!(" because no task of {} runs", service.name), remedy),
+        ));
+    }
     let has_new_labels = service.edits.iter().any(|edit| edit.name.starts_with("traefik."));
     let lead = rejected(proxy, service).or_else(|| of_labels(service, url, &options))?;
     Some((&service.name, lead.with_update(Some(service), has_new_labels, ctx)))
@@ -106,7 +214,12 @@ fn of_labels(service: &Service, url: &Url, options: &[(String, String)]) -> Opti
     };
     let is_exposed =
         !options.iter().any(|(option, value)| option.ends_with(".exposedbydefault") && value == "false");
-    if !service.labels.get("traefik.enable").map_or(is_exposed, |value| value.eq_ignore_ascii_case("true")) {
+    if !service
+        .labels
+        .get("traefik.enable")
+        .or(service.container_labels.get("traefik.enable"))
+        .map_or(is_exposed, |value| value.eq_ignore_ascii_case("true"))
+    {
         return lacks("traefik.enable", "true");
     }
     let routers = Router::all(std::slice::from_ref(service));

@@ -168,6 +168,12 @@ pub(super) struct Names {
 }
 
 impl Names {
+    fn sites<'a>(&mut self, hosts: impl Iterator<Item = &'a String>) {
+        let names = hosts.filter(|host| host.parse::<std::net::IpAddr>().is_err());
+        let names = names.map(|host| host.trim_start_matches(['*', '.']).trim_start_matches("tasks."));
+        self.hosts.extend(names.filter(|name| !name.is_empty()).map(str::to_owned));
+    }
+
     pub(super) fn learn(&mut self, bundle: &Bundle, snapshot: &Snapshot) {
         self.nodes.insert(bundle.manifest.host.to_string());
         for node in snapshot.nodes.get().iter().flat_map(|nodes| nodes.iter()) {
@@ -186,6 +192,15 @@ impl Names {
             }
             for client in host.clients.get().iter().flat_map(|all| all.iter()) {
                 self.service(client.label());
+                client.image.iter().for_each(|image| self.image(image));
+                for route in client.routing.iter().flat_map(|table| &table.routes) {
+                    self.others.extend(
+                        route.name.split('@').next().filter(|name| !name.is_empty()).map(str::to_owned),
+                    );
+                    route.owner.iter().for_each(|owner| self.service(owner));
+                    let hosts = route.hosts.iter().chain(route.backends.iter().map(|backend| &backend.host));
+                    self.sites(hosts);
+                }
                 self.networks.extend(client.attachments.iter().map(|it| it.name.clone()));
                 let named = client
                     .dependencies
@@ -193,6 +208,15 @@ impl Names {
                     .filter(|it| !it.is_loopback() && it.host.parse::<std::net::IpAddr>().is_err());
                 named.for_each(|it| self.service(it.host.trim_start_matches("tasks.")));
             }
+            for stopped in host.stopped.items() {
+                self.service(&stopped.name);
+                self.image(&stopped.image);
+                self.networks.extend(stopped.networks.iter().cloned());
+                self.sites(stopped.hosts.iter());
+            }
+            let requests =
+                host.site_requests.peek().into_iter().flat_map(|all| &all.sent).chain(host.request.peek());
+            self.sites(requests.filter_map(|request| Some(&request.url.as_ref()?.host)));
             for app in host.apps.get().iter().flat_map(|apps| &apps.apps) {
                 self.service(&app.service_name);
                 self.image(&app.image);

@@ -1,11 +1,15 @@
 //! The names of the swarm as this node knows them, so that no other name is sent to a DNS server.
 
+use super::listed::Listed;
 use crate::Session;
+use crate::engine_api::running;
+use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use swarm_facts::artifact;
-use swarm_facts::connection::{Client, Dependency, Origin};
+use swarm_facts::connection::routes::Labelled;
+use swarm_facts::connection::{Dependency, Origin};
 use swarm_facts::container::Attachment;
 use swarm_facts::network::{EndpointRecord, Network};
 use swarm_facts::service::Service;
@@ -17,6 +21,9 @@ const SERVICES_WITHIN: Duration = Duration::from_millis(700);
 pub(crate) struct Directory {
     networks: Vec<Network>,
     services: Vec<Service>,
+    /// The position of each service, by name.
+    positions: HashMap<String, usize>,
+    containers: Vec<Listed>,
     swarm_only: bool,
 }
 
@@ -28,14 +35,55 @@ impl Directory {
     async fn read(session: &Session) -> Self {
         let services =
             tokio::time::timeout(session.patience(SERVICES_WITHIN), session.fact::<artifact::Services>());
-        let (networks, services) = tokio::join!(session.fact::<artifact::Networks>(), services);
+        let (networks, services, containers) =
+            tokio::join!(session.fact::<artifact::Networks>(), services, running::all(session));
         let services = services.map(|services| services.items().to_vec()).unwrap_or_default();
-        Self { networks: networks.items().to_vec(), services, swarm_only: session.options.swarm_only }
+        Self {
+            networks: networks.items().to_vec(),
+            positions: services.iter().map(|service| service.name.clone()).zip(0..).collect(),
+            containers: containers.unwrap_or_default(),
+            services,
+            swarm_only: session.options.swarm_only,
+        }
     }
 
     /// The services; none on a worker.
     pub(crate) fn services(&self) -> &[Service] {
         &self.services
+    }
+
+    pub(super) fn service(&self, name: &str) -> Option<&Service> {
+        self.services.get(*self.positions.get(name)?)
+    }
+
+    /// The running containers of this node.
+    pub(crate) fn containers(&self) -> &[Listed] {
+        &self.containers
+    }
+
+    /// The names of the overlays that plain containers can join.
+    pub(super) fn attachable_overlays(&self) -> Vec<&str> {
+        let overlays =
+            self.networks.iter().filter(|network| network.driver == "overlay" && network.attachable);
+        overlays.map(|network| network.name.as_str()).collect()
+    }
+
+    /// The services and the containers of this node, with their labels.
+    pub(super) fn labelled(&self) -> Vec<Labelled<'_>> {
+        let mut labelled = Vec::new();
+        for Service { name, labels, updated, .. } in &self.services {
+            labelled.push(Labelled { name, labels, is_container: false, changed: *updated });
+        }
+        for container in self.containers.iter().filter(|container| !container.is_starting()) {
+            let Some(labels) = &container.labels else { continue };
+            labelled.push(Labelled {
+                name: container.workload(),
+                labels,
+                is_container: true,
+                changed: container.created(),
+            });
+        }
+        labelled
     }
 
     /// The endpoints behind a name on the networks of a container.
@@ -48,11 +96,9 @@ impl Directory {
         let shared =
             self.networks.iter().filter(|it| !it.ingress && own.iter().any(|own| own.network == it.id));
         shared.flat_map(move |network| {
-            network.records.iter().flatten().filter(move |record| {
-                match self.services.iter().find(|service| service.name == record.service) {
-                    Some(service) => service.goes_by(name, network.id.as_str()) || service.has_hostname(host),
-                    None => record.may_go_by(name),
-                }
+            network.records.iter().flatten().filter(move |record| match self.service(&record.service) {
+                Some(service) => service.goes_by(name, network.id.as_str()) || service.has_hostname(host),
+                None => record.may_go_by(name),
             })
         })
     }
@@ -82,7 +128,12 @@ impl Directory {
 
     /// The addresses of the tasks behind a name.
     pub(super) fn tasks(&self, host: &str, own: &[Attachment]) -> Vec<IpAddr> {
-        self.endpoints(host, own).map(|record| record.addr).collect()
+        let Ok(addr) = host.parse::<IpAddr>() else {
+            return self.endpoints(host, own).map(|record| record.addr).collect();
+        };
+        let shared = self.networks.iter().filter(|network| own.iter().any(|own| own.network == network.id));
+        let records = shared.flat_map(|network| network.records.iter().flatten());
+        records.map(|record| record.addr).filter(|known| *known == addr).collect()
     }
 
     /// The same with the VIPs.
@@ -93,11 +144,11 @@ impl Directory {
     }
 
     /// The services that a container with this image forwards to by their labels: Traefik's.
-    pub(super) fn routes_of(&self, image: &str, client: &Client) -> Vec<Dependency> {
+    pub(super) fn routes_of(&self, image: &str, proxy: &str) -> Vec<Dependency> {
         if swarm_facts::service::base_name(image) != "traefik" {
             return Vec::new();
         }
-        let others = self.services.iter().filter(|service| service.name != client.service);
+        let others = self.services.iter().filter(|service| service.name != proxy);
         let route = |service: &Service| {
             Some(Dependency::new(&service.name, Some(service.traefik_port()?.1), Origin::Label))
         };

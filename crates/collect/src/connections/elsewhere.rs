@@ -2,20 +2,26 @@
 
 use super::directory::Directory;
 use super::files::{self, MAX_BYTES};
-use super::inspected::Mount;
+use super::inside::{connect_to, is_inner_backend};
+use super::inspected::{Mount, inspected};
 use super::loopback_ports;
 use super::output::{LAST_LINES, failures, note_requests};
+use super::proxy::{Configuration, note_rejections};
 use crate::engine_api::is_container_gone;
 use crate::log_driver::{ensure_readable, is_removed};
+use crate::netns::Process;
 use crate::swarm_config::config;
 use crate::{Session, join_all, spawn_detached};
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 use swarm_facts::connection::{
     self, Client, Line, Proxy, add_failures, announced, errors, loopback_line, of_files,
 };
+use swarm_facts::container::{Connect, HostsFile};
+use swarm_facts::link::Outcome;
 use swarm_facts::service::{Service, Task};
 use swarm_facts::swarm::NodeState;
 use swarm_facts::{NodeId, SignedDuration, TaskState, Timestamp, artifact};
@@ -24,7 +30,7 @@ use swarm_facts::{NodeId, SignedDuration, TaskState, Timestamp, artifact};
 const MAX_SERVICES: usize = 32;
 
 /// The most configs of a service that are read.
-const MAX_CONFIGS: usize = 8;
+pub(super) const MAX_CONFIGS: usize = 8;
 
 /// If a node takes longer, the output of its task is unknown.
 const LOG_TIMEOUT: Duration = Duration::from_millis(1500);
@@ -59,6 +65,7 @@ pub(super) async fn clients(
     chosen.sort_by_cached_key(|task| {
         Reverse((
             others.get(&task.service).is_some_and(|service| session.is_in_focus(&service.name)),
+            others.get(&task.service).is_some_and(|service| !service.ports.is_empty()),
             task.since,
         ))
     });
@@ -67,6 +74,54 @@ pub(super) async fn clients(
         Some(client(session, directory, tasks, others.get(&task.service)?, task, is_here))
     });
     join_all(read).await.into_iter().flatten().collect()
+}
+
+/// Tries the backends of the proxies on other nodes, each from a container of this node that shares its networks.
+pub(super) async fn probe_routes(
+    session: &Session,
+    others: &mut [Client],
+    here: &[Client],
+    directory: &Arc<Directory>,
+) {
+    let probe = async |proxy: &mut Client| {
+        let table = proxy.routing.clone()?;
+        let networks = &directory.service(&proxy.service)?.networks;
+        let shared = |client: &Client| {
+            let mut attachments = client.attachments.clone();
+            attachments.retain(|attachment| networks.iter().any(|id| id == attachment.network.as_str()));
+            attachments
+        };
+        let neighbour =
+            here.iter().filter(|client| client.unseen.is_none()).max_by_key(|client| shared(client).len())?;
+        let (id, attachments) = (neighbour.container.clone(), shared(neighbour));
+        let pid = inspected(session, &id).await.ok()?.state.pid;
+        let (mut dependencies, directory) = (proxy.dependencies.clone(), Arc::clone(directory));
+        let probed = spawn_detached(move || {
+            let backends = dependencies.iter_mut().filter(|backend| {
+                table.leading_to(backend).next().is_some()
+                    && !directory.tasks(&backend.host, &attachments).is_empty()
+            });
+            connect_to(
+                backends.collect(),
+                &Process::new(pid, &id)?,
+                &HostsFile::default(),
+                &directory,
+                &attachments,
+            )?;
+            Ok(dependencies)
+        });
+        proxy.dependencies = probed.await.ok()?;
+        // A refusal comes from the server. Any other failure may be the neighbour's own.
+        for dependency in &mut proxy.dependencies {
+            let is_answered =
+                |connect: &Connect| matches!(connect.outcome, Outcome::Open | Outcome::Refused { .. });
+            dependency
+                .probe
+                .take_if(|probe| probe.resolved.is_err() || !probe.connects.iter().all(is_answered));
+        }
+        Some(())
+    };
+    join_all(others.iter_mut().map(probe)).await;
 }
 
 /// How well the output of a task shows the state of its service; `None` where it does not.
@@ -115,6 +170,7 @@ async fn client(
         dependencies: service.named_servers(),
         announced: announced(Line::all(&output)),
         unread_output,
+        started: task.since,
         ..Client::default()
     };
     let (repeated, logged) = errors(Line::all(&output), session.taken);
@@ -128,8 +184,12 @@ async fn client(
     let local = loopback_ports(&client.announced);
     let fails = failures(&output, session.taken).next().is_some()
         || client.present_errors().chain(&last_error).next().is_some();
-    let is_wanted =
-        |path: &str| fails || !local.is_empty() || Proxy::of_path(path).is_some() || path.contains("traefik");
+    let is_wanted = |path: &str| {
+        fails
+            || !local.is_empty()
+            || Proxy::of_path(path).is_some()
+            || Proxy::in_image(&service.image).is_some()
+    };
     let configs = service.configs.iter().filter(|it| is_wanted(&it.path)).take(MAX_CONFIGS);
     let mut texts: Vec<_> =
         join_all(configs.map(|it| config(session, it))).await.into_iter().flatten().collect();
@@ -149,13 +209,16 @@ async fn client(
     }
     client.quoted_setting = connection::quoted_setting(client.present_errors().chain(&last_error), &texts)
         .or_else(|| last_error.and_then(|_| connection::echoed_setting(&output, &texts)));
-    let read = |path: &str| texts.iter().find(|(own, _)| own == path).map(|(_, text)| text.clone());
-    client.traefik =
-        files::traefik(&service.image, &service.args, |name| service.env.get(name).cloned(), read);
-    let proxy = texts.iter().find_map(|(path, _)| Proxy::of_path(path));
-    client
-        .dependencies
-        .extend(proxy.map_or_else(|| of_files(&texts), |it| connection::upstreams(it, &texts)));
+    let proxy = Configuration::of_service(service, &texts, directory);
+    proxy.add_upstreams(&mut client.dependencies);
+    if proxy.files.is_empty() {
+        client.dependencies.extend(of_files(&texts));
+    }
+    client.traefik = proxy.static_file;
+    if let (Some(mut table), TaskState::Running) = (proxy.table, &task.state) {
+        note_rejections(&mut table, &output, session.taken);
+        client.routing = Some(table);
+    }
     client.loopback = loopback_line(&texts, &local).filter(|_| !local.is_empty());
     files::add_sources(&mut client, &binds, |path| Some(path.into()));
     add_failures(&mut client.dependencies, failures(&output, session.taken), |host| {
@@ -170,7 +233,12 @@ async fn client(
         called.flat_map(of_tasks).collect()
     });
     // What only looks like a host may be a secret.
-    client.dependencies.retain(|it| it.failure.is_some() || it.is_polled() || directory.knows(&it.host, &[]));
+    client.dependencies.retain(|it| {
+        it.failure.is_some()
+            || it.is_polled()
+            || directory.knows(&it.host, &[])
+            || is_inner_backend(it, client.routing.as_ref())
+    });
     Some(client)
 }
 

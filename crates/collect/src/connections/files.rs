@@ -5,8 +5,7 @@ use crate::netns::Process;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use swarm_facts::connection::{
-    AnonymousVolume, Client, Dependency, Origin, PROXY_FILES, Proxy, includes, is_settings_file,
-    traefik_files, traefik_options, traefik_routes,
+    AnonymousVolume, Client, Origin, is_settings_file, traefik_files, traefik_options,
 };
 
 /// The most files of a container that are read, and the most names in a folder.
@@ -40,55 +39,6 @@ pub(super) fn anonymous_volume(process: &Process, inspected: &Inspected) -> Opti
             inside: above.map(|it| it.destination.clone()),
         })
     })
-}
-
-/// The upstream servers of the proxy in the container.
-pub(super) fn upstreams(process: &Process) -> Vec<Dependency> {
-    of_proxies(process)
-        .iter()
-        .flat_map(|(proxy, files)| swarm_facts::connection::upstreams(*proxy, files))
-        .collect()
-}
-
-/// The paths and texts of the configuration of each proxy in the container.
-pub(super) fn of_proxies(process: &Process) -> Vec<(Proxy, Vec<(String, String)>)> {
-    let mut found = Vec::new();
-    for (proxy, main) in PROXY_FILES {
-        let folder = Path::new(main).parent().unwrap_or(Path::new("/"));
-        let (mut files, mut waiting) = (Vec::new(), vec![main.to_owned()]);
-        let mut seen = BTreeSet::new();
-        while let Some(path) = waiting.pop().filter(|_| seen.len() < MAX_FILES) {
-            let content = seen.insert(path.clone()).then(|| process.file(path.trim_start_matches('/')));
-            let Some(Ok(Some(content))) = content else { continue };
-            let text = String::from_utf8_lossy(&content).into_owned();
-            waiting.extend(
-                includes(proxy, &text).into_iter().flat_map(|it| matching(process, &folder.join(it))),
-            );
-            files.push((path, text));
-        }
-        found.push((proxy, files));
-    }
-    found
-}
-
-/// The servers in the files of a Traefik with these options.
-pub(super) fn traefik_upstreams(process: &Process, options: &[String]) -> Vec<Dependency> {
-    swarm_facts::connection::upstreams(Proxy::Traefik, &of_traefik_routes(process, options))
-}
-
-/// The paths and texts of those files.
-pub(super) fn of_traefik_routes(process: &Process, options: &[String]) -> Vec<(String, String)> {
-    let paths =
-        traefik_routes(options).map(|it| matching(process, &Path::new("/").join(it))).unwrap_or_default();
-    paths.into_iter().filter_map(|path| text(process, &path).map(|it| (path, it))).collect()
-}
-
-/// The files of the container that a path with wildcards in its last part stands for.
-fn matching(process: &Process, pattern: &Path) -> Vec<String> {
-    let name = pattern.file_name().and_then(|name| glob::Pattern::new(name.to_str()?).ok());
-    let Some((folder, name)) = pattern.parent().zip(name) else { return Vec::new() };
-    let names = process.list(folder, MAX_FILES).into_iter().filter(|it| name.matches(it));
-    names.map(|name| folder.join(name).display().to_string()).collect()
 }
 
 /// The static configuration of a Traefik in a file. `read` gives the text at a path.
@@ -144,7 +94,10 @@ pub(super) fn add_sources(
             Origin::File { at, .. } => Some(at),
             _ => None,
         });
-    for at in of_dependencies.chain(&mut client.loopback) {
+    let routes = client.routing.iter_mut().flat_map(|table| &mut table.routes);
+    for at in
+        of_dependencies.chain(&mut client.loopback).chain(routes.filter_map(|route| route.file.as_mut()))
+    {
         let Some(path) = real_path(&at.path) else { continue };
         let above = mounts
             .iter()

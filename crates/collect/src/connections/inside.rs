@@ -3,18 +3,23 @@
 use super::directory::Directory;
 use crate::netns::{Process, ask};
 use crate::probe::tcp;
-use crate::{join_all, sockets, why};
-use std::collections::BTreeSet;
+use crate::{join_at_most, sockets, why};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
 use swarm_facts::GapReason;
+use swarm_facts::connection::routes::RouteTable;
 use swarm_facts::connection::{Client, Dependency, Error, Failure, Origin, Probe};
 use swarm_facts::container::{Attachment, Connect, HostsFile};
 use swarm_facts::host::Listener;
 
 /// The most dependencies of a container that are probed, those with a failure first.
 const MAX_PROBES: usize = 32;
+/// The same for a proxy.
+const MAX_BACKENDS: usize = 512;
+/// The most connections that wait at once. Each takes two sockets, and a process usually may have 1,024.
+const MAX_WAITING: usize = 224;
 /// The most addresses of a name, and the most tasks behind it, that are probed.
 const MAX_ADDRESSES: usize = 4;
 /// Timeout of one connection.
@@ -46,6 +51,25 @@ pub(super) fn listeners(process: &Process) -> Result<Vec<Listener>, GapReason> {
     sockets::listeners_of(process.pid()).map_err(|error| why(&error, "list the sockets of the container"))
 }
 
+/// The address from which the namespace of this thread reaches other hosts. Connecting a UDP socket sends nothing.
+pub(super) fn outer_address() -> Option<IpAddr> {
+    const FOR_DOCUMENTATION: Ipv4Addr = Ipv4Addr::new(203, 0, 113, 1);
+    let socket = std::net::UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;
+    socket.connect((FOR_DOCUMENTATION, 9)).ok()?;
+    Some(socket.local_addr().ok()?.ip())
+}
+
+/// Whether a route leads to the dependency, and its host can only be inside the swarm or on its nodes.
+pub(super) fn is_inner_backend(dependency: &Dependency, routing: Option<&RouteTable>) -> bool {
+    let host = dependency.host.trim_start_matches("tasks.");
+    let is_inner = match host.parse::<IpAddr>() {
+        Ok(IpAddr::V4(addr)) => addr.is_private() || addr.is_loopback(),
+        Ok(IpAddr::V6(addr)) => addr.is_loopback(),
+        Err(_) => !host.contains('.') || host.ends_with(".docker.internal"),
+    };
+    is_inner && routing.is_some_and(|table| table.leading_to(dependency).next().is_some())
+}
+
 /// The addresses at which a program of the container may have tried a host.
 pub(super) fn addresses(
     host: &str,
@@ -64,7 +88,7 @@ pub(super) fn probe(
     hosts: &HostsFile,
     directory: &Directory,
 ) -> Result<(), GapReason> {
-    let Client { dependencies, attachments, .. } = client;
+    let Client { dependencies, attachments, routing, .. } = client;
     let addresses = |host: &str| addresses(host, hosts, directory, attachments);
     for addr in unanswered(&process.tcp_table()).into_iter().take(MAX_ADDRESSES) {
         let failure = Failure::new(Error::Unanswered, format!("a socket in SYN_SENT to {addr}"));
@@ -83,17 +107,45 @@ pub(super) fn probe(
     let is_tried = |it: &Dependency| it.failure.is_some() || it.origin == Origin::Asked || it.is_polled();
     dependencies.sort_by_cached_key(|it| (it.origin != Origin::Asked, !is_tried(it)));
     // What only looks like a host may be a secret, such as `admin:1234`.
-    dependencies.retain(|it| is_tried(it) || directory.knows(&it.host, attachments));
-    let is_probed = |it: &&mut Dependency| is_tried(it) || !directory.tasks(&it.host, attachments).is_empty();
+    let is_backend = |it: &Dependency| is_inner_backend(it, routing.as_ref());
+    dependencies.retain(|it| is_tried(it) || is_backend(it) || directory.knows(&it.host, attachments));
+    let is_probed = |it: &&mut Dependency| {
+        // The name of a service without tasks would be passed on to the DNS servers of the node.
+        is_tried(it)
+            || !directory.tasks(&it.host, attachments).is_empty()
+            || is_backend(it) && !directory.knows(&it.host, attachments)
+    };
     let mut probed: Vec<&mut Dependency> = dependencies
         .iter_mut()
         .filter(is_probed)
         .filter(|it| directory.may_contact(it, attachments))
-        .take(MAX_PROBES)
         .collect();
+    match routing {
+        Some(table) if probed.len() > MAX_BACKENDS => {
+            let what = format!("the proxy has {} backends, and a run tries {MAX_BACKENDS}", probed.len());
+            table.unread = Some(GapReason::Undecidable { what });
+            probed.truncate(MAX_BACKENDS);
+        }
+        Some(_) => {}
+        None => probed.truncate(MAX_PROBES),
+    }
     if probed.is_empty() {
         return Ok(());
     }
+    connect_to(probed, process, hosts, directory, attachments)?;
+    // A socket may have been opened during the probes.
+    client.listeners = listeners(process)?;
+    Ok(())
+}
+
+/// Gives each dependency a probe from inside the container.
+pub(super) fn connect_to(
+    probed: Vec<&mut Dependency>,
+    process: &Process,
+    hosts: &HostsFile,
+    directory: &Directory,
+    attachments: &[Attachment],
+) -> Result<(), GapReason> {
     let has_embedded_dns = text(process, "etc/resolv.conf").contains("127.0.0.11");
     process.enter()?;
     let failed = |error: io::Error| why(&error, "probe from the network namespace");
@@ -103,27 +155,37 @@ pub(super) fn probe(
     };
     let names: BTreeSet<String> =
         probed.iter().map(|it| it.host.clone()).filter(|host| fixed(host).is_empty()).collect();
-    let answers = if has_embedded_dns { ask(&Vec::from_iter(names)).map_err(failed)? } else { Vec::new() };
-    let one = async |dependency: &mut &mut Dependency| {
-        let answer =
-            answers.iter().find(|answer| answer.name == dependency.host).map(|answer| answer.result.clone());
-        // Other DNS servers are not asked, and know no service.
-        let Some(resolved) = Some(fixed(&dependency.host)).filter(|it| !it.is_empty()).map(Ok).or(answer)
-        else {
-            return;
+    let mut answers = BTreeMap::new();
+    // Other DNS servers are not asked, and know no service.
+    if has_embedded_dns {
+        for names in Vec::from_iter(names).chunks(MAX_WAITING) {
+            answers
+                .extend(ask(names).map_err(failed)?.into_iter().map(|answer| (answer.name, answer.result)));
+        }
+    }
+    let mut planned = Vec::new();
+    for dependency in probed {
+        let in_file = Some(fixed(&dependency.host)).filter(|addrs| !addrs.is_empty());
+        let Some(resolved) = in_file.map(Ok).or_else(|| answers.get(&dependency.host).cloned()) else {
+            continue;
         };
         let own = resolved.iter().flatten().copied().take(MAX_ADDRESSES);
         let tasks = directory.tasks(&dependency.host, attachments).into_iter().take(MAX_ADDRESSES);
-        let addrs: BTreeSet<IpAddr> = own.chain(tasks).collect();
-        let targets = addrs.into_iter().filter_map(|addr| Some(SocketAddr::new(addr, dependency.port?)));
-        let from_hosts_file = hosts.lines_for(&dependency.host).next().is_some();
-        dependency.probe =
-            Some(Probe { connects: join_all(targets.map(connect)).await, resolved, from_hosts_file });
-    };
+        let targets: BTreeSet<SocketAddr> =
+            own.chain(tasks).filter_map(|addr| Some(SocketAddr::new(addr, dependency.port?))).collect();
+        planned.push((dependency, resolved, targets));
+    }
+
+    // Many routes may lead to one server.
+    let all: BTreeSet<SocketAddr> = planned.iter().flat_map(|(.., targets)| targets).copied().collect();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
-    runtime.block_on(join_all(probed.iter_mut().map(one)));
-    // A socket may have been opened during the probes.
-    client.listeners = listeners(process)?;
+    let connects = all.into_iter().map(async |target| (target, connect(target).await));
+    let outcomes = BTreeMap::from_iter(runtime.block_on(join_at_most(MAX_WAITING, connects)));
+    for (dependency, resolved, targets) in planned {
+        let connects = targets.iter().filter_map(|target| outcomes.get(target).cloned()).collect();
+        let from_hosts_file = hosts.lines_for(&dependency.host).next().is_some();
+        dependency.probe = Some(Probe { connects, resolved, from_hosts_file });
+    }
     Ok(())
 }
 

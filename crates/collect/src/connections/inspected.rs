@@ -4,8 +4,8 @@ use crate::Session;
 use crate::log_driver::LogConfig;
 use serde::Deserialize;
 use std::collections::BTreeMap;
-use swarm_facts::connection::Client;
-use swarm_facts::{FactGroup, GapReason, Timestamp, artifact};
+use swarm_facts::container::Attachment;
+use swarm_facts::{ContainerId, FactGroup, GapReason, Timestamp, artifact};
 
 /// A container as the engine inspects it.
 #[derive(Default, Deserialize)]
@@ -19,11 +19,29 @@ pub(super) struct Inspected {
     pub(super) network_settings: NetworkSettings,
 }
 
+impl Inspected {
+    pub(super) fn attachments(&self) -> Vec<Attachment> {
+        let attachment = |(name, endpoint): (&String, &Endpoint)| Attachment {
+            network: endpoint.network.as_str().into(),
+            name: name.clone(),
+            addr: endpoint.addr.parse().ok(),
+            aliases: Vec::new(),
+        };
+        self.network_settings.networks.iter().flatten().map(attachment).collect()
+    }
+}
+
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct State {
     pub(super) pid: u32,
     pub(super) started_at: Option<Timestamp>,
+    pub(super) finished_at: Option<Timestamp>,
+    pub(super) exit_code: i64,
+    #[serde(rename = "OOMKilled")]
+    pub(super) oom_killed: bool,
+    pub(super) restarting: bool,
+    pub(super) error: String,
 }
 
 #[derive(Default, Deserialize)]
@@ -48,6 +66,20 @@ impl Config {
 pub(super) struct HostConfig {
     pub(super) log_config: LogConfig,
     pub(super) mounts: Option<Vec<AskedMount>>,
+    pub(super) port_bindings: Option<BTreeMap<String, Option<Vec<PortBinding>>>>,
+    pub(super) restart_policy: RestartPolicy,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct PortBinding {
+    pub(super) host_port: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct RestartPolicy {
+    pub(super) name: String,
 }
 
 /// A mount of the specification.
@@ -83,13 +115,13 @@ pub(super) struct Mount {
 }
 
 /// What the run knows of a task's container already, else the engine's answer. That of a plain container is not stored.
-pub(super) async fn inspected(session: &Session, client: &Client) -> Result<Inspected, GapReason> {
+pub(super) async fn inspected(session: &Session, id: &ContainerId) -> Result<Inspected, GapReason> {
     use artifact::Artifact as _;
-    let path = artifact::member(artifact::Containers::PATH, client.container.as_str());
+    let path = artifact::member(artifact::Containers::PATH, id.as_str());
     let known = session.artifacts(FactGroup::Containers).await.iter().find(|it| it.entry.artifact == path);
     match known.and_then(|it| serde_json::from_slice(it.content.as_deref()?).ok()) {
         Some(inspected) => Ok(inspected),
-        None => session.inspect_as(client.container.as_str()).await,
+        None => session.inspect_as(id.as_str()).await,
     }
 }
 

@@ -1,67 +1,49 @@
 //! What the running containers connect to, and whether they get there.
 //!
-//! A host is probed if it is a service or container on a shared network, if the container is seen to fail at it, or if the user
+//! A host is probed if it is a service or container on a shared network, if a route leads there, if the container is seen to fail at it, or if the user
 //! asks. Each probe is half-open: no server sees a connection.
 
 mod directory;
 mod elsewhere;
 mod files;
-mod get;
 mod inside;
 mod inspected;
+mod listed;
 mod output;
+mod proxy;
+pub(super) mod published;
 pub(super) mod request;
+pub(super) mod stopped;
 
 use super::{Artifact, ArtifactLocation, Session, spawn_detached};
 use crate::engine_api::running;
 use crate::join_at_most;
 use crate::log_driver::is_removed;
 pub(crate) use directory::Directory;
-use inspected::{Endpoint, existing_tag, inspected, is_image_id};
+use inspected::{existing_tag, inspected};
+use listed::Listed;
 use output::{failures, output};
-use serde::Deserialize;
+use proxy::Configuration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use swarm_facts::connection::{
-    Client, Dependency, Line, Origin, add_failures, errors, has_any_error, loopback_line, of_files,
+    Client, Dependency, Line, Origin, Proxy, add_failures, errors, has_any_error, loopback_line, of_files,
     of_settings, quoted_setting, sockets,
 };
-use swarm_facts::container::Attachment;
 use swarm_facts::host::{Listener, Protocol};
 use swarm_facts::swarm::LocalState;
-use swarm_facts::{ContainerId, GapReason, artifact};
+use swarm_facts::{GapReason, artifact};
 
 /// The most containers that are examined: one for each service, and each plain one.
 const MAX_CLIENTS: usize = 64;
+/// The most replicas on this node whose output is read, of a proxy or after a failed request.
+const MAX_REPLICAS: usize = 3;
 /// How many are examined at once, each on a separate thread.
 const PARALLEL: usize = 16;
 /// How long lost probes are followed at most.
 const FOLLOWED_WITHIN: Duration = Duration::from_secs(1);
-
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct Listed {
-    id: ContainerId,
-    #[serde(default)]
-    names: Option<Vec<String>>,
-    #[serde(default)]
-    labels: Option<BTreeMap<String, String>>,
-    /// The id of the image in place of its name, once the name stands for another one or for none.
-    #[serde(default)]
-    image: String,
-    #[serde(default)]
-    ports: Option<Vec<ListedPort>>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct ListedPort {
-    public_port: Option<u16>,
-    private_port: u16,
-    r#type: String,
-}
 
 pub(super) async fn clients(session: &Session) -> Vec<Artifact> {
     let place = ArtifactLocation::of::<artifact::Clients>("what the containers connect to");
@@ -97,12 +79,8 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, GapReason> {
     } else {
         running::all(session).await?
     };
-    let mut clients: Vec<Client> = listed.into_iter().map(Client::from).collect();
-    let is_asked =
-        |client: &Client| asked(session, client).next().is_some() || session.is_in_focus(&client.service);
-    clients.sort_by_cached_key(|client| (!is_asked(client), client.service.is_empty(), client.name.clone()));
-    let mut labels = BTreeSet::new();
-    clients.retain(|client| labels.insert(client.label().to_owned()));
+    let clients = in_order(session, listed, may_have_failed);
+    let labels: BTreeSet<String> = clients.iter().map(|client| client.label().to_owned()).collect();
     let directory = Directory::of(session).await;
     let one = async |(at, client): (usize, Client)| {
         let unseen = match () {
@@ -120,27 +98,30 @@ async fn examine_all(session: &Session) -> Result<Vec<Client>, GapReason> {
         Client { unseen: Some(unseen), ..client }
     };
     let here = join_at_most(PARALLEL, clients.into_iter().enumerate().map(one));
-    let (mut clients, others) = tokio::join!(here, elsewhere::clients(session, directory, &labels));
+    let (mut clients, mut others) = tokio::join!(here, elsewhere::clients(session, directory, &labels));
+    elsewhere::probe_routes(session, &mut others, &clients, directory).await;
     clients.extend(others);
     Ok(clients)
 }
 
-impl From<Listed> for Client {
-    fn from(listed: Listed) -> Self {
-        let name = listed.names.into_iter().flatten().next().unwrap_or_default();
-        let service = listed.labels.and_then(|mut labels| labels.remove("com.docker.swarm.service.name"));
-        let name = name.trim_start_matches('/').to_owned();
-        let replaced_image = Some(listed.image).filter(|image| is_image_id(image));
-        let ports = listed.ports.into_iter().flatten().filter(|it| it.r#type == "tcp" && service.is_none());
-        Self {
-            published: ports.filter_map(|it| Some((it.public_port?, it.private_port))).collect(),
-            container: listed.id,
-            name,
-            service: service.unwrap_or_default(),
-            replaced_image,
-            ..Self::default()
+/// The containers to examine, the most telling first.
+fn in_order(session: &Session, mut listed: Vec<Listed>, may_have_failed: bool) -> Vec<Client> {
+    listed.sort_by(|one, other| one.name().cmp(other.name()));
+    let mut replicas: BTreeMap<&str, usize> = BTreeMap::new();
+    let mut ranked = Vec::new();
+    for container in &listed {
+        let client = container.client();
+        let replica = *replicas.entry(container.workload()).and_modify(|count| *count += 1).or_default();
+        let is_proxy = Proxy::in_image(&container.image).is_some();
+        if replica == 0 || replica < MAX_REPLICAS && (is_proxy || may_have_failed) {
+            let is_asked = asked(session, &client).next().is_some() || session.is_in_focus(client.label());
+            let is_entrance = !container.public_ports().is_empty();
+            ranked.push(((replica, !is_asked, !is_entrance, !is_proxy, client.service.is_empty()), client));
         }
     }
+    ranked.sort_by_key(|(rank, _)| *rank);
+    ranked.truncate(replicas.len().max(MAX_CLIENTS));
+    ranked.into_iter().map(|(_, client)| client).collect()
 }
 
 fn asked<'a>(session: &'a Session, client: &'a Client) -> impl Iterator<Item = Dependency> + 'a {
@@ -159,22 +140,25 @@ async fn examine(
     mut client: Client,
     directory: Arc<Directory>,
 ) -> Result<Client, GapReason> {
-    let inspected =
-        inspected(session, &client).await.map_err(|why| if is_removed(&why) { ended() } else { why })?;
+    let inspected = inspected(session, &client.container)
+        .await
+        .map_err(|why| if is_removed(&why) { ended() } else { why })?;
     if client.replaced_image.take().is_some() && !client.service.is_empty() {
         client.replaced_image = existing_tag(session, &inspected.config.image).await;
     }
-    let attachment = |(name, endpoint): (&String, &Endpoint)| Attachment {
-        network: endpoint.network.as_str().into(),
-        name: name.clone(),
-        addr: endpoint.addr.parse().ok(),
-        aliases: Vec::new(),
-    };
-    client.attachments = inspected.network_settings.networks.iter().flatten().map(attachment).collect();
+    client.attachments = inspected.attachments();
+    client.started = inspected.state.started_at;
+    let overlays = directory.attachable_overlays();
+    let is_on_overlay =
+        client.attachments.iter().any(|attachment| overlays.contains(&attachment.name.as_str()));
+    let is_entrance = Proxy::in_image(&inspected.config.image).is_some() && !client.published.is_empty();
+    if client.service.is_empty() && (is_on_overlay || is_entrance) {
+        client.image = Some(inspected.config.image.clone());
+    }
     let env = inspected.config.env.iter().flatten().filter_map(|variable| variable.split_once('='));
     client.dependencies = asked(session, &client).collect();
     client.dependencies.extend(of_settings(env, inspected.args.iter().flatten()));
-    client.dependencies.extend(directory.routes_of(&inspected.config.image, &client));
+    client.dependencies.extend(directory.routes_of(&inspected.config.image, &client.service));
     let (start, output) = match output(session, &client, &inspected).await {
         Ok(texts) => texts,
         Err(why) if is_removed(&why) => return Err(ended()),
@@ -187,7 +171,7 @@ async fn examine(
     output::note_requests(&mut client, &output, session);
     let taken = session.taken;
     spawn_detached(move || {
-        if !client.service.is_empty() {
+        if !client.service.is_empty() || client.image.is_some() {
             let lines = Line::all(&start).chain(Line::all(&output));
             (client.repeated, client.errors) = errors(lines.clone(), taken);
             let is_early = |line: &Line<'_>| {
@@ -206,18 +190,28 @@ async fn examine(
                 &inspected.config.working_dir,
             )
         };
-        client.dependencies.extend(files::upstreams(&process));
         let deleted = process.local_mounts().into_iter().filter(|(_, is_deleted)| *is_deleted);
         client.replaced_mounts = deleted.map(|(point, _)| point).collect();
         client.anonymous_volume = files::anonymous_volume(&process, &inspected);
-        let args = inspected.args.as_deref().unwrap_or_default();
-        let variable = |name: &str| inspected.config.variable(name);
-        client.traefik =
-            files::traefik(&inspected.config.image, args, variable, |path| files::text(&process, path));
-        let options = client.traefik.as_ref().map_or(args, |(_, options)| options);
-        client.dependencies.extend(files::traefik_upstreams(&process, options));
         let hosts = swarm_facts::parse::hosts_file(&inside::text(&process, "etc/hosts"));
         let listeners = inside::listeners(&process);
+        let proxy =
+            Configuration::read(&process, &inspected, listeners.as_deref().unwrap_or_default(), &directory);
+        proxy.add_upstreams(&mut client.dependencies);
+        client.traefik = proxy.static_file;
+        if let Some(mut table) = proxy.table
+            && (!client.service.is_empty() || client.image.is_some())
+        {
+            proxy::note_rejections(&mut table, &output, taken);
+            client.routing = Some(table);
+        }
+        let is_public = directory
+            .containers()
+            .iter()
+            .any(|own| own.id == client.container && !own.public_ports().is_empty());
+        if client.image.is_some() && is_public && listeners.is_ok() {
+            client.outer_address = inside::outer_address();
+        }
         // The files that are read after this only add detail to an error that the output shows.
         client.unread_inside = process.failure().or_else(|| listeners.as_ref().err().cloned());
         if client.unread_inside.is_some() && process.has_ended() {

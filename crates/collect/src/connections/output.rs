@@ -54,7 +54,7 @@ pub(super) fn failures(output: &str, now: Timestamp) -> impl Iterator<Item = Lin
 /// Notes the requests in the last lines of a running task, and the errors that may be about the doctor's own.
 pub(super) fn note_requests(client: &mut Client, output: &str, session: &Session) {
     client.requests = access::requests(Line::all(output), session.taken);
-    if session.options.request.is_some() {
+    if session.options.has_requests() {
         client.meanwhile = errors_since(Line::all(output), session.taken);
     }
 }

@@ -60,3 +60,10 @@ pub(super) async fn output(
     lines.sort_by_key(|line| line.at);
     Some(folded(lines.into_iter()))
 }
+
+pub(super) async fn of_plain_container(session: &Session, id: &str) -> Option<Vec<Folded>> {
+    // Inspecting it teaches the session its secrets.
+    session.inspect_as::<serde::de::IgnoredAny>(id).await.ok()?;
+    let text = session.engine().await.ok()?.timed_log(id, LAST_LINES, LOG_TIMEOUT).await.ok()?;
+    Some(folded(Line::all(&session.secrets.mask(id, &text))))
+}

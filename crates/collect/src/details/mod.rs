@@ -54,6 +54,11 @@ pub(super) async fn details(session: &Session) -> Vec<Artifact> {
             covered: covered.unwrap_or_default(),
         }
     };
-    let details = join_all(names.into_iter().take(MAX_SERVICES).map(read)).await;
+    let mut details = join_all(names.into_iter().take(MAX_SERVICES).map(read)).await;
+    let mut running = Directory::of(session).await.containers().iter();
+    if let Some(plain) = running.find(|listed| listed.service().is_none() && Some(listed.name()) == focus) {
+        let output = log::of_plain_container(session, plain.id.as_str()).await;
+        details.push(Detail { service: plain.name().to_owned(), output, ..Detail::default() });
+    }
     if details.is_empty() { Vec::new() } else { vec![place.collected_as_json(&details)] }
 }

@@ -24,6 +24,8 @@ fn session(host: &str, deadline_ms: u64) -> Session {
         connections: Vec::new(),
         request: None,
         request_at: None,
+        listed_urls: Vec::new(),
+        sites: false,
         masked_urls: Vec::new(),
         swarm_only: false,
         focus: None,

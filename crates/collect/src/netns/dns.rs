@@ -50,14 +50,14 @@ pub(super) fn probe_servers(addrs: &[IpAddr]) -> io::Result<Vec<NameServer>> {
             if answer.is_err() {
                 answer = probe_server(addr).await;
             }
-            NameServer { addr, result: answer }
+            NameServer { addr, result: answer.map(drop) }
         };
         Ok(join_all(addrs.iter().map(|addr| one(*addr))).await)
     })
 }
 
-/// One question for the NS records of the root. Any answer counts, REFUSED as well.
-async fn probe_server(addr: IpAddr) -> Result<(), String> {
+/// One question for the NS records of the root. Returns the response code.
+pub(crate) async fn probe_server(addr: IpAddr) -> Result<ResponseCode, String> {
     let local: SocketAddr = match addr {
         IpAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
         IpAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
@@ -67,10 +67,11 @@ async fn probe_server(addr: IpAddr) -> Result<(), String> {
         socket.connect((addr, 53)).await?;
         socket.send(QUESTION).await?;
         let mut answer = [0; 512];
-        socket.recv(&mut answer).await
+        socket.recv(&mut answer).await?;
+        io::Result::Ok(ResponseCode::from_low(answer[3]))
     };
     match timeout(QUERY_TIMEOUT, exchange).await {
-        Ok(Ok(_)) => Ok(()),
+        Ok(Ok(code)) => Ok(code),
         Ok(Err(error)) => Err(error.to_string()),
         Err(_) => Err(format!("{} within {} ms", DnsAnswer::SILENT, QUERY_TIMEOUT.as_millis())),
     }

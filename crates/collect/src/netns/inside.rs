@@ -349,6 +349,12 @@ impl Process {
         table.lines().filter_map(local).collect()
     }
 
+    /// When a file of the container was last written.
+    pub(crate) fn modified(&self, path: &str) -> Option<swarm_facts::Timestamp> {
+        let file = File::from(self.open_inside(path.trim_start_matches('/').as_ref(), OFlag::O_PATH).ok()??);
+        file.metadata().ok()?.modified().ok()?.try_into().ok()
+    }
+
     /// A file of the container. Symbolic links are resolved inside the container, never to files of the node.
     pub(crate) fn file(&self, path: &str) -> Result<Option<Vec<u8>>, GapReason> {
         let unreadable = |error: io::Error| self.unreadable(path.as_ref(), &error);

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use swarm_facts::container::Container;
 use swarm_facts::{Fact, FactGroup, GapReason, artifact};
 
-pub(super) use dns::ask;
+pub(super) use dns::{ask, probe_server};
 pub(super) use inside::{Process, is_own_id, knows_services};
 
 /// The maximum number of containers that are examined.
@@ -67,7 +67,7 @@ pub(super) async fn task_namespaces(session: &Session) -> Vec<Artifact> {
 
 /// The DNS servers to which the embedded one forwards questions, where the service configures none. Those on a loopback address of
 /// the node are asked from there, and not from inside the container.
-async fn upstream_servers(session: &Session) -> Vec<IpAddr> {
+pub(crate) async fn upstream_servers(session: &Session) -> Vec<IpAddr> {
     let daemon_json = session.fact::<artifact::DaemonJson>().await;
     let configured =
         daemon_json.get().ok().and_then(|file| file.value.as_ref()?.key("dns")?.as_array().cloned());

@@ -38,7 +38,7 @@ pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Arti
         unanswered
             .extend(failed.map(|connect| (&client.container, SocketAddr::new(connect.addr, connect.port))));
     }
-    if unanswered.is_empty() && session.options.request.is_none() {
+    if unanswered.is_empty() && !session.options.has_requests() {
         return None;
     }
     unanswered.dedup();
@@ -52,7 +52,10 @@ pub(super) async fn losses(session: &Session, clients: &[Client]) -> Option<Arti
         let client = containers.iter().find(|container| container.id == *client);
         ways.extend(client.map(|client| node.way(task(client), target)));
     }
-    let request = request::sent(session).await.and_then(|sent| sent.as_ref().ok());
+    let request = request::outcomes(session)
+        .await
+        .sent()
+        .min_by_key(|request| request.front.reply != Reply::Unreachable);
     let proxy = containers.iter().find(|container| {
         request.is_some_and(|request| request.service.as_ref() == Some(&container.service_name))
     });

@@ -1,7 +1,9 @@
 //! Applies the user's policy to the results of the checks, and groups the findings under their root causes.
 
 use super::runner::TimedFindings;
-use super::{Diagnosis, Header, Ignored, Map, MountedSecrets, ServiceMap, Status, Verdict, too_early};
+use super::{
+    Diagnosis, Header, Ignored, Map, MountedSecrets, Requested, ServiceMap, Status, Verdict, too_early,
+};
 use crate::policy::{IgnoreReason, Policy};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -71,19 +73,20 @@ pub(super) fn conclude(
     let secrets = MountedSecrets::new(ctx, !manifest.unprivileged);
     let mut notes = Vec::from_iter(policy.selection.note());
     notes.extend(ignore_notes);
+    notes.extend(super::sites::notes(ctx, policy.sites));
     notes.extend(secrets.warning_for(reported.iter().copied()));
     Diagnosis {
         header,
         map,
         services: ServiceMap::find(ctx, &reported),
         change: None,
+        requested: Requested::all(ctx),
         findings: causes,
         observed,
         verdicts,
         ignored: ignored_findings(found, ignore_reasons),
         notes,
         secrets,
-        requested: Vec::new(),
         collected: collection_times(manifest),
         next: Vec::new(),
         open_steps: Vec::new(),

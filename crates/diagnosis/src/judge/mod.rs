@@ -12,6 +12,7 @@ mod runner;
 mod scattered;
 mod service_map;
 mod sighting;
+mod sites;
 mod swarm;
 mod too_early;
 
@@ -46,6 +47,7 @@ pub fn judge<'a>(
     let ctx = CheckContext {
         thresholds: policy.thresholds,
         errors: policy.catalogue.errors,
+        interest: policy.interest.clone(),
         ..CheckContext::new(snapshot)
     };
     let checks: Vec<&dyn Check> =

@@ -140,6 +140,13 @@ impl Diagnosis {
             .any(|(_, gap)| matches!(gap.why, GapReason::Starting { .. }))
     }
 
+    /// Why it is too early for a verdict on this subject, if it is.
+    pub(crate) fn start_of(&self, subject: &Subject) -> Option<&Gap> {
+        let mut open = self.verdicts.iter().flat_map(Verdict::open);
+        open.find(|(own, gap)| own == subject && matches!(gap.why, GapReason::Starting { .. }))
+            .map(|(_, gap)| gap)
+    }
+
     /// The exit code for this diagnosis.
     pub fn exit_code(&self, fail_on: FailOn, allow_unknown: bool) -> ExitCode {
         if fail_on == FailOn::Never {

@@ -4,18 +4,33 @@ use super::swarm::of_cluster;
 use super::{Diagnosis, NOT_EXAMINED};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use swarm_facts::{FactGroup, Gap, NodeName};
-use swarm_model::{Evidence, Finding, Subject};
+use swarm_facts::connection::request::Reply;
+use swarm_facts::{FactGroup, Gap, GapReason, NodeName};
+use swarm_model::requests::{unsent, visits};
+use swarm_model::{CheckContext, Evidence, Finding, Subject};
 
-/// The outcome of one of the `urls` in the configuration.
+/// The outcome of one URL that a run was to request.
 #[derive(Clone, Debug)]
 pub struct Requested {
     /// The digest of the URL.
     pub(crate) digest: String,
     /// Whether the site answered without an error of its own, if only to ask for a login.
     pub(crate) is_answered: bool,
-    /// What only this request has brought up.
-    pub(crate) findings: Vec<Finding>,
+}
+
+impl Requested {
+    pub(super) fn all(ctx: &CheckContext<'_>) -> Vec<Self> {
+        let mut all = Vec::new();
+        for request in visits(ctx).iter().map(|visit| visit.sent.request) {
+            // A rate limit says nothing about the site behind it.
+            let is_answered = matches!(request.front.reply, Reply::Status(..429) | Reply::Unfinished(_));
+            all.push(Self { digest: request.digest.clone(), is_answered });
+        }
+        let missed =
+            unsent(ctx).into_iter().filter(|(url, _)| !matches!(url.why, GapReason::NotAsked { .. }));
+        all.extend(missed.map(|(url, _)| Self { digest: url.digest.clone(), is_answered: false }));
+        all
+    }
 }
 
 /// What it took to see a finding. The state of notifications stores it.
@@ -42,20 +57,13 @@ impl Sighting {
             None if sources(finding).all(of_cluster) => BTreeSet::new(),
             None => examined(diagnosis).iter().cloned().collect::<BTreeSet<_>>(),
         };
-        let is_shown_by =
-            |requested: &&Requested| requested.findings.iter().any(|own| own.is_same_problem(finding));
         Self {
             check: finding.check.to_string(),
             subject: finding.subject.to_string(),
             witnesses,
             needs_manager: sources(finding).any(of_cluster),
             harmless_gaps: gaps(diagnosis, &finding.check).map(digest).collect(),
-            urls: diagnosis
-                .requested
-                .iter()
-                .filter(is_shown_by)
-                .map(|requested| requested.digest.clone())
-                .collect(),
+            urls: finding.urls.iter().cloned().collect(),
         }
     }
 
@@ -70,7 +78,7 @@ impl Sighting {
         if self.witnesses.iter().any(|node| is_out_of_sight(node, later)) {
             return false;
         }
-        if !self.urls.is_empty() || self.check == swarm_checks::request_failed::META.id {
+        if !self.urls.is_empty() || self.check == swarm_checks::service::REQUEST_FAILED.id {
             let is_own =
                 |requested: &&Requested| self.urls.is_empty() || self.urls.contains(&requested.digest);
             return later.requested.iter().filter(is_own).all(|requested| requested.is_answered);

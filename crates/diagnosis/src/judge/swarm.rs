@@ -366,6 +366,7 @@ fn ctx<'a>(snapshot: &'a Snapshot, gathered: &'a Gathered, policy: &Policy) -> C
         with_firewall: &gathered.with_firewall,
         thresholds: policy.thresholds,
         errors: policy.catalogue.errors,
+        interest: policy.interest.clone(),
         ..CheckContext::new(snapshot)
     }
 }

@@ -13,7 +13,7 @@ use jiff::tz::TimeZone;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use swarm_facts::Timestamp;
-use swarm_model::{Finding, Severity, Thresholds};
+use swarm_model::{Finding, Interest, Severity, Thresholds};
 use swarm_options::Gate;
 use swarm_rules::Catalogue;
 use swarm_rules::check_id::{self, Resolved};
@@ -51,6 +51,10 @@ pub struct Policy {
     pub allow_unknown: bool,
     /// The URLs that a live run requests.
     pub urls: Vec<swarm_facts::connection::request::Url>,
+    /// Whether it also requests each site that a proxy has a route for.
+    pub sites: bool,
+    /// What a question asks about.
+    pub interest: Interest,
     /// Checks that were named by an id that they had before.
     pub notices: BTreeSet<String>,
 }
@@ -104,7 +108,7 @@ impl Policy {
         // A path in the file is relative to the file.
         let beside = |text: String| path.parent().unwrap_or(Path::new("/")).join(text);
         let baseline = gate.baseline.clone().or_else(|| file.baseline.map(beside));
-        Ok(Self {
+        let policy = Self {
             catalogue,
             selection,
             severities,
@@ -114,8 +118,30 @@ impl Policy {
             fail_on: gate.fail_on.or(file.fail_on).unwrap_or_default(),
             allow_unknown: gate.allow_unknown || file.allow_unknown,
             urls: if chosen.iter().all(|check| check.starts_with('!')) { file.urls } else { Vec::new() },
+            sites: false,
+            interest: Interest::default(),
             notices,
-        })
+        };
+        Ok(policy.with_sites(false))
+    }
+
+    /// The same with or without `--sites`. Whatever is requested is judged, whichever checks are selected.
+    pub fn with_sites(mut self, sites: bool) -> Self {
+        if sites || !self.urls.is_empty() {
+            self.selection.add(swarm_checks::service::REQUEST_FAILED);
+        }
+        Self { sites, ..self }
+    }
+
+    /// The same for a question. It may be about anything, so only the checks that the user excludes are left out. It requests no
+    /// other URL than its own.
+    pub fn for_question(self, interest: Interest) -> Self {
+        Self {
+            selection: self.selection.only_exclusions(&self.catalogue),
+            urls: Vec::new(),
+            interest,
+            ..self
+        }
     }
 
     /// The policy that runs these checks.

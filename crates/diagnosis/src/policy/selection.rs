@@ -88,6 +88,23 @@ impl Selection {
         Ok(Self(Some(Chosen { asked, behind, refused, needs, all, by: by.to_owned(), notices })))
     }
 
+    /// Adds a check, unless it is excluded.
+    pub(super) fn add(&mut self, check: &'static Meta) {
+        if let Some(chosen) = self.0.as_mut().filter(|chosen| !chosen.refused.contains(id(check))) {
+            chosen.asked.insert(id(check));
+            chosen.needs.extend(check.needs.iter());
+        }
+    }
+
+    /// All checks but those that this one excludes.
+    pub(super) fn only_exclusions(&self, catalogue: &Catalogue) -> Self {
+        let Some(chosen) = self.0.as_ref().filter(|chosen| !chosen.refused.is_empty()) else {
+            return Self::default();
+        };
+        let words: Vec<String> = chosen.refused.iter().map(|check| format!("!{check}")).collect();
+        Self::of(&words, &chosen.by, catalogue).unwrap_or_default()
+    }
+
     /// The notices on checks that were named by an old id.
     pub(super) fn notices(&self) -> &BTreeSet<String> {
         static NONE: BTreeSet<String> = BTreeSet::new();

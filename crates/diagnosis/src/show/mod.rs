@@ -3,6 +3,7 @@
 mod groups;
 mod log;
 mod node;
+mod proxy;
 mod service;
 mod settings;
 mod sheet;
@@ -46,7 +47,13 @@ pub fn show(name: Option<&str>, examination: &Examination) -> Result<Sheet, Expe
         Kind::Network => showing.network(&name),
         Kind::Volume => showing.volume(&name),
     };
-    Ok(showing.sheet(kind.word(), name, sections))
+    let is_plain = showing.callers.iter().any(|caller| caller.name == name && caller.is_plain())
+        || swarm_model::paths::stopped_container(&name, &showing.ctx).is_some();
+    Ok(showing.sheet(
+        if kind == Kind::Service && is_plain { "container" } else { kind.word() },
+        name,
+        sections,
+    ))
 }
 
 /// A sheet with only the log of a service or of a node's engine, or its lines that contain a text.
@@ -114,6 +121,7 @@ impl<'a> Showing<'a> {
         names.extend(self.ctx.snapshot.nodes.items().iter().map(|node| (Kind::Node, node.name.as_str())));
         for host in self.hosts() {
             names.insert((Kind::Node, host.name.as_str()));
+            names.extend(host.stopped.items().iter().map(|stopped| (Kind::Service, stopped.name.as_str())));
             names.extend(host.networks.items().iter().map(|network| (Kind::Network, network.name.as_str())));
         }
         names

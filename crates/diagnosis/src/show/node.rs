@@ -49,6 +49,7 @@ impl Showing<'_> {
         ];
         if let Some(host) = host {
             sections.extend(network(host));
+            sections.push(Section::new("Name servers", name_servers(host)));
             sections.push(Section::new(
                 "Firewall",
                 seen(&host.firewall, |rules| {
@@ -144,6 +145,19 @@ fn own_view(host: &Host) -> Vec<Row> {
         })),
     ));
     rows
+}
+
+fn name_servers(host: &Host) -> Vec<Row> {
+    let Some(answers) = host.name_servers.peek() else {
+        return seen(&host.resolv_conf, |file| {
+            file.servers.iter().map(|server| row(server, "not asked")).collect()
+        });
+    };
+    let rows = answers.iter().map(|answer| match &answer.result {
+        Ok(code) => row(answer.addr, format!("answers {code} for the root zone in {} ms", answer.took_ms)),
+        Err(error) => row(answer.addr, error),
+    });
+    rows.collect()
 }
 
 fn cidr(address: &Address) -> String {

@@ -19,6 +19,8 @@ impl<'a> Showing<'a> {
         let mut sections = vec![self.findings(|place| matches!(place, Subject::Service(own) if own == name))];
         sections.extend(service.into_iter().flat_map(|service| self.settings(service)));
         sections.extend(service.map(|service| self.tasks(service)));
+        sections.push(self.plain_container(name, caller));
+        sections.extend(caller.and_then(ClientService::routing).map(super::proxy::routes));
         sections.push(Section::new("Inside its tasks", self.inside(name, caller)).untrusted());
         sections.push(
             Section::new(
@@ -252,6 +254,7 @@ fn dependency(dependency: &Dependency) -> Row {
         Origin::File { at, .. } => format!("line {} of {}", at.line, at.path),
         Origin::Argument => "its command".to_owned(),
         Origin::Label => "a label".to_owned(),
+        Origin::LoadedRoute => "a route".to_owned(),
         Origin::Output => "its log".to_owned(),
         Origin::Socket => "a socket".to_owned(),
         Origin::Asked => "the question".to_owned(),

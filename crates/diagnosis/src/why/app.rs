@@ -2,6 +2,7 @@
 
 use super::{AnswerBuilder, State};
 use swarm_facts::app::{App, HttpProbe, Program};
+use swarm_model::Condition;
 use swarm_model::phrase::join_names;
 
 impl AnswerBuilder<'_, '_> {
@@ -18,6 +19,8 @@ impl AnswerBuilder<'_, '_> {
         for probe in &answered {
             let status = probe.result.as_ref().map_or(0, |reply| reply.status);
             self.hop(
+                Condition::Listening,
+                service,
                 State::Holds,
                 format!("{title} answers at {}", authority(probe)),
                 format!("{}: HTTP {status}", probe.target),
@@ -26,10 +29,16 @@ impl AnswerBuilder<'_, '_> {
         let places = join_names(&failed.iter().map(|it| authority(it)).collect::<Vec<_>>());
         match (answered.is_empty(), failed.is_empty()) {
             // A busy server answers too late; its sockets and the findings say whether it is broken.
-            (true, _) => {
-                self.hop(State::Unknown, format!("{title} answers"), format!("no answer at {places}"))
-            }
+            (true, _) => self.hop(
+                Condition::Listening,
+                service,
+                State::Unknown,
+                format!("{title} answers"),
+                format!("no answer at {places}"),
+            ),
             (false, false) => self.hop(
+                Condition::Listening,
+                service,
                 State::Holds,
                 format!("{title} listens only there"),
                 format!("no answer at {places}"),
@@ -42,7 +51,7 @@ impl AnswerBuilder<'_, '_> {
                 "{} of {} nodes are connected",
                 cluster.connected_node_count, cluster.total_node_count
             );
-            self.hop(state, format!("{title} is in its cluster"), nodes);
+            self.hop(Condition::AppCluster, service, state, format!("{title} is in its cluster"), nodes);
         }
     }
 }

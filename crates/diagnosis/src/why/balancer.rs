@@ -40,9 +40,21 @@ impl<'a> AnswerBuilder<'a, '_> {
             let active: Vec<_> =
                 sandbox.backends_of(server).filter(|it| it.weight > 0).map(|it| it.addr).collect();
             match broken {
-                Some((_, summary)) => self.hop(State::Broken, what, summary),
-                None if active.is_empty() => self.hop(State::Broken, what, format!("{entry} to no backend")),
-                None => self.hop(State::Holds, what, format!("{entry} to {}", join_names(&active))),
+                Some((_, summary)) => self.hop(Condition::Backends, service, State::Broken, what, summary),
+                None if active.is_empty() => self.hop(
+                    Condition::Backends,
+                    service,
+                    State::Broken,
+                    what,
+                    format!("{entry} to no backend"),
+                ),
+                None => self.hop(
+                    Condition::Backends,
+                    service,
+                    State::Holds,
+                    what,
+                    format!("{entry} to {}", join_names(&active)),
+                ),
             }
         }
     }
@@ -57,6 +69,8 @@ impl<'a> AnswerBuilder<'a, '_> {
                 _ if connects.is_empty() => continue,
                 Some(failed) if is_unused(sandbox, failed) => {
                     self.hop(
+                        Condition::Mesh,
+                        service,
                         State::Unknown,
                         what,
                         "no task listens there, and the service may not use this port",
@@ -65,9 +79,21 @@ impl<'a> AnswerBuilder<'a, '_> {
                 Some(failed) => {
                     all = false;
                     self.relate(|it| it.role.broken().any(|own| own == Condition::Overlay));
-                    self.hop(State::Broken, what, format!("the task at {}: {}", failed.addr, failed.outcome));
+                    self.hop(
+                        Condition::Mesh,
+                        service,
+                        State::Broken,
+                        what,
+                        format!("the task at {}: {}", failed.addr, failed.outcome),
+                    );
                 }
-                None => self.hop(State::Holds, what, format!("{0} of {0} tasks answer", connects.len())),
+                None => self.hop(
+                    Condition::Mesh,
+                    service,
+                    State::Holds,
+                    what,
+                    format!("{0} of {0} tasks answer", connects.len()),
+                ),
             }
             asked = true;
         }

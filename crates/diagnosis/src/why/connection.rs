@@ -1,13 +1,13 @@
 //! The hops of a connection from a container.
 
-use super::{AnswerBuilder, State, Unknown};
+use super::{AnswerBuilder, State, Unknown, state_of};
 use std::collections::BTreeSet;
 use swarm_facts::connection::{Dependency, Origin};
 use swarm_model::networks::network_names::network_name;
 use swarm_model::paths::listening::deaf;
-use swarm_model::paths::{ClientService, PathFailure, Server, Trace, report};
+use swarm_model::paths::{ClientService, PathFailure, Server, Trace, caller_meant, summary};
 use swarm_model::phrase::join_names;
-use swarm_model::{Condition, Findings};
+use swarm_model::{Condition, Severity, Subject};
 
 impl<'a, 'v> AnswerBuilder<'a, 'v> {
     /// The service or container with this name.
@@ -15,21 +15,6 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         self.callers
             .iter()
             .find(|it| it.name == name || it.container.is_some_and(|(client, _)| client.name == name))
-    }
-
-    /// The same for a name that the user typed, possibly without its stack.
-    fn caller_meant(&self, typed: &str) -> Option<&'v ClientService<'a>> {
-        if let Some(caller) = self.caller(typed) {
-            return Some(caller);
-        }
-        if self.ctx.snapshot.services.peek().is_some() {
-            return self.caller(&self.ctx.service_meant(typed)?.name);
-        }
-        // A worker has no list of services.
-        let suffix = format!("_{typed}");
-        let mut possible =
-            self.callers.iter().filter(|caller| !caller.is_plain() && caller.name.ends_with(&suffix));
-        possible.next().filter(|first| possible.all(|other| other.name == first.name))
     }
 
     pub(super) fn runs_here(&mut self, caller: &ClientService<'a>) -> bool {
@@ -42,18 +27,26 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                 };
                 // Without the list of services, one container does not show that its service has all its tasks.
                 let part = if caller.is_plain() { "" } else { "a container of " };
-                self.hop(state, format!("{part}{} runs", caller.name), detail);
+                self.hop(
+                    Condition::Running,
+                    caller.name,
+                    state,
+                    format!("{part}{} runs", caller.name),
+                    detail,
+                );
                 true
             }
         }
     }
 
     pub(super) fn connection(&mut self, client: &str, host: &str, port: Option<u16>) -> Result<(), Unknown> {
-        let Some(caller) = self.caller_meant(client) else {
+        let Some(caller) = caller_meant(client, self.callers, self.ctx) else {
             // A service that is scaled to 0 connects to nothing.
             self.name(client)?;
             let what = format!("{client} reaches {}", Dependency::new(host, port, Origin::Asked));
             self.hop(
+                Condition::Reach,
+                client,
                 State::Unknown,
                 what,
                 "it was not probed; the client has to be a running service or container",
@@ -67,17 +60,22 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
 
     /// The hops from a client to a host, up to the first that is broken.
     pub(super) fn follow(&mut self, caller: &ClientService<'a>, host: &str, port: Option<u16>) {
-        let same = caller
-            .dependencies
-            .iter()
-            .filter(|it| it.host.eq_ignore_ascii_case(host) && (it.port == port || port.is_none()));
-        // Where a setting has the address, the remedy can change it.
-        let best = same.max_by_key(|it| (it.probe.is_some(), it.port.is_some(), it.origin != Origin::Asked));
-        let dependency = best.cloned().unwrap_or_else(|| Dependency::new(host, port, Origin::Asked));
+        let dependency = caller
+            .dependency(host, port)
+            .cloned()
+            .unwrap_or_else(|| Dependency::new(host, port, Origin::Asked));
         let trace = Trace::of(caller, &dependency, self.ctx);
         self.hops_of(&trace);
-        if !(dependency.origin == Origin::Label && matches!(trace.fault, Some(PathFailure::Vip))) {
-            self.explain(&trace);
+        if let Some((severity, summary)) = self.relate_to_path(&trace)
+            && self.answer.hops.iter().all(|hop| hop.state != State::Broken)
+        {
+            self.hop(
+                Condition::Reach,
+                caller.name,
+                state_of(severity),
+                format!("{} reaches {dependency}", caller.name),
+                summary,
+            );
         }
         if let Some((_, node)) = caller.container.filter(|_| trace.server.is_none() && trace.has_connected())
         {
@@ -87,13 +85,19 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
 
     /// A probe is small, so it passes where the answers of a server do not.
     fn large_packets_outside(&mut self, node: &swarm_facts::NodeName) {
-        let here = swarm_model::Subject::Node(node.clone());
+        let here = Subject::Node(node.clone());
         if let Some(finding) =
             self.model.found.iter().find(|finding| {
                 finding.check == swarm_checks::network::GATEWAY_MTU.id && finding.subject == here
             })
         {
-            self.hop(State::Unknown, "large packets pass", finding.summary.clone());
+            self.hop_at(
+                Condition::PathMtu,
+                here.clone(),
+                State::Unknown,
+                "large packets pass",
+                finding.summary.clone(),
+            );
             self.answer.related.push(finding.clone());
         }
     }
@@ -107,7 +111,7 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         let addrs = trace.resolved().map(|addrs| format!("to {}", join_names(addrs)));
         match (fault, network.or(addrs)) {
             (Some(PathFailure::NoSharedNetwork), _) => {
-                return self.hop(State::Broken, resolves, "no shared network");
+                return self.hop(Condition::Name, caller.name, State::Broken, resolves, "no shared network");
             }
             (
                 Some(
@@ -119,22 +123,45 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
                 ),
                 _,
             ) => {
-                return self.hop(State::Broken, resolves, format!("not in {}", caller.name));
+                return self.hop(
+                    Condition::Name,
+                    caller.name,
+                    State::Broken,
+                    resolves,
+                    format!("not in {}", caller.name),
+                );
             }
             (Some(PathFailure::GaveUp(_)), _) => {
-                return self.hop(State::Broken, format!("{} connects", caller.name), "it has given up");
+                return self.hop(
+                    Condition::Reach,
+                    caller.name,
+                    State::Broken,
+                    format!("{} connects", caller.name),
+                    "it has given up",
+                );
             }
             (Some(PathFailure::Itself(_)), _) => {
                 return self.hop(
+                    Condition::Reach,
+                    caller.name,
                     State::Broken,
                     format!("{dependency} answers"),
                     "it is the container itself",
                 );
             }
-            (_, Some(detail)) => self.hop(State::Holds, resolves, detail),
+            (_, Some(detail)) => self.hop(Condition::Name, caller.name, State::Holds, resolves, detail),
             (_, None) => return self.unprobed(resolves, caller),
         }
         if server.as_ref().is_some_and(|server| !self.runs(server)) {
+            if self.answer.hops.last().is_some_and(|hop| hop.state == State::Holds) {
+                self.hop(
+                    Condition::Reach,
+                    caller.name,
+                    State::Broken,
+                    format!("{dependency} answers"),
+                    "no task runs",
+                );
+            }
             return;
         }
         let Some(port) = dependency.port else { return };
@@ -146,16 +173,22 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         let Some(server) = server else {
             let what = format!("{dependency} accepts connections");
             return match (fault, trace.connects().next()) {
-                (Some(_), Some(connect)) => self.hop(State::Broken, what, connect.outcome.to_string()),
-                (None, Some(_)) => self.hop(State::Holds, what, took.unwrap_or_default()),
+                (Some(_), Some(connect)) => {
+                    self.hop(Condition::Reach, caller.name, State::Broken, what, connect.outcome.to_string())
+                }
+                (None, Some(_)) => {
+                    self.hop(Condition::Reach, caller.name, State::Holds, what, took.unwrap_or_default())
+                }
                 (_, None) => self.unprobed(what, caller),
             };
         };
         let (passes, listens) =
             (format!("packets reach {}", server.name), format!("{} listens on {port}", server.name));
         match (fault, took) {
-            (Some(PathFailure::Unanswered(_)), _) => return self.hop(State::Broken, passes, "no answer"),
-            (_, Some(took)) => self.hop(State::Holds, passes, took),
+            (Some(PathFailure::Unanswered(_)), _) => {
+                return self.hop(Condition::Delivery, caller.name, State::Broken, passes, "no answer");
+            }
+            (_, Some(took)) => self.hop(Condition::Delivery, caller.name, State::Holds, passes, took),
             (_, None) => self.unprobed(passes, caller),
         }
         let accepts = server
@@ -163,16 +196,24 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             .iter()
             .any(|it| it.netns.is_some_and(|ns| deaf(&ns.listeners, &it.addrs, port).is_none()));
         match fault {
-            Some(PathFailure::Refused(_, Some(why))) => {
-                self.hop(State::Broken, listens, format!("it listens {why}"))
-            }
+            Some(PathFailure::Refused(_, Some(why))) => self.hop(
+                Condition::Listening,
+                server.name,
+                State::Broken,
+                listens,
+                format!("it listens {why}"),
+            ),
             Some(PathFailure::Refused(task, None)) => {
-                self.hop(State::Broken, listens, "connection refused");
+                self.hop(Condition::Listening, server.name, State::Broken, listens, "connection refused");
                 self.answer.elsewhere.extend(task.node.clone());
             }
-            _ if accepts => self.hop(State::Holds, listens, "its socket was seen"),
-            _ if trace.has_connected() => self.hop(State::Holds, listens, "a probe connects"),
-            _ => self.not_examined(listens, &server.instances),
+            _ if accepts => {
+                self.hop(Condition::Listening, server.name, State::Holds, listens, "its socket was seen")
+            }
+            _ if trace.has_connected() => {
+                self.hop(Condition::Listening, server.name, State::Holds, listens, "a probe connects")
+            }
+            _ => self.not_examined(Condition::Listening, listens, server),
         }
         // Traefik connects to the tasks, and not to their VIP.
         if dependency.origin == Origin::Label {
@@ -182,7 +223,13 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
             self.balanced(server.name, Some((network, node)));
         }
         if let Some(PathFailure::Vip) = fault {
-            self.hop(State::Broken, format!("the VIP of {} answers", server.name), "only its tasks do");
+            self.hop(
+                Condition::Vip,
+                server.name,
+                State::Broken,
+                format!("the VIP of {} answers", server.name),
+                "only its tasks do",
+            );
         }
     }
 
@@ -196,16 +243,31 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         for trace in traces.into_iter().filter(|trace| shown.insert(trace.dependency.to_string())) {
             let what = format!("{} reaches {}", caller.name, trace.dependency);
             let is_other = trace.server.as_ref().is_some_and(|it| it.name != caller.name);
+            if let Some((severity, summary)) = self.relate_to_path(&trace) {
+                self.hop(Condition::Reach, caller.name, state_of(severity), what, summary);
+                continue;
+            }
             match &trace.fault {
-                Some(_) if is_other || trace.is_tried() => {
-                    let summary = self.explain(&trace);
-                    self.hop(State::Broken, what, summary);
+                Some(PathFailure::NoTask)
+                    if trace.is_forwarding()
+                        && trace.server.as_ref().and_then(|server| server.service?.replicas) == Some(0) => {}
+                Some(PathFailure::Vip) if trace.dependency.origin == Origin::Label => {}
+                Some(fault) if is_other || trace.is_tried() => self.hop(
+                    Condition::Reach,
+                    caller.name,
+                    State::Unknown,
+                    what,
+                    summary(&trace, fault, self.ctx),
+                ),
+                None if trace.has_connected() => {
+                    self.hop(Condition::Reach, caller.name, State::Holds, what, "a probe connects")
                 }
-                None if trace.has_connected() => self.hop(State::Holds, what, "a probe connects"),
                 // Without a port there was nothing to connect to.
                 None if trace.dependency.port.is_none() && trace.resolved().is_some() => {
                     let addrs = trace.resolved().map(join_names).unwrap_or_default();
                     self.hop(
+                        Condition::Name,
+                        caller.name,
                         State::Holds,
                         format!("{} resolves {}", caller.name, trace.dependency),
                         format!("to {addrs}"),
@@ -217,22 +279,23 @@ impl<'a, 'v> AnswerBuilder<'a, 'v> {
         }
     }
 
-    /// Notes the finding for a broken trace; returns its summary.
-    pub(super) fn explain(&mut self, trace: &Trace<'a, '_>) -> String {
-        let check = swarm_checks::built_in().find(|check| check.meta.role.shows.contains(&Condition::Reach));
-        let Some((fault, check)) = trace.fault.as_ref().zip(check) else { return String::new() };
-        let mut finding = report(trace, fault, self.ctx, &mut Findings::new(&check.meta)).clone();
-        swarm_checks::service::lost_packet::locate(&mut finding, trace, self.ctx);
-        let summary = finding.summary.clone();
-        self.answer.found.push(finding);
-        summary
+    /// Notes the findings about a connection, or about the server at which it breaks; returns the summary of the worst.
+    pub(super) fn relate_to_path(&mut self, trace: &Trace<'a, '_>) -> Option<(Severity, String)> {
+        let (ends, server) = (trace.ends(), Subject::workload(trace.target()));
+        let is_broken = trace.fault.is_some();
+        self.relate(|finding| {
+            let is_of_route = trace.is_forwarding()
+                && (finding.shows(Condition::Proxy) || finding.shows(Condition::Loaded));
+            finding.connections.contains(&ends)
+                || (is_broken || is_of_route) && finding.connections.is_empty() && finding.cuts_off(&server)
+        })
     }
 
     /// A hop that needs a probe from a container of the client.
     fn unprobed(&mut self, what: String, caller: &ClientService<'a>) {
         match caller.service.filter(|_| caller.container.is_none()) {
-            Some(service) => self.not_examined(what, &Server::of(service, &[], self.ctx).instances),
-            None => self.hop(State::Unknown, what, "it was not probed"),
+            Some(service) => self.not_examined(Condition::Reach, what, &Server::of(service, &[], self.ctx)),
+            None => self.hop(Condition::Reach, caller.name, State::Unknown, what, "it was not probed"),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{AnswerBuilder, State};
 use swarm_facts::detail::Unmounted;
-use swarm_model::{Confidence, Evidence, Findings, Subject};
+use swarm_model::Condition;
 
 impl AnswerBuilder<'_, '_> {
     pub(super) fn data(&mut self, service: &str) {
@@ -11,34 +11,22 @@ impl AnswerBuilder<'_, '_> {
             let Some(detail) = details.iter().find(|detail| detail.service == service) else { continue };
             if let Some(path) = detail.covered.first() {
                 let text = format!("a volume on {} covers a newer {path} of the image", host.name);
-                self.hop(State::Unknown, format!("{service} sees the files of its image"), text);
+                self.hop(
+                    Condition::Data,
+                    service,
+                    State::Unknown,
+                    format!("{service} sees the files of its image"),
+                    text,
+                );
             }
-            let Some(Unmounted { folder, files, container, .. }) =
+            let Some(Unmounted { folder, files, .. }) =
                 detail.unmounted.iter().find(|written| written.is_lost)
             else {
                 continue;
             };
             let shown =
                 format!("its previous task left {} in {folder}", swarm_terminal::text::count(*files, "file"));
-            self.hop(State::Unknown, format!("{service} keeps its files"), shown.clone());
-            let volume = format!("{service}-{container}");
-            let mount = format!("source={volume},{}", swarm_catalogue::quote::field("target", folder));
-            let remedy = remedy!(
-                "service/rescue-files",
-                host,
-                service,
-                folder,
-                volume,
-                mount,
-                from = format!("{container}:{folder}/.")
-            );
-            let mut out = Findings::new(swarm_checks::service::DATA_NOT_KEPT);
-            let summary =
-                format!("{service} loses {folder} with each new task because that folder is in no volume");
-            out.report(Subject::Service(service.to_owned()), summary, Evidence::value(details, shown))
-                .confidence(Confidence::Medium)
-                .remedy(remedy);
-            self.answer.found.append(&mut out.found);
+            self.hop(Condition::Data, service, State::Unknown, format!("{service} keeps its files"), shown);
         }
     }
 }

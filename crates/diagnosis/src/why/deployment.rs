@@ -8,6 +8,7 @@ use swarm_facts::connection::sockets;
 use swarm_facts::host::Protocol;
 use swarm_facts::service::{RestartCondition, Service, Task};
 use swarm_facts::{ServiceId, SignedDuration, TaskState, Timestamp};
+use swarm_model::conditions::observe::Observer;
 use swarm_model::paths::Server;
 use swarm_model::tasks::task_slots::seconds_since;
 use swarm_model::{CheckContext, Condition, Finding, Severity, Subject};
@@ -20,6 +21,9 @@ const MIN_STABLE_TIME: SignedDuration = SignedDuration::from_secs(5);
 const EXITS: usize = 3;
 /// A service that was last changed so long before the others is no longer in the stack file.
 const LEFT_OVER: SignedDuration = SignedDuration::from_mins(15);
+
+/// How long proxies may take to move to new tasks. Traefik reads them every 15 s.
+const SWITCH_GRACE: SignedDuration = SignedDuration::from_secs(20);
 
 /// The services that were just deployed.
 pub struct Deployment {
@@ -69,6 +73,55 @@ impl Deployment {
         })
     }
 
+    /// Whether a finding keeps one of the services from answering. A proxy is not to blame for the backends of other deployments.
+    fn is_failed_by(&self, finding: &Finding, service: &Service, ctx: &CheckContext<'_>) -> bool {
+        use Condition::{
+            Entrance, Listening, Loaded, Name, Proxy, Published, Reach, Request, Serving, Working,
+        };
+        let is_foreign = |backend: &Subject| match backend {
+            Subject::Service(name) => ctx
+                .services_called(name)
+                .any(|other| other.name == *name && !self.began.contains_key(&other.id)),
+            _ => false,
+        };
+        let is_of_others = !finding.leads_to.is_empty() && finding.leads_to.iter().all(is_foreign);
+        let subject = Subject::from(service);
+        finding.severity == Severity::Error
+            && (finding.leads_to.contains(&subject) || finding.subject == subject && !is_of_others)
+            && finding.broken().any(|condition| {
+                matches!(
+                    condition,
+                    Entrance
+                        | Listening
+                        | Loaded
+                        | Name
+                        | Proxy
+                        | Published
+                        | Reach
+                        | Request
+                        | Serving
+                        | Working
+                )
+            })
+    }
+
+    /// Whether an error may end by itself: a server still opens its port, or a proxy still has the addresses of the old tasks.
+    fn may_pass(&self, finding: &Finding, ctx: &CheckContext<'_>) -> bool {
+        let services = self.began.keys().filter_map(|id| ctx.service(id));
+        let newest = services
+            .flat_map(|service| ctx.tasks_of(service))
+            .filter(|task| task.state == swarm_facts::TaskState::Running)
+            .filter_map(|task| task.since)
+            .max();
+        let is_of_connection = [Condition::Reach, Condition::Request, Condition::Serving]
+            .into_iter()
+            .any(|shown| finding.shows(shown));
+        let listens_elsewhere = finding.rests_on.contains(&Condition::Published);
+        finding.shows(Condition::Reach)
+            && finding.needs.as_ref().is_some_and(|needed| *needed != finding.subject)
+            || is_of_connection && !listens_elsewhere && newest.is_some() && ctx.age_of(newest) < SWITCH_GRACE
+    }
+
     /// Where it stands now.
     pub fn verdict(&self, seen: &Examination) -> Explanation {
         let ctx = CheckContext::new(&seen.snapshot);
@@ -79,43 +132,34 @@ impl Deployment {
         let is_any_starting = stages.iter().any(|(_, stage)| matches!(stage, Stage::Starting(_)));
         let are_all_running = stages.iter().all(|(_, stage)| matches!(stage, Stage::Running(_)));
         let withheld = swarm_facts::hidden::withheld_on(&[&seen.snapshot]);
+        let observer = Observer::of_swarm(&seen.snapshot);
         let mut hops = Vec::new();
         for (service, stage) in stages {
             let (state, detail) = match stage {
                 Stage::Running(detail) => match seen
                     .diagnosis
                     .all_findings()
-                    .find(|finding| keeps_from_answering(finding, service))
+                    .find(|finding| self.is_failed_by(finding, service, &ctx))
                 {
-                    // The server that it needs may still open its port.
-                    Some(finding)
-                        if !are_all_running
-                            || finding.needs.as_ref().is_some_and(|needed| *needed != finding.subject) =>
-                    {
+                    Some(finding) if !are_all_running || self.may_pass(finding, &ctx) => {
                         (State::Unknown, finding.summary.clone())
                     }
                     Some(finding) => (State::Broken, finding.summary.clone()),
-                    None => (State::Holds, detail),
+                    None => match seen.diagnosis.start_of(&service.into()) {
+                        Some(gap) => (State::Unknown, gap.why.to_string()),
+                        None => (State::Holds, detail),
+                    },
                 },
                 Stage::Exiting(detail) if is_any_starting => (State::Unknown, detail),
                 Stage::Starting(detail) => (State::Unknown, detail),
                 Stage::Exiting(detail) | Stage::Failed(detail) => (State::Broken, detail),
             };
-            hops.push(Hop {
-                state,
-                what: service.name.clone(),
-                detail: withheld.mask(&detail),
-                observations: Vec::new(),
-            });
+            let reading = Ok((state, withheld.mask(&detail)));
+            hops.push(Hop::new(&service.name, observer.reads(Condition::Progress, service.into(), reading)));
         }
         if hops.len() < self.began.len() {
-            let detail = "the managers do not list all of its services".to_owned();
-            hops.push(Hop {
-                state: State::Unknown,
-                what: self.name.clone(),
-                detail,
-                observations: Vec::new(),
-            });
+            let reading = Ok((State::Unknown, "the managers do not list all of its services".to_owned()));
+            hops.push(Hop::new(&self.name, observer.reads(Condition::Progress, Subject::Cluster, reading)));
         }
         let worst = hops.iter().map(|hop| hop.state).max().filter(|worst| *worst != State::Holds);
         let is_about_worst = |finding: &Finding| {
@@ -137,7 +181,7 @@ impl Deployment {
             && seen.diagnosis.not_examined().next().is_none()
         {
             notes.push(
-                "The ports of tasks on other nodes were not examined; --all-nodes does that.".to_owned(),
+                "The tasks on other nodes were not examined from inside; --all-nodes does that.".to_owned(),
             );
         }
         let warning = seen.diagnosis.secrets.warning_for(causes.iter().flat_map(Cause::findings));
@@ -155,15 +199,6 @@ impl Deployment {
             note,
         }
     }
-}
-
-fn keeps_from_answering(finding: &Finding, service: &Service) -> bool {
-    use Condition::{Listening, Name, Proxy, Published, Reach, Serving, Working};
-    finding.severity == Severity::Error
-        && finding.subject == Subject::from(service)
-        && finding.broken().any(|condition| {
-            matches!(condition, Listening | Name | Proxy | Published | Reach | Serving | Working)
-        })
 }
 
 fn stage<'a>(service: &'a Service, began: Option<Timestamp>, ctx: &CheckContext<'a>) -> Stage {

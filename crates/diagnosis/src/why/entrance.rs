@@ -1,109 +1,172 @@
-//! The way between clients and the task behind a published port: firewall, address translation and the route of the reply.
+//! The hops of a published port: who has it, and whether clients get there.
 
-use super::request::SentRequest;
-use super::{AnswerBuilder, State};
-use swarm_checks::service::lost_packet::{self, diverted};
-use swarm_checks::service::serving::Hypothesis;
-use swarm_facts::connection::request::Reply;
-use swarm_facts::host::Interface;
-use swarm_facts::loss::{Loss, Namespace, Obstacle};
-use swarm_model::{Condition, Severity, Subject};
+use super::{AnswerBuilder, State, is_about, state_of};
+use swarm_facts::NodeName;
+use swarm_facts::host::Protocol;
+use swarm_facts::link::Outcome;
+use swarm_model::paths::listening::{self, deaf};
+use swarm_model::paths::{ClientService, Server};
+use swarm_model::phrase::join_names;
+use swarm_model::{Condition, Finding, Flow, Severity, Subject};
 
 impl<'a> AnswerBuilder<'a, '_> {
-    /// Adds a hop where the node stops clients, or may do so. Returns whether that accounts for a failure.
-    pub(super) fn way_from_outside(&mut self, sent: SentRequest<'a>, server: &str) -> bool {
-        use Condition::{Bridge, Chains, Egress, ForwardRules, Forwarding};
-        let node = sent.node(self.ctx);
-        let what = format!("clients get through {node}");
-        let found = self.relate(|finding| {
-            let is_about_server = super::is_about(finding, server);
-            let is_of_other_service =
-                finding.places().any(|place| matches!(place, Subject::Service(_))) && !is_about_server;
-            let is_on_way = |condition| {
-                matches!(condition, Bridge | Chains | ForwardRules | Forwarding)
-                    || condition == Egress && is_about_server
-            };
-            finding.severity == Severity::Error
-                && finding.role.broken().any(is_on_way)
-                && finding.affected_by(&Subject::Node(node.clone()))
-                && !is_of_other_service
-        });
-        if let Some((_, summary)) = found {
-            // A request that succeeded has passed the interface of the task, so that stops only some packets.
-            let is_partial = (sent.request.front.succeeded() || self.hangs_at_small_mtu(sent, server))
-                && self
-                    .answer
-                    .related
-                    .iter()
-                    .all(|finding| finding.role.broken().all(|condition| condition == Egress));
-            self.hop(if is_partial { State::Unknown } else { State::Broken }, what, summary);
-            return true;
+    /// The port, and what the workload behind it forwards to or needs.
+    pub(super) fn behind_port(&mut self, number: u16) {
+        let workload = self.port(number);
+        self.way_from_outside(number, workload, None);
+        if let Some(caller) = workload.and_then(|name| self.caller(name)) {
+            self.dependencies(caller);
+            self.other_errors(caller.name);
         }
-        let Some((lead, is_certain)) = self.obstacle(sent) else { return false };
-        let detail = lead.clause.trim_start_matches("; ").to_owned();
-        if is_certain {
-            self.hop(State::Broken, what, detail);
-            self.report(sent, server, format!("clients do not reach {server}"), lead);
-            return true;
-        }
-        // Only a request from another node shows what the rule or the route does to clients.
-        self.hop(State::Unknown, what, detail);
-        self.ask_from_elsewhere();
-        false
     }
 
-    /// Whether the TLS handshake hangs at an interface of the task that is too small. That depends on the client: one whose
-    /// first message is large learns the MTU from an ICMP error, and gets through.
-    pub(super) fn hangs_at_small_mtu(&self, sent: SentRequest<'a>, server: &str) -> bool {
-        let node = sent.node(self.ctx);
-        let Some(host) = self.ctx.snapshot.hosts.iter().find(|host| host.name == node) else { return false };
-        let tasks = host.containers.items().iter().filter(|task| task.service_name == server);
-        let mut inside = tasks.filter_map(|task| task.netns.peek()).flat_map(|netns| &netns.interfaces);
-        let has_smaller_end = |inner: &Interface| {
-            let mut outside = host.interfaces.items().iter();
-            outside.any(|outer| {
-                Some(outer.index) == inner.peer && outer.peer == Some(inner.index) && outer.mtu < inner.mtu
-            })
-        };
-        sent.request.front.reply == Reply::Unreachable && inside.any(has_smaller_end)
-    }
-
-    /// Each node of the routing mesh is an entrance, and a request to one says nothing about the rules of another.
-    pub(super) fn untried_entrances(&mut self, all: &[SentRequest<'a>]) {
-        for sent in all.iter().filter(|sent| sent.request.other_node.is_some()) {
-            let host = sent.from;
-            let is_tried = all.iter().any(|other| other.node(self.ctx) == host.name);
-            let own = host.info.peek().and_then(|info| info.swarm.node_addr).filter(|_| !is_tried);
-            if let Some(lead) =
-                own.and_then(|addr| diverted(host, (addr, sent.request.front.addr.port()).into()))
+    /// Returns the name of the workload behind the port.
+    pub(super) fn port(&mut self, number: u16) -> Option<&'a str> {
+        let what = format!("port {number} is published");
+        for service in self.ctx.snapshot.services.items() {
+            let Some(port) = service.ports.iter().find(|port| port.published == number) else { continue };
+            let (name, server) = (&service.name, Server::of(service, &[], self.ctx));
+            let mode = if port.ingress { "on every node" } else { "only on the nodes of its tasks" };
+            self.hop(Condition::Settings, name, State::Holds, what, format!("by {name}, {mode}"));
+            if port.ingress {
+                self.mesh();
+            }
+            if self.runs(&server) && port.protocol == Some(Protocol::Tcp) {
+                self.published(&server, port);
+            } else if server.instances.is_empty()
+                && self.answer.hops.last().is_some_and(|hop| hop.state == State::Holds)
             {
                 self.hop(
-                    State::Unknown,
-                    format!("clients get through {}", host.name),
-                    lead.clause.trim_start_matches("; "),
+                    Condition::Published,
+                    name,
+                    State::Broken,
+                    format!("{name} listens"),
+                    "no task runs",
                 );
-                self.ask_from_elsewhere();
             }
+            return Some(name);
         }
+        if let Some(plain) =
+            self.callers.iter().find(|caller| caller.published().iter().any(|(own, _)| *own == number))
+        {
+            self.port_of_container(plain, number, what);
+            return Some(plain.name);
+        }
+        let (state, detail) = match (self.ctx.snapshot.services.get(), self.program_with_port(number)) {
+            (Err(gap), _) => (State::Unknown, format!("the list of services: {}", gap.why)),
+            (_, Some((node, program))) => {
+                (State::Holds, format!("{program} listens on {node}, outside the swarm"))
+            }
+            (Ok(services), None) => {
+                let moved = services.iter().find_map(|service| {
+                    let port = service.ports.iter().find(|port| port.target == number)?;
+                    Some(format!("; {} publishes its port {number} as {}", service.name, port.published))
+                });
+                (State::Broken, format!("no service publishes it{}", moved.unwrap_or_default()))
+            }
+        };
+        let what = if state == State::Holds { format!("port {number} is open") } else { what };
+        self.hop_at(Condition::Published, Subject::Cluster, state, what, detail);
+        None
     }
 
-    fn ask_from_elsewhere(&mut self) {
-        let mut others = self.ctx.snapshot.nodes.items().iter().map(|other| &other.name);
-        self.answer.elsewhere.extend(others.find(|other| !self.ctx.is_examined(other)).cloned());
+    fn port_of_container(&mut self, plain: &ClientService<'a>, number: u16, what: String) {
+        let (name, Some((client, node))) = (plain.name, plain.container) else { return };
+        self.hop(
+            Condition::Settings,
+            name,
+            State::Holds,
+            what,
+            format!("by the container {name}, on {node}"),
+        );
+        let inside = client.published.get(&number).copied().unwrap_or(number);
+        let addrs =
+            Vec::from_iter(client.attachments.iter().filter_map(|own| own.addr).chain(client.outer_address));
+        let (state, detail) = match deaf(&client.listeners, &addrs, inside) {
+            Some(mismatch) => (State::Broken, format!("it listens {mismatch}")),
+            None => (State::Holds, "its socket was seen".to_owned()),
+        };
+        self.hop(Condition::Published, name, state, format!("{name} listens on {inside}"), detail);
     }
 
-    /// What is in the way, and whether it is certain to stop clients.
-    fn obstacle(&self, sent: SentRequest<'a>) -> Option<(Hypothesis, bool)> {
-        let (node, addr, has_failed) = (sent.node(self.ctx), sent.request.front.addr, !sent.has_arrived());
-        let host = self.ctx.snapshot.hosts.iter().find(|host| host.name == node)?;
-        if let Some(loss) = host.losses.items().iter().find(|loss| loss.is_route_to_clients()) {
-            return Some((
-                lost_packet::lead(host, loss, self.ctx),
-                has_failed || !matches!(loss.obstacle, Some(Obstacle::Detour(_))),
-            ));
+    /// The program on an examined host that has the port.
+    fn program_with_port(&self, port: u16) -> Option<(&'a NodeName, &'a str)> {
+        self.ctx.snapshot.hosts.iter().find_map(|host| {
+            let listeners = host.listeners.items();
+            listening::sockets(listeners).find(|socket| socket.port == port && !socket.addr.is_loopback())?;
+            let program = listening::owner(listeners, port);
+            Some((&host.name, if program.is_empty() { "a program" } else { program }))
+        })
+    }
+
+    /// What a manager's connections to the port show. Returns whether all of them were accepted.
+    pub(super) fn accepts_connections(&mut self, service: &str, port: u16) -> bool {
+        let probes = self.ctx.snapshot.hosts.first().map_or(&[][..], |manager| manager.port_probes.items());
+        let own: Vec<_> =
+            probes.iter().filter(|probe| probe.service == service && probe.addr.port() == port).collect();
+        let what = format!("port {port} accepts connections");
+        if let Some(failed) = own.iter().find(|probe| probe.outcome != Outcome::Open) {
+            let reported = self.relate(|finding| {
+                finding.shows(Condition::Entrance) && finding.flows.contains(&Flow::tcp(port))
+            });
+            let state = reported.map_or(State::Unknown, |(severity, _)| state_of(severity));
+            self.hop(
+                Condition::Entrance,
+                service,
+                state,
+                what,
+                format!("on {}: {}", failed.node, failed.outcome),
+            );
+            return false;
         }
-        let is_ours = |loss: &&Loss| has_failed && loss.origin == Namespace::Node && loss.target == addr;
-        let followed = || Some(lost_packet::lead(host, host.losses.items().iter().find(is_ours)?, self.ctx));
-        Some((diverted(host, addr).or_else(followed)?, has_failed))
+        let nodes = match own.len() {
+            0 => return false,
+            1..=3 => join_names(&Vec::from_iter(own.iter().map(|probe| &probe.node))),
+            many => format!("{many} nodes"),
+        };
+        self.hop(Condition::Entrance, service, State::Holds, what, format!("on {nodes}"));
+        true
+    }
+
+    /// Adds a hop where a node stops the clients of a port, or may do so. A request from another node to the node `crossed` clears
+    /// what stops everyone there, but no rule that depends on the client.
+    pub(super) fn way_from_outside(&mut self, port: u16, workload: Option<&str>, crossed: Option<&NodeName>) {
+        use Condition::{Bridge, Chains, Egress, Entrance, ForwardRules, Forwarding};
+        let service = workload.and_then(|name| self.caller(name)?.service);
+        let is_in_mesh = service
+            .is_some_and(|service| service.ports.iter().any(|own| own.published == port && own.ingress));
+        let tasks = service.map(|service| Server::of(service, &[], self.ctx).instances).unwrap_or_default();
+        let serves = |node: &NodeName| {
+            is_in_mesh || service.is_none() || tasks.iter().any(|task| task.node.as_ref() == Some(node))
+        };
+        let is_on_way = |finding: &Finding| {
+            let breaks =
+                |conditions: &[Condition]| finding.broken().any(|broken| conditions.contains(&broken));
+            if !finding.flows.is_empty() {
+                return finding.flows.contains(&Flow::tcp(port)) && breaks(&[Entrance, ForwardRules]);
+            }
+            let is_about_workload = workload.is_some_and(|name| is_about(finding, name));
+            let is_about_other =
+                !is_about_workload && finding.places().any(|place| matches!(place, Subject::Service(_)));
+            let mut nodes = self
+                .ctx
+                .snapshot
+                .hosts
+                .iter()
+                .filter(|host| serves(&host.name) && Some(&host.name) != crossed);
+            finding.severity == Severity::Error
+                && (breaks(&[Bridge, Chains, ForwardRules, Forwarding]) && !is_about_other
+                    || breaks(&[Egress]) && is_about_workload)
+                && nodes.any(|host| finding.affected_by(&host.into()))
+        };
+        let found: Vec<&Finding> = self.model.found.iter().filter(|finding| is_on_way(finding)).collect();
+        let Some((severity, summary)) = self.relate(|finding| found.contains(&finding)) else { return };
+        // A fault of the task's own interface may stop only some packets.
+        let is_partial = found.iter().all(|finding| finding.broken().all(|broken| broken == Egress));
+        let state = if is_partial { State::Unknown } else { state_of(severity) };
+        if self.answer.hops.iter().all(|hop| hop.state != State::Broken) {
+            let subject = workload.map_or(Subject::Cluster, Subject::workload);
+            self.hop_at(Entrance, subject, state, format!("clients reach port {port}"), summary);
+        }
     }
 }

@@ -1,13 +1,13 @@
 //! `why`: one question, answered from a run.
 
 use crate::judge::{Cause, Diagnosis};
-use crate::why::{Hop, Question, SentRequest, State, WhyAnswer};
+use crate::why::{Hop, Question, State, WhyAnswer};
 use swarm_facts::connection::request::{Reply, Url};
 use swarm_facts::connection::{Dependency, Origin};
-use swarm_facts::{NodeName, Snapshot};
-use swarm_model::conditions::Model;
-use swarm_model::paths::callers;
-use swarm_model::{CheckContext, Finding};
+use swarm_facts::{GapReason, NodeName, Snapshot};
+use swarm_model::conditions::observe::Observer;
+use swarm_model::requests::{Visit, visits};
+use swarm_model::{CheckContext, Condition};
 use swarm_terminal::error::ExpectedError;
 use swarm_terminal::exit::ExitCode;
 use swarm_terminal::spelling::hint;
@@ -39,9 +39,11 @@ impl Explanation {
     /// Adds an unknown hop for each node that was to be examined and was not.
     pub fn with_missing_nodes(mut self, diagnosis: &Diagnosis) -> Self {
         for (subject, gap) in diagnosis.not_examined() {
-            let (what, detail) = (format!("{subject} is examined"), gap.why.to_string());
-            self.hops.push(Hop { state: State::Unknown, what, detail, observations: Vec::new() });
-            self.elsewhere.retain(|node| *subject != swarm_model::Subject::Node(node.clone()));
+            let observer = Observer { vantage: diagnosis.header.host.clone(), at: diagnosis.header.taken };
+            let seen = observer.reads(Condition::Access, subject.clone(), Err(gap.clone()));
+            self.hops.push(Hop::new(format!("{subject} is examined"), seen));
+            // All nodes were asked already.
+            self.elsewhere.clear();
         }
         self
     }
@@ -72,12 +74,10 @@ pub fn explain(
     diagnosis: &Diagnosis,
 ) -> Result<Explanation, ExpectedError> {
     let question = Question::of(subject, target).map_err(ExpectedError::usage)?;
-    let found: Vec<Finding> = diagnosis.all_findings().cloned().collect();
-    let ctx = CheckContext::new(snapshot);
-    let model = Model { ctx: &ctx, observed: &diagnosis.observed, found: &found };
-    let (sent, note) = requests(&question, subject, &ctx);
-    let WhyAnswer { mut hops, found: mut own, related, blamed, elsewhere, suspect, mut leads, reply } =
-        crate::why::answer(&question, &ctx, model, &sent).map_err(|unknown| {
+    let ctx = CheckContext { interest: question.interest(), ..CheckContext::new(snapshot) };
+    let (visit, note) = requests(&question, subject, &ctx);
+    let WhyAnswer { mut hops, related, elsewhere, suspect, mut leads, reply } =
+        super::answer(&question, visit.as_ref(), &ctx, diagnosis).map_err(|unknown| {
             let hint = match unknown.name.parse::<u16>() {
                 Ok(port) => format!("; for a port, write :{port}"),
                 Err(_) => hint(&unknown.name, unknown.known.iter().map(String::as_str)),
@@ -87,20 +87,15 @@ pub fn explain(
                 unknown.name
             ))
         })?;
-    swarm_model::fit_remedies(&mut own, snapshot);
     let withheld = swarm_facts::hidden::withheld_on(&[snapshot]);
-    own.iter_mut().for_each(|finding| finding.withhold(&withheld, snapshot));
     for text in hops.iter_mut().flat_map(|hop| [&mut hop.what, &mut hop.detail]).chain(&mut leads) {
         *text = withheld.mask(text);
     }
     for observation in hops.iter_mut().flat_map(|hop| &mut hop.observations) {
         observation.evidence = withheld.mask(&observation.evidence);
     }
-    let mut causes = model.causes_behind(&diagnosis.findings, related, own);
-    if let Some((first, service)) = causes.first_mut().zip(blamed) {
-        name_setting(&mut first.finding, &service, &sent, &ctx);
-        first.finding.withhold(&withheld, snapshot);
-    }
+    let is_on_path = |cause: &&Cause| cause.findings().any(|finding| related.contains(finding));
+    let causes: Vec<Cause> = diagnosis.findings.iter().filter(is_on_path).cloned().collect();
     let (words, is_masked) = match question {
         Question::Url(url) if url.masked() != url || subject.contains(['@', '#']) => {
             (vec![url.masked().to_string()], url.masked() != url)
@@ -132,44 +127,31 @@ fn requests<'a>(
     question: &Question,
     typed: &str,
     ctx: &CheckContext<'a>,
-) -> (Vec<SentRequest<'a>>, Option<String>) {
+) -> (Option<Visit<'a>>, Option<String>) {
     let url = match question {
         Question::Url(url) => url,
         Question::Port(_) => {
-            return (Vec::new(), Some("No request was sent. For a web site, ask with its URL.".to_owned()));
+            return (None, Some("No request was sent. For a web site, ask with its URL.".to_owned()));
         }
-        Question::Name(_) | Question::Connection { .. } => return (Vec::new(), None),
+        Question::Name(_) | Question::Connection { .. } => return (None, None),
     };
     let digests = Vec::from_iter(
         digest_as_typed(url, typed).into_iter().chain([swarm_os::sha256::of(url.to_string())]),
     );
-    let (mut sent, mut reason) = (Vec::new(), String::new());
-    for from in &ctx.snapshot.hosts {
-        match from.request.get() {
-            Ok(request) if digests.contains(&request.digest) => sent.push(SentRequest { from, request }),
-            Err(swarm_facts::Gap { why: swarm_facts::GapReason::NotApplicable { reason: why }, .. }) => {
-                reason = format!(" because {why}")
-            }
-            Err(gap) if !matches!(gap.why, swarm_facts::GapReason::NotAsked { .. }) => {
-                reason = format!(" ({})", gap.why)
-            }
-            _ => {}
-        }
+    if let Some(visit) = visits(ctx).into_iter().find(|visit| digests.contains(&visit.sent.request.digest)) {
+        let note = super::request::account(&visit, ctx);
+        return (Some(visit), note);
     }
-    let note = sent
-        .is_empty()
-        .then(|| format!("No request was sent{reason}, so an HTTP or TLS error would not show."))
-        .or_else(|| super::request::account(&sent, ctx));
-    (sent, note)
-}
-
-/// Adds the setting of the service at which the request fails, if the cause is about that service.
-fn name_setting(cause: &mut Finding, service: &str, sent: &[SentRequest<'_>], ctx: &CheckContext<'_>) {
-    let mut asked_tasks =
-        sent.iter().flat_map(|sent| &sent.request.backends).flat_map(|backend| &backend.tasks);
-    let is_refused = asked_tasks.any(|task| task.reply == Reply::Refused);
-    let caller = callers(ctx, |_, _| ()).into_iter().find(|caller| caller.name == service);
-    if let Some(caller) = caller.filter(|_| is_refused || super::is_about(cause, service)) {
-        swarm_checks::service::serving::point(cause, &caller, is_refused, ctx);
-    }
+    let reason = ctx.snapshot.hosts.iter().find_map(|host| match host.request.get().err()?.why {
+        GapReason::NotAsked { .. } => None,
+        GapReason::NotApplicable { reason } => Some(format!(" because {reason}")),
+        why => Some(format!(" ({why})")),
+    });
+    (
+        None,
+        Some(format!(
+            "No request was sent{}, so an HTTP or TLS error would not show.",
+            reason.unwrap_or_default()
+        )),
+    )
 }

@@ -5,6 +5,7 @@ use swarm_checks::service::serving::servers;
 use swarm_facts::SignedDuration;
 use swarm_facts::connection::access::{Requests, route};
 use swarm_facts::connection::request::Url;
+use swarm_model::Condition;
 
 /// The age up to which a failure shows the present.
 const MAX_FAILURE_AGE: SignedDuration = SignedDuration::from_secs(20);
@@ -25,7 +26,7 @@ impl AnswerBuilder<'_, '_> {
         };
         let Some(Requests { failed, total, .. }) = logged.requests.iter().find(is_unsteady) else { return };
         let detail = format!("{failed} of the last {total} for {route} failed, says the log of {server}");
-        self.hop(State::Unknown, "other requests succeed", detail);
+        self.hop(Condition::Serving, server, State::Unknown, "other requests succeed", detail);
         self.suspect(server);
         let tasks = servers(proxy, self.ctx).into_iter().flat_map(|behind| behind.instances);
         self.answer

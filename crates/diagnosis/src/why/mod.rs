@@ -1,9 +1,9 @@
 //! Answers a question about one service, stack, node, connection, port or URL: each hop that has to hold, and whether it does.
+//!
+//! A question only selects. Its hops show observations, and its causes are those root causes of the run that are about the hops.
 
 mod app;
 mod balancer;
-mod blame;
-mod configured;
 mod connection;
 mod data;
 mod deployment;
@@ -13,6 +13,7 @@ mod intermittent_failures;
 mod leads;
 mod node;
 mod question;
+mod released;
 mod request;
 mod route;
 mod service;
@@ -20,60 +21,41 @@ mod service;
 pub use deployment::Deployment;
 pub use explanation::{Explanation, explain};
 pub use question::Question;
-pub use request::SentRequest;
-pub use swarm_model::conditions::State;
+pub use swarm_model::conditions::{Hop, State};
 
+use crate::judge::Diagnosis;
 use std::collections::BTreeSet;
 use swarm_facts::NodeName;
-use swarm_model::conditions::{Basis, Evaluation, Model, Observation};
+use swarm_model::conditions::observe::Observer;
+use swarm_model::conditions::{Evaluation, Model};
 use swarm_model::paths::{ClientService, callers};
+use swarm_model::requests::Visit;
 use swarm_model::{CheckContext, Condition, Finding, Severity, Subject};
-
-// For programs that were written against earlier releases.
-#[doc(hidden)]
-pub use self::{SentRequest as Sent, WhyAnswer as Answer};
-
-/// One thing that has to hold.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Hop {
-    /// Whether it does.
-    pub state: State,
-    /// What, as a statement.
-    pub what: String,
-    /// What was seen, or why nothing was.
-    pub detail: String,
-    /// What decides it, for a hop that shows conditions of the model. Those of a single port or request have only their detail.
-    pub observations: Vec<Observation>,
-}
 
 /// The answer to a question.
 #[derive(Debug, Default)]
-pub struct WhyAnswer {
+struct WhyAnswer {
     /// The hops, in the order in which a request passes them.
-    pub hops: Vec<Hop>,
-    /// The broken paths that only the question brought up.
-    pub found: Vec<Finding>,
+    hops: Vec<Hop>,
     /// The findings of the run that are about the hops.
-    pub related: Vec<Finding>,
-    /// The service at which a request fails, where the reason is the finding of a check.
-    pub blamed: Option<String>,
+    related: Vec<Finding>,
     /// The service to look at next, where no reason was found.
-    pub suspect: Option<String>,
+    suspect: Option<String>,
     /// What is unusual about it, or about those that it connects to.
-    pub leads: Vec<String>,
+    leads: Vec<String>,
     /// The nodes on which the unknown hops can be seen.
-    pub elsewhere: BTreeSet<NodeName>,
+    elsewhere: BTreeSet<NodeName>,
     /// How the request ended, if one was sent.
-    pub reply: Option<swarm_facts::connection::request::Reply>,
+    reply: Option<swarm_facts::connection::request::Reply>,
 }
 
 /// The name in a question stands for nothing that was examined.
 #[derive(Debug)]
-pub struct Unknown {
+struct Unknown {
     /// The name.
-    pub name: String,
+    name: String,
     /// The names that there are.
-    pub known: Vec<String>,
+    known: Vec<String>,
 }
 
 /// Builds the answer to one question.
@@ -81,45 +63,88 @@ struct AnswerBuilder<'a, 'v> {
     ctx: &'v CheckContext<'a>,
     callers: &'v [ClientService<'a>],
     model: Model<'v>,
+    diagnosis: &'v Diagnosis,
     answer: WhyAnswer,
 }
 
-/// Answers a question from a run: its facts, its model, and the requests that it sent.
-///
-/// # Errors
-/// If the question names no service, stack, container or node.
-pub fn answer<'a>(
+/// Answers a question from a run. `visit` has the requests that it sent for a URL.
+fn answer<'a>(
     question: &Question,
+    visit: Option<&Visit<'a>>,
     ctx: &CheckContext<'a>,
-    model: Model<'_>,
-    sent: &[SentRequest<'a>],
+    diagnosis: &Diagnosis,
 ) -> Result<WhyAnswer, Unknown> {
+    let found: Vec<Finding> = diagnosis.all_findings().cloned().collect();
+    let model = Model { ctx, observed: &diagnosis.observed, found: &found };
     let callers = callers(ctx, |_, _| ());
-    let mut asking = AnswerBuilder { ctx, callers: &callers, model, answer: WhyAnswer::default() };
-    match question {
-        Question::Name(name) => asking.name(name)?,
-        Question::Connection { client, host, port } => asking.connection(client, host, *port)?,
-        Question::Port(port) => asking.behind_port(*port),
-        Question::Url(url) if sent.is_empty() => asking.url(url),
-        Question::Url(url) => asking.requested(url, sent),
+    let mut builder =
+        AnswerBuilder { ctx, callers: &callers, model, diagnosis, answer: WhyAnswer::default() };
+    match (question, visit) {
+        (Question::Name(name), _) => builder.name(name)?,
+        (Question::Connection { client, host, port }, _) => builder.connection(client, host, *port)?,
+        (Question::Port(port), _) => builder.behind_port(*port),
+        (Question::Url(url), None) => builder.url(url),
+        (Question::Url(url), Some(visit)) => builder.requested(url, visit),
     }
-    if let Question::Name(name) | Question::Connection { client: name, .. } = question
-        && asking.answer.found.is_empty()
-        && asking.answer.related.is_empty()
-    {
-        asking.suspect(ctx.service_meant(name).map_or(name, |service| &service.name));
+    if builder.answer.related.is_empty() {
+        builder.doubt_unreported();
+        if let Question::Name(name) | Question::Connection { client: name, .. } = question {
+            builder.suspect(ctx.service_meant(name).map_or(name, |service| &service.name));
+        }
     }
-    Ok(asking.answer)
+    Ok(builder.answer)
 }
 
 impl AnswerBuilder<'_, '_> {
-    fn hop(&mut self, state: State, what: impl Into<String>, detail: impl Into<String>) {
-        self.answer.hops.push(Hop {
-            state,
-            what: what.into(),
-            detail: detail.into(),
-            observations: Vec::new(),
-        });
+    /// Shows what the facts say about one condition of a workload.
+    fn hop(
+        &mut self,
+        condition: Condition,
+        workload: &str,
+        state: State,
+        what: impl Into<String>,
+        evidence: impl Into<String>,
+    ) {
+        self.hop_at(condition, Subject::workload(workload), state, what, evidence);
+    }
+
+    /// The same for any subject.
+    fn hop_at(
+        &mut self,
+        condition: Condition,
+        subject: Subject,
+        state: State,
+        what: impl Into<String>,
+        evidence: impl Into<String>,
+    ) {
+        let node = match &subject {
+            Subject::Node(node) => Some(node),
+            Subject::Service(name) => self.caller(name).and_then(|caller| Some(caller.container?.1)),
+            _ => None,
+        };
+        let host = self.ctx.snapshot.hosts.iter().find(|host| Some(&host.name) == node);
+        let observer = host.map_or_else(|| Observer::of_swarm(self.ctx.snapshot), Observer::on);
+        self.answer
+            .hops
+            .push(Hop::new(what, observer.reads(condition, subject, Ok((state, evidence.into())))));
+    }
+
+    /// Only a check can call a workload broken. Where none does, it may be starting, stopped on purpose, or ignored by the user.
+    fn doubt_unreported(&mut self) {
+        let is_starting = self.diagnosis.is_starting();
+        for hop in self.answer.hops.iter_mut().filter(|hop| hop.state == State::Broken) {
+            let is_certain = |seen: &swarm_model::conditions::Observation| match seen.condition {
+                Condition::Request | Condition::Certificate | Condition::PublicAddress => !is_starting,
+                _ => !matches!(seen.subject, Subject::Service(_)),
+            };
+            if !hop.observations.iter().any(is_certain) {
+                hop.state = State::Unknown;
+                hop.observations.iter_mut().for_each(|seen| seen.state = State::Unknown);
+                if is_starting {
+                    hop.detail += "; it may still be starting";
+                }
+            }
+        }
     }
 
     /// Notes the warnings and errors that fit; returns the summary of the worst.
@@ -131,18 +156,8 @@ impl AnswerBuilder<'_, '_> {
 
     /// Shows what the model knows as a hop. Where it knows nothing, there is no hop.
     fn present(&mut self, what: &str, evaluation: Evaluation<'_>) {
-        let state = evaluation.state();
-        let Evaluation { deciding: observations, findings } = evaluation;
-        let detail = match observations.as_slice() {
-            [] => return,
-            [first, ..] if state != State::Holds => first.evidence.clone(),
-            [first, _, ..] if first.basis == Basis::Probe => {
-                format!("all {} probes succeed", observations.len())
-            }
-            facts => facts.iter().map(|fact| fact.evidence.as_str()).collect::<Vec<_>>().join("; "),
-        };
-        self.answer.related.extend(findings.into_iter().cloned());
-        self.answer.hops.push(Hop { state, what: what.to_owned(), detail, observations });
+        self.answer.related.extend(evaluation.findings.into_iter().cloned());
+        self.answer.hops.extend(Hop::summing_up(what, evaluation.deciding));
     }
 
     /// A service, a container, a stack or a node.
@@ -162,12 +177,21 @@ impl AnswerBuilder<'_, '_> {
             self.dependencies(caller);
             self.data(caller.name);
             self.other_errors(caller.name);
+        } else if let Some((host, stopped)) = swarm_model::paths::stopped_container(name, ctx) {
+            let detail = format!("it has stopped on {}, with exit code {}", host.name, stopped.exit_code);
+            self.hop(Condition::Running, name, State::Broken, format!("{name} runs"), detail);
+            self.other_errors(name);
         } else if services.iter().any(|it| it.stack() == Some(name)) {
             services.iter().filter(|it| it.stack() == Some(name)).for_each(|service| self.service(service));
         } else if let Some(node) = nodes.find(|node| node.as_str() == name) {
             self.node(node);
         } else if let Some(service) = ctx.service_meant(name) {
             self.service(service);
+        } else if snapshot.services.peek().is_some()
+            && self.model.found.iter().any(|finding| finding.subject == Subject::workload(name))
+        {
+            // A container that is gone.
+            self.other_errors(name);
         } else {
             return self.unknown(name);
         }
@@ -181,6 +205,8 @@ impl AnswerBuilder<'_, '_> {
             Ok(services) => services,
             Err(gap) => {
                 self.hop(
+                    Condition::Replicas,
+                    name,
                     State::Unknown,
                     format!("{name} runs"),
                     format!("not on this node; the list of services: {}", gap.why),
@@ -203,5 +229,13 @@ impl AnswerBuilder<'_, '_> {
 }
 
 fn is_about(finding: &Finding, service: &str) -> bool {
-    finding.places().any(|place| matches!(place, Subject::Service(name) if name == service))
+    finding
+        .places()
+        .chain(&finding.leads_to)
+        .any(|place| matches!(place, Subject::Service(name) if name == service))
+}
+
+/// The state of a hop about which a check reports. A warning says that it may not matter.
+fn state_of(severity: Severity) -> State {
+    if severity == Severity::Error { State::Broken } else { State::Unknown }
 }

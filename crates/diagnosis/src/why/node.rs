@@ -30,7 +30,13 @@ impl AnswerBuilder<'_, '_> {
             conditions.retain(|condition| condition.layer() == layer && *condition != Condition::Firewall);
             let evaluation = self.model.evaluate(&conditions, &is_asked);
             if evaluation.deciding.is_empty() && !is_examined {
-                self.hop(State::Unknown, what, format!("{node} was not examined"));
+                self.hop_at(
+                    conditions[0],
+                    subject.clone(),
+                    State::Unknown,
+                    what,
+                    format!("{node} was not examined"),
+                );
             }
             self.present(what, evaluation);
         }
@@ -39,7 +45,13 @@ impl AnswerBuilder<'_, '_> {
             && let Some((_, summary)) =
                 self.relate(|found| found.severity == Severity::Error && found.subject == subject)
         {
-            self.hop(State::Broken, format!("{node} works"), summary);
+            self.hop_at(
+                Condition::Containers,
+                subject.clone(),
+                State::Broken,
+                format!("{node} works"),
+                summary,
+            );
         }
         if !is_examined {
             self.answer.elsewhere.insert(node.clone());

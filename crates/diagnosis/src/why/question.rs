@@ -1,7 +1,8 @@
 //! The forms of a question.
 
 use swarm_facts::connection::request::Url;
-use swarm_facts::connection::typed_address;
+use swarm_facts::connection::{Connection, typed_address};
+use swarm_model::Interest;
 
 /// What the user asks about.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,6 +46,17 @@ impl Question {
             Some((host, Some(port))) => format!("name the client too: why CLIENT {host}:{port}"),
             _ => not_a_url,
         })
+    }
+
+    /// What the checks have to look at for it, besides their usual subjects.
+    pub fn interest(&self) -> Interest {
+        match self.clone() {
+            Self::Url(url) => Interest { url: Some(url), connection: None },
+            Self::Connection { client, host, port } => {
+                Interest { url: None, connection: Some(Connection { client, host, port }) }
+            }
+            Self::Name(_) | Self::Port(_) => Interest::default(),
+        }
     }
 }
 

@@ -36,7 +36,18 @@ impl<'a> AnswerBuilder<'a, '_> {
         if let Some((Severity::Error, summary)) = self.relate(|finding| is_about(finding, service))
             && self.answer.hops.iter().all(|hop| hop.state != State::Broken)
         {
-            self.hop(State::Broken, format!("{service} works"), summary);
+            self.hop(Condition::Working, service, State::Broken, format!("{service} works"), summary);
+        }
+        if let Some(gap) = self.diagnosis.start_of(&Subject::workload(service))
+            && self.answer.hops.iter().all(|hop| hop.state == State::Holds)
+        {
+            self.hop(
+                Condition::Working,
+                service,
+                State::Unknown,
+                format!("{service} has started"),
+                gap.why.to_string(),
+            );
         }
     }
 
@@ -44,9 +55,15 @@ impl<'a> AnswerBuilder<'a, '_> {
     pub(super) fn sockets(&mut self, name: &str, listeners: &[Listener]) {
         let (what, shown) = (format!("{name} has sockets"), listening::shown(listeners));
         if listening::sockets(listeners).any(|socket| !socket.addr.is_loopback()) {
-            self.hop(State::Holds, what, shown);
+            self.hop(Condition::Listening, name, State::Holds, what, shown);
         } else if listening::sockets(listeners).next().is_some() {
-            self.hop(State::Unknown, what, format!("only {shown}, which no other container reaches"));
+            self.hop(
+                Condition::Listening,
+                name,
+                State::Unknown,
+                what,
+                format!("only {shown}, which no other container reaches"),
+            );
         }
     }
 
@@ -84,6 +101,7 @@ impl<'a> AnswerBuilder<'a, '_> {
             self.balanced(server.name, None);
         }
         let is_delivered = port.ingress && self.delivered(server.name, port.published);
+        let is_delivered = self.accepts_connections(server.name, port.published) || is_delivered;
         let what = format!("{} listens on {}", server.name, port.target);
         let why = |instance: &Instance<'_>| {
             let netns = instance.netns?;
@@ -100,24 +118,30 @@ impl<'a> AnswerBuilder<'a, '_> {
         match seen.iter().flatten().next() {
             Some(why) => {
                 self.answer.related.extend(published.findings.into_iter().cloned());
-                self.hop(State::Broken, what, format!("it listens {why}"));
+                self.hop(Condition::Published, server.name, State::Broken, what, format!("it listens {why}"));
             }
             _ if !published.deciding.is_empty() => self.present(&what, published),
             _ if server.instances.is_empty() => {}
-            _ if seen.is_empty() && !is_delivered => self.not_examined(what, &server.instances),
-            _ => self.hop(State::Holds, what, format!("published as {}", port.published)),
+            _ if seen.is_empty() && !is_delivered => self.not_examined(Condition::Published, what, server),
+            _ => self.hop(
+                Condition::Published,
+                server.name,
+                State::Holds,
+                what,
+                format!("published as {}", port.published),
+            ),
         }
     }
 
     /// A hop that only the nodes of these tasks show.
-    pub(super) fn not_examined(&mut self, what: String, instances: &[Instance<'_>]) {
+    pub(super) fn not_examined(&mut self, condition: Condition, what: String, server: &Server<'_>) {
         let is_other = |node: &&NodeName| !self.ctx.is_examined(node);
-        let node = instances.iter().filter_map(|it| it.node.as_ref()).find(is_other).cloned();
+        let node = server.instances.iter().filter_map(|it| it.node.as_ref()).find(is_other).cloned();
         let detail = node.as_ref().map_or_else(
             || "it was not probed".to_owned(),
             |node| format!("its task on {node} was not examined"),
         );
-        self.hop(State::Unknown, what, detail);
+        self.hop(condition, server.name, State::Unknown, what, detail);
         self.answer.elsewhere.extend(node);
     }
 }

@@ -38,6 +38,12 @@ pub(super) fn arguments(source: &Source, asked: &ExtraFacts, log_lines: Option<u
     for url in &source.masked_urls {
         option("--mask-url", url.to_string());
     }
+    for url in &source.listed_urls {
+        option("--request-listed", url.to_string());
+    }
+    if source.request_sites {
+        words.push("--request-sites".to_owned());
+    }
     if source.swarm_only {
         words.push("--swarm-only".to_owned());
     }

@@ -7,12 +7,15 @@ mod errors;
 mod files;
 mod nginx;
 mod output;
+mod port_probe;
 mod proxy;
 mod quoted;
 pub mod refusal;
 pub mod request;
 pub mod router;
+pub mod routes;
 mod settings;
+mod stopped;
 mod traefik;
 pub mod traefik_rule;
 
@@ -22,10 +25,12 @@ pub use errors::{errors, errors_since, has_any_error};
 pub use files::{FileLine, is_settings_file, loopback_line, of_files};
 pub use nginx::nginx_route;
 pub use output::{Line, add_failures, has_failure};
+pub use port_probe::PortProbe;
 pub use proxy::{PROXY_FILES, Proxy, includes, upstreams};
 pub use quoted::{echoed_setting, quoted, quoted_setting};
 pub use settings::of_settings;
-pub use traefik::{traefik_files, traefik_options, traefik_routes};
+pub use stopped::StoppedContainer;
+pub use traefik::{traefik_files, traefik_flags, traefik_options, traefik_routes};
 
 use crate::container::{Attachment, Connect};
 use crate::host::{Listener, Protocol};
@@ -57,7 +62,7 @@ pub struct Client {
     pub name: String,
     /// The name of its service; empty for a plain container.
     pub service: String,
-    /// Its task, where the container does not run on this node: the swarm gave its output and its configs, and nothing was probed.
+    /// Its task, where the container does not run on this node: the swarm gave its output and its configs, and it was not entered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub elsewhere: Option<TaskId>,
     /// Its networks.
@@ -67,6 +72,18 @@ pub struct Client {
     /// The TCP ports that a container outside any service publishes, each with the port inside.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub published: BTreeMap<u16, u16>,
+    /// The image of a plain container that serves the swarm: it is on an overlay, or it is a proxy that publishes a port.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image: Option<String>,
+    /// The address to which the published ports of such a container lead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outer_address: Option<IpAddr>,
+    /// When it started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub started: Option<Timestamp>,
+    /// Its routes, if it is a proxy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub routing: Option<routes::RouteTable>,
     /// What it connects to.
     pub dependencies: Vec<Dependency>,
     /// The errors that the program of a task wrote three times or more in five minutes, and last in the last minute, other than failed connections.
@@ -228,6 +245,8 @@ pub enum Origin {
     Socket,
     /// In a question to `why`.
     Asked,
+    /// In a route that a proxy has loaded, and in none of the files or labels that were read.
+    LoadedRoute,
 }
 
 /// An attempt that failed.

@@ -6,17 +6,17 @@ use super::{Dependency, Origin, Proxy};
 use std::ops::RangeInclusive;
 
 /// A directive, with the lines of its block.
-struct Directive<'a> {
-    file: &'a str,
-    lines: RangeInclusive<u32>,
-    words: Vec<&'a str>,
+pub(super) struct Directive<'a> {
+    pub(super) file: &'a str,
+    pub(super) lines: RangeInclusive<u32>,
+    pub(super) words: Vec<&'a str>,
     parent: Option<usize>,
 }
 
-struct Configuration<'a>(Vec<Directive<'a>>);
+pub(super) struct Configuration<'a>(pub(super) Vec<Directive<'a>>);
 
 impl<'a> Configuration<'a> {
-    fn read(files: &'a [(String, String)]) -> Self {
+    pub(super) fn read(files: &'a [(String, String)]) -> Self {
         let mut all: Vec<Directive<'_>> = Vec::new();
         for (file, text) in files {
             let mut open: Vec<usize> = Vec::new();
@@ -48,7 +48,7 @@ impl<'a> Configuration<'a> {
     }
 
     /// The directives of a block whose name ends so, each with its position and its arguments.
-    fn inside(&self, block: usize, name: &'a str) -> impl Iterator<Item = (usize, &[&'a str])> {
+    pub(super) fn inside(&self, block: usize, name: &'a str) -> impl Iterator<Item = (usize, &[&'a str])> {
         let below = self
             .0
             .iter()
@@ -61,6 +61,11 @@ impl<'a> Configuration<'a> {
                 first.ends_with(name).then_some((at, arguments))
             },
         )
+    }
+
+    /// A directive and the blocks around it, the innermost first.
+    pub(super) fn enclosing(&self, at: usize) -> impl Iterator<Item = usize> {
+        std::iter::successors(Some(at), |at| self.0[*at].parent)
     }
 
     /// What happens to the request, and the directive that shows it.
@@ -189,7 +194,7 @@ pub(super) fn directives_on_route<'a>(
     let configuration = Configuration::read(files);
     let (routed, deciding) = configuration.route(url)?;
     let all = &configuration.0;
-    let enclosing = |at: usize| std::iter::successors(Some(at), |at| all[*at].parent);
+    let enclosing = |at: usize| configuration.enclosing(at);
     let is_of_other_route = |block: usize| {
         matches!(all[block].words[..], ["server"] | ["location", ..])
             && enclosing(deciding).all(|own| own != block)

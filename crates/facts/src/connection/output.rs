@@ -76,7 +76,7 @@ impl<'a> Line<'a> {
     }
 
     /// The part of it that is kept.
-    pub(crate) fn kept(self) -> String {
+    pub fn kept(self) -> String {
         self.text.trim().chars().take(MAX_CHARS).collect()
     }
 }

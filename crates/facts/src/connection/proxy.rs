@@ -33,6 +33,19 @@ pub const PROXY_FILES: [(Proxy, &str); 6] = [
 ];
 
 impl Proxy {
+    /// The web proxy in an image, by its name.
+    pub fn in_image(image: &str) -> Option<Self> {
+        match crate::service::base_name(image) {
+            "traefik" => Some(Self::Traefik),
+            "nginx" | "nginx-proxy" | "nginx-proxy-manager" | "nginx-unprivileged" | "openresty" => {
+                Some(Self::Nginx)
+            }
+            "caddy" | "caddy-docker-proxy" => Some(Self::Caddy),
+            "haproxy" => Some(Self::Haproxy),
+            _ => None,
+        }
+    }
+
     /// The proxy whose configuration is in the folder of this file.
     pub fn of_path(path: &str) -> Option<Self> {
         let is_near = |main: &str| main.rsplit_once('/').is_some_and(|(folder, _)| path.starts_with(folder));

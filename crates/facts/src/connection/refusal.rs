@@ -13,7 +13,7 @@ use crate::service::Service;
 const DELEGATING: [&str; 8] =
     ["auth_request", "auth_basic", "forward_auth", "forwardauth", "_by_lua", "lua.", "spoe", "plugin"];
 /// The middlewares of Traefik that never answer with an error.
-const PASSING: [&str; 9] = [
+pub(super) const PASSING: [&str; 9] = [
     "addprefix",
     "compress",
     "headers",

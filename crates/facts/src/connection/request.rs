@@ -1,6 +1,6 @@
-//! The request that `why URL` sends, and what came back. Neither the URL nor a body is kept.
+//! The requests that the user asks for, and what came back. No body is kept, and of a path only what a route names.
 
-use crate::{NodeName, Timestamp};
+use crate::{GapReason, NodeName, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -10,7 +10,7 @@ use std::str::FromStr;
 const SLOW_MS: u64 = 2_000;
 
 /// A URL that the user asks about, without a user name, a password or a fragment.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Url {
     /// Whether its scheme is https.
     pub tls: bool,
@@ -19,6 +19,7 @@ pub struct Url {
     /// The published port.
     pub port: u16,
     /// The path with the query. It begins with a slash.
+    #[serde(rename = "route")]
     pub path: String,
 }
 
@@ -48,6 +49,18 @@ impl Url {
     /// The URL with asterisks in place of those parts.
     pub fn masked(&self) -> Self {
         Self { path: self.secrets().mask(&self.path), ..self.clone() }
+    }
+
+    /// Where a redirect leads, if that is within the same site.
+    pub fn redirected(&self, location: &str) -> Option<Self> {
+        let next: Self =
+            url::Url::parse(&self.to_string()).ok()?.join(location).ok()?.as_str().parse().ok()?;
+        (next.host.trim_start_matches("www.") == self.host.trim_start_matches("www.")).then_some(next)
+    }
+
+    /// Its scheme, host and port.
+    pub fn site(&self) -> String {
+        Self { path: String::new(), ..self.clone() }.to_string()
     }
 
     /// The value of the header `Host`.
@@ -94,25 +107,93 @@ impl fmt::Display for Url {
     }
 }
 
-/// One GET to a published port, and the same to the backends behind it.
+/// A GET to a published port, followed through the redirects within its site, and the same to the backends behind it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Request {
     /// The SHA-256 digest of the URL, whose path may be a secret.
     pub digest: String,
     /// The node that it went to; `None` for the node that sent it, whose firewall it then did not pass.
     pub other_node: Option<NodeName>,
-    /// The service that publishes the port, where one is known to.
+    /// The service or plain container that publishes the port, where one is known to.
     pub service: Option<String>,
-    /// What the published port answered.
+    /// What the published port answered last.
     pub front: Exchange,
-    /// What each backend answered from inside the proxy. None is asked unless [`Reply::may_be_of_backend`].
+    /// The backends of its route, with what each answered from inside the proxy. None is asked unless [`Reply::may_be_of_backend`].
     pub backends: Vec<Backend>,
-    /// What the files of an nginx say about a request that failed or was slow.
+    /// What the files of an nginx say about the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub routing: Option<Routing>,
     /// Whether no backend was asked because the proxy may have refused the request itself.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_held_back: bool,
+    /// The URL of the last request. Of its path it has only the part that a route names. Absent in bundles of older versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub url: Option<Url>,
+    /// The redirects before the last answer.
+    #[serde(default)]
+    pub redirects: Redirects,
+    /// The backends of the first URL, if it was redirected.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub first_backends: Vec<Backend>,
+    /// Whether the proxy has other sites and none with this host, so that its default answered.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_default_site: bool,
+    /// Whether the proxy wants the PROXY protocol or a client certificate, as a load balancer in front of it sends them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub expects_balancer: bool,
+    /// Whether it went to port 80 without TLS, because nothing in the swarm has port 443.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skips_tls: bool,
+    /// Whether `--sites` found the URL in a route.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_discovered: bool,
+    /// The addresses of the host, as this node resolves it; `None` where that was not tried.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resolved: Option<Vec<IpAddr>>,
+    /// The same request to those addresses, unless the published port was asked at that very address.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub public: Vec<PublicExchange>,
+}
+
+/// The redirects that a request got.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Redirects {
+    /// Those that were followed.
+    pub followed: Vec<Exchange>,
+    /// Whether they led back to an earlier URL, without setting a cookie that might end the circle.
+    pub is_loop: bool,
+}
+
+/// A request to the address that clients use.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PublicExchange {
+    /// The last answer.
+    pub exchange: Exchange,
+    /// The redirects before it.
+    pub redirects: Redirects,
+    /// Whether the page looks like the one from the published port.
+    pub is_same_page: bool,
+}
+
+/// The requests of a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SiteRequests {
+    /// Those that were sent.
+    pub sent: Vec<Request>,
+    /// The others.
+    pub unsent: Vec<Unsent>,
+}
+
+/// A URL for which this node sent no request.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Unsent {
+    /// The SHA-256 digest of the URL.
+    pub digest: String,
+    /// Its scheme, host and port.
+    pub site: String,
+    /// The reason. It is `NotAsked` for a site that `--sites` leaves out on purpose.
+    pub why: GapReason,
 }
 
 /// The line of a proxy's files that decides about a request.
@@ -147,7 +228,7 @@ pub struct Backend {
     pub host: String,
     /// Its port.
     pub port: u16,
-    /// One for each task that was asked; none where the name stands for no running task, or where the request succeeded.
+    /// One for each task that was asked.
     pub tasks: Vec<Exchange>,
 }
 
@@ -168,6 +249,11 @@ impl Exchange {
     /// Whether a whole answer without an error came back.
     pub fn succeeded(&self) -> bool {
         matches!(self.reply, Reply::Status(..400))
+    }
+
+    /// Whether the answer only points to another URL.
+    pub fn is_redirect(&self) -> bool {
+        matches!(self.reply, Reply::Status(301..=303 | 307 | 308))
     }
 
     /// Whether users would notice the wait.
@@ -221,6 +307,9 @@ pub struct Served {
     pub has_name: bool,
     /// Whether its chain leads to an authority that this node trusts.
     pub is_trusted: bool,
+    /// Whether the server sent no certificate of its issuer with it.
+    #[serde(default)]
+    pub is_alone: bool,
 }
 
 #[cfg(test)]

@@ -29,20 +29,47 @@ pub fn traefik_options(path: &str, text: &str) -> Vec<String> {
         true => toml_paths("", &toml::Value::Table(text.parse().unwrap_or_default()), &mut settings),
         false => settings = yaml_paths(text),
     }
-    let option = |(name, value): (String, String)| {
-        let name = name.to_ascii_lowercase();
-        match name.split('.').collect::<Vec<_>>()[..] {
-            ["providers", "docker" | "swarm", key] if WITH_VALUE.contains(&key) => {
-                Some(format!("--{name}={value}"))
-            }
-            ["providers", "file", "directory" | "filename"] => Some(format!("--{name}={value}")),
-            ["providers" | "entrypoints" | "core", _]
-            | ["entrypoints", _, "http", "tls"]
-            | ["entrypoints", _, "proxyprotocol" | "forwardedheaders"] => Some(format!("--{name}")),
-            _ => None,
+    settings.iter().filter_map(|(name, value)| harmless_option(name, value)).collect()
+}
+
+/// The same options of a Traefik without such a file. It reads its variables only if it has no flags.
+pub fn traefik_flags(args: &[String], variables: &[String]) -> Vec<String> {
+    let mut settings = Vec::new();
+    for (at, arg) in args.iter().enumerate() {
+        let Some(flag) = arg.strip_prefix("--") else { continue };
+        let next = args.get(at + 1).filter(|next| !next.starts_with('-')).map_or("true", String::as_str);
+        let (name, value) = flag.split_once('=').unwrap_or((flag, next));
+        settings.push((name.to_owned(), value));
+    }
+    if settings.is_empty() {
+        let own = variables.iter().filter_map(|variable| variable.strip_prefix("TRAEFIK_")?.split_once('='));
+        settings.extend(own.map(|(name, value)| (name.replace('_', "."), value)));
+    }
+    let mut options = std::collections::BTreeSet::new();
+    for (name, value) in settings {
+        // An option turns on each section above it.
+        options.extend(name.match_indices('.').filter_map(|(end, _)| harmless_option(&name[..end], "")));
+        options.extend(harmless_option(&name, value));
+    }
+    options.into_iter().collect()
+}
+
+fn harmless_option(name: &str, value: &str) -> Option<String> {
+    let name = name.to_ascii_lowercase();
+    match name.split('.').collect::<Vec<_>>()[..] {
+        ["providers", "docker" | "swarm", key] if WITH_VALUE.contains(&key) => {
+            Some(format!("--{name}={value}"))
         }
-    };
-    settings.into_iter().filter_map(option).collect()
+        ["providers", "file", "directory" | "filename"]
+        | ["entrypoints", _, "address"]
+        | ["api", "insecure"] => Some(format!("--{name}={value}")),
+        _ if value == "false" => None,
+        ["providers" | "entrypoints" | "core", _]
+        | ["providers", _, "constraints"]
+        | ["entrypoints", _, "http", "tls" | "middlewares"]
+        | ["entrypoints", _, "proxyprotocol" | "forwardedheaders"] => Some(format!("--{name}")),
+        _ => None,
+    }
 }
 
 /// The file, or the files of a folder, with the routes of a Traefik that has these options.
@@ -93,7 +120,12 @@ mod tests {
 
     #[test]
     fn both_formats_give_the_options_without_secrets() {
-        let wanted = ["--entrypoints.web", "--providers.docker", "--providers.docker.swarmmode=true"];
+        let wanted = [
+            "--entrypoints.web",
+            "--entrypoints.web.address=:80",
+            "--providers.docker",
+            "--providers.docker.swarmmode=true",
+        ];
         let yaml = "entryPoints:\n  web: {address: ':80'}\nproviders:\n  docker:\n    swarmMode: true\n    password: x\n";
         assert_eq!(super::traefik_options("/traefik.yml", yaml), wanted);
         let toml =

@@ -1,7 +1,7 @@
 //! Whom a fault hurts.
 
+use super::dependencies::Dependencies;
 use super::{Condition, Layer};
-use crate::paths::callers;
 use crate::{CheckContext, Finding, Subject};
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -34,7 +34,12 @@ impl<'m> Impacts<'m> {
     pub(super) fn of_finding(&self, finding: &Finding) -> Impact {
         match (&finding.subject, finding.role.layer()) {
             // A proxy serves sites, whatever way their requests take to it.
-            _ if finding.broken().any(|condition| condition == Condition::Proxy) => Impact::Site,
+            _ if finding.broken().any(|condition| {
+                matches!(condition, Condition::Proxy | Condition::Loaded | Condition::Entrance)
+            }) =>
+            {
+                Impact::Site
+            }
             (Subject::Service(name), _) => {
                 let services = self.services.get_or_init(|| used_services(self.ctx));
                 services.get(name.as_str()).copied().unwrap_or(Impact::Isolated)
@@ -47,24 +52,14 @@ impl<'m> Impacts<'m> {
 }
 
 fn used_services<'m>(ctx: &CheckContext<'m>) -> BTreeMap<&'m str, Impact> {
-    let mut impacts = BTreeMap::new();
-    let mut servers_by_client: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for caller in callers(ctx, |_, _| ()) {
-        let networks = caller.networks();
-        for dependency in &caller.dependencies {
-            // Each stack may have its own `db`.
-            let mut named = ctx.services_called(dependency.host.trim_start_matches("tasks."));
-            let server = named
-                .find(|service| service.networks.iter().any(|joined| networks.contains(&joined.as_str())));
-            if let Some(server) = server.filter(|server| server.name != caller.name) {
-                impacts.insert(server.name.as_str(), Impact::Dependency);
-                servers_by_client.entry(caller.name).or_default().push(&server.name);
-            }
-        }
-    }
+    let mut servers_by_client = Dependencies::new(ctx).servers_by_client;
+    let mut impacts: BTreeMap<&str, Impact> =
+        servers_by_client.values().flatten().map(|server| (*server, Impact::Dependency)).collect();
     let services = ctx.snapshot.services.items().iter();
     let entrances = services.filter(|service| !service.ports.is_empty() || service.traefik_port().is_some());
     let mut reached: Vec<&str> = entrances.map(|service| service.name.as_str()).collect();
+    let containers = ctx.snapshot.hosts.iter().flat_map(|host| host.clients.items());
+    reached.extend(containers.filter(|plain| !plain.published.is_empty()).map(|plain| plain.name.as_str()));
     while let Some(name) = reached.pop() {
         impacts.insert(name, Impact::Site);
         reached.extend(servers_by_client.remove(name).unwrap_or_default());

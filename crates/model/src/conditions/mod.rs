@@ -3,8 +3,10 @@
 //! A check names no other check. It says which conditions it shows to be broken, or explains; [`Condition::needs`] does the rest.
 
 mod condition;
+mod dependencies;
 mod edges;
 mod evaluate;
+mod hop;
 mod impact;
 mod observation;
 pub mod observe;
@@ -14,6 +16,7 @@ mod spread;
 pub use condition::{Condition, Layer};
 pub use edges::EDGES;
 pub use evaluate::{Evaluation, Model};
+pub use hop::Hop;
 pub use observation::{Basis, Observation, State};
 pub use roots::Cause;
 pub use spread::possible_causes;
@@ -32,6 +35,11 @@ pub struct Role {
 impl Role {
     /// The role of advice.
     pub const NONE: Self = Self { shows: &[], explains: &[], may_rest_on: &[] };
+
+    /// The role of a symptom.
+    pub const fn showing(shows: &'static [Condition]) -> Self {
+        Self { shows, ..Self::NONE }
+    }
 
     /// The conditions that a finding says are broken.
     pub fn broken(self) -> impl Iterator<Item = Condition> {

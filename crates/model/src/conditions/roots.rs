@@ -33,6 +33,8 @@ impl Cause {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Priority {
     severity: Reverse<Severity>,
+    /// It is behind none of the requests that the user asked for.
+    fails_no_request: bool,
     /// Only old log lines show it.
     is_past: bool,
     /// It is a warning about a host or an engine that has broken nothing yet.
@@ -46,6 +48,8 @@ impl Priority {
     fn advantage_over(&self, next: &Self) -> &'static str {
         if self.severity != next.severity {
             "it is more severe"
+        } else if self.fails_no_request != next.fails_no_request {
+            "it makes a request fail"
         } else if self.is_past != next.is_past {
             "only old log lines show the next"
         } else if self.is_risk != next.is_risk {
@@ -134,40 +138,12 @@ impl Model<'_> {
         }
     }
 
-    /// The causes that answer a question: those `roots` of the run that lead to a `related` finding or to one that the question
-    /// `raised`, and the raised ones that the run does not explain.
-    pub fn causes_behind(
-        self,
-        roots: &[Cause],
-        mut related: Vec<Finding>,
-        raised: Vec<Finding>,
-    ) -> Vec<Cause> {
-        let spread = Spread::new(self);
-        let mut causes: Vec<Cause> = Vec::new();
-        for finding in raised {
-            let cause = spread.causes(&finding).first().map(|index| &self.found[*index]);
-            let twin =
-                self.found.iter().find(|other| other.is_same_problem(&finding) && other.hops == finding.hops);
-            match cause.or(twin) {
-                Some(known) => related.push(known.clone()),
-                None if causes.iter().any(|cause| cause.finding.is_same_problem(&finding)) => {}
-                None => causes.push(Cause { finding, consequences: Vec::new() }),
-            }
-        }
-        for root in roots {
-            if root.findings().any(|finding| related.contains(finding)) {
-                causes.push(root.clone());
-            }
-        }
-        causes.sort_by_cached_key(|cause| Reverse(cause.severity()));
-        causes
-    }
-
     fn priority(self, cause: &Cause, impacts: &Impacts<'_>) -> Priority {
         let (severity, has_no_consequence) = (cause.severity(), cause.consequences.is_empty());
         let is_below_swarm = cause.finding.role.layer() <= Some(Layer::Engine);
         Priority {
             severity: Reverse(severity),
+            fails_no_request: cause.findings().all(|finding| finding.urls.is_empty()),
             is_past: has_no_consequence && cause.finding.is_past(self.ctx.snapshot.taken),
             is_risk: has_no_consequence && severity < Severity::Error && is_below_swarm,
             impact: cause

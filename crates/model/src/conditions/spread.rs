@@ -1,7 +1,9 @@
 //! How a fault spreads: which finding follows from which, through the needs of their conditions.
 
-use super::{Condition, Model, edges};
-use crate::{Finding, Flow, Meta, Severity, Str, Subject};
+use super::dependencies::Dependencies;
+use super::{Basis, Condition, Model, State, edges};
+use crate::{CheckContext, Finding, Flow, Meta, Severity, Str, Subject};
+use std::cell::OnceCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use swarm_facts::host::Protocol;
@@ -17,6 +19,11 @@ pub(super) struct Spread<'a> {
     /// Grouped by check: its findings do not explain each other, and there may be thousands.
     broken: BTreeMap<Condition, BTreeMap<&'a str, Listed<'a>>>,
     by_check: BTreeMap<&'a str, Listed<'a>>,
+    /// What a probe has shown to work.
+    working: BTreeSet<(&'a Subject, Condition)>,
+    /// Worked out on first use, because only a failed request needs it.
+    dependencies: OnceCell<Dependencies<'a>>,
+    ctx: &'a CheckContext<'a>,
     now: Timestamp,
     has_several_hosts: bool,
 }
@@ -28,6 +35,9 @@ impl<'a> Spread<'a> {
             found,
             broken: BTreeMap::new(),
             by_check: BTreeMap::new(),
+            working: working(model),
+            dependencies: OnceCell::new(),
+            ctx: model.ctx,
             now: snapshot.taken,
             has_several_hosts: snapshot.hosts.len() > 1,
         };
@@ -42,10 +52,11 @@ impl<'a> Spread<'a> {
     }
 
     /// The positions of the findings from which this one may follow, the best first: one about the same subject, then the
-    /// nearest condition, then an error of the service that it needs.
+    /// nearest condition, then an error of the service that it needs. A request looks at that service first.
     pub(super) fn causes(&self, effect: &Finding) -> Vec<usize> {
         let mut causes = Vec::new();
-        for (condition, distance) in below(&effect.check, effect.role.shows, &effect.rests_on) {
+        let works = |need| self.working.contains(&(&effect.subject, need));
+        for (condition, distance) in below(&effect.check, effect.role.shows, &effect.rests_on, &works) {
             let checks = self.broken.get(&condition).into_iter().flatten();
             let others = checks.filter(|(check, _)| **check != effect.check);
             for &(at, cause) in others.flat_map(|(_, findings)| findings) {
@@ -60,10 +71,56 @@ impl<'a> Spread<'a> {
             }
         }
         causes.sort();
-        let of_needed = |needed| (0..self.found.len()).filter(move |at| self.found[*at].stops(needed));
+        let by_condition = causes.into_iter().map(|(.., at)| at);
+        let of_needed = effect.needs.as_ref().and_then(|needed| self.error_of(needed, effect));
+        if effect.shows(Condition::Request) {
+            let of_route = effect.leads_to.iter().filter_map(|backend| self.error_of(backend, effect));
+            return of_needed
+                .into_iter()
+                .chain(of_route)
+                .chain(by_condition)
+                .chain(self.error_behind(effect))
+                .collect();
+        }
+        by_condition.chain(of_needed).chain(self.own_request(effect)).collect()
+    }
+
+    /// The error of a workload that a finding needs.
+    fn error_of(&self, needed: &Subject, effect: &Finding) -> Option<usize> {
+        let is_on_route = [Condition::Request, Condition::Loaded, Condition::Entrance]
+            .into_iter()
+            .any(|own| effect.shows(own));
+        let fits = |cause: &Finding| {
+            if is_on_route {
+                cause.check != effect.check && cause.cuts_off(needed)
+            } else {
+                cause.stops(needed)
+            }
+        };
+        let errors = self.found.iter().enumerate().filter(|(_, cause)| fits(cause));
         // One that needs nothing further comes first: services may need each other in a ring.
-        let needed = effect.needs.iter().flat_map(of_needed).min_by_key(|at| self.found[*at].needs.is_some());
-        causes.into_iter().map(|(.., at)| at).chain(needed).collect()
+        errors.min_by_key(|(_, cause)| (Reverse(cause.severity), cause.needs.is_some())).map(|(at, _)| at)
+    }
+
+    /// The error of a server on which an application depends that fails a request.
+    fn error_behind(&self, effect: &Finding) -> Option<usize> {
+        let (Some(Subject::Service(application)), true) = (&effect.needs, effect.shows(Condition::Response))
+        else {
+            return None;
+        };
+        let servers = self.dependencies.get_or_init(|| Dependencies::new(self.ctx)).behind(application);
+        servers.into_iter().find_map(|server| self.error_of(&Subject::Service(server.to_owned()), effect))
+    }
+
+    /// The doctor's own request, where an access log shows others to fail at the same workload. It was followed further.
+    fn own_request(&self, effect: &Finding) -> Option<usize> {
+        if !effect.shows(Condition::Serving) {
+            return None;
+        }
+        let mut requests = self.broken.get(&Condition::Request)?.values().flatten();
+        let same = requests
+            .find(|(_, request)| request.severity >= effect.severity && request.subject == effect.subject);
+        same.map(|(at, _)| *at)
     }
 
     /// The cause among the findings of the checks that a rule of a user names.
@@ -121,8 +178,24 @@ impl<'a> Spread<'a> {
     }
 }
 
-/// The conditions whose failure may lead to a finding of a check, each with the number of needs between them.
-fn below(check: &str, shown: &[Condition], rests_on: &[Condition]) -> BTreeMap<Condition, usize> {
+/// The conditions that all probes of a subject show to hold.
+fn working(model: Model<'_>) -> BTreeSet<(&Subject, Condition)> {
+    let mut worst = BTreeMap::new();
+    for seen in model.observed.iter().filter(|seen| seen.basis == Basis::Probe) {
+        let state = worst.entry((&seen.subject, seen.condition)).or_insert(seen.state);
+        *state = seen.state.max(*state);
+    }
+    worst.into_iter().filter(|(_, state)| *state == State::Holds).map(|(key, _)| key).collect()
+}
+
+/// The conditions whose failure may lead to a finding of a check, each with the number of needs between them. A need that
+/// `works` clears all that is below it.
+fn below(
+    check: &str,
+    shown: &[Condition],
+    rests_on: &[Condition],
+    works: &dyn Fn(Condition) -> bool,
+) -> BTreeMap<Condition, usize> {
     let mut distances = BTreeMap::new();
     let rests_on = edges::of(check).chain(rests_on.iter().copied());
     let mut next: VecDeque<_> = shown.iter().map(|it| (*it, 0)).chain(rests_on.map(|it| (it, 1))).collect();
@@ -131,7 +204,7 @@ fn below(check: &str, shown: &[Condition], rests_on: &[Condition]) -> BTreeMap<C
             continue;
         }
         distances.insert(condition, distance);
-        if distance == 0 || !condition.may_survive() {
+        if distance == 0 || !condition.may_survive() && !works(condition) {
             next.extend(condition.needs().iter().map(|need| (*need, distance + 1)));
         }
     }
@@ -141,13 +214,13 @@ fn below(check: &str, shown: &[Condition], rests_on: &[Condition]) -> BTreeMap<C
 impl Condition {
     /// Whether it breaks when the other one does. This is the rule by which a finding follows from another.
     pub fn fails_with(self, other: Self) -> bool {
-        below("", &[self], &[]).contains_key(&other)
+        below("", &[self], &[], &|_| false).contains_key(&other)
     }
 }
 
 /// The checks from whose findings those of this check may follow directly.
 pub fn possible_causes(check: &Meta, all: impl Iterator<Item = &'static Meta>) -> Vec<&str> {
-    let below = below(&check.id, check.role.shows, check.role.may_rest_on);
+    let below = below(&check.id, check.role.shows, check.role.may_rest_on, &|_| false);
     let is_cause = |other: &&Meta| {
         let shown = other.role.shows.iter().any(|it| below.get(it).is_some_and(|distance| *distance > 0));
         other.id != check.id && (shown || other.role.explains.iter().any(|it| below.contains_key(it)))
@@ -183,8 +256,25 @@ impl Finding {
     /// Whether it is an error of this service, or the reason for one.
     fn stops(&self, service: &Subject) -> bool {
         let is_reason = !self.role.explains.is_empty() && self.places().any(|it| it == service);
-        let is_symptom = self.role.shows.contains(&Condition::Serving);
+        let is_symptom = self.shows(Condition::Serving) || self.shows(Condition::Request);
         self.severity == Severity::Error && !is_symptom && (self.subject == *service || is_reason)
+    }
+
+    /// Whether it shows this condition to be broken.
+    pub fn shows(&self, condition: Condition) -> bool {
+        self.role.shows.contains(&condition)
+    }
+
+    /// Whether it keeps requests from a workload. A fault of one route leaves the proxy and its other routes alone.
+    pub fn cuts_off(&self, workload: &Subject) -> bool {
+        if self.shows(Condition::Request) {
+            return false;
+        }
+        if self.leads_to.is_empty() {
+            return self.stops(workload) || self.shows(Condition::Loaded) && self.subject == *workload;
+        }
+        self.leads_to.contains(workload)
+            && (self.severity == Severity::Error || self.shows(Condition::Loaded))
     }
 
     /// The node at which the paths begin that it shows broken, and those at which they end; none for all.
@@ -219,6 +309,12 @@ impl Finding {
         // Without its datagrams gossip goes on over TCP, so the nodes keep each other's forwarding entries.
         let goes_on = condition == Condition::GossipPort && !self.has_any(&[Flow::tcp(GOSSIP_PORT)]);
         if !self.has_any(&flows_of(condition)) || goes_on && !flows_of(Condition::DataPort).is_empty() {
+            return false;
+        }
+        if matches!(condition, Condition::ForwardRules | Condition::Entrance)
+            && effect.shows(Condition::Entrance)
+            && !self.has_any(&effect.flows)
+        {
             return false;
         }
         let on = |node: &NodeName| effect.on_nodes.contains(node);

@@ -18,7 +18,7 @@ pub enum Subject {
         /// Where it ends.
         to: NodeName,
     },
-    /// A service, by name.
+    /// A service or a plain container, by name.
     Service(String),
     /// A network, by name.
     Network(String),
@@ -47,6 +47,11 @@ impl Subject {
     /// The path from a host to another node.
     pub fn link(from: &swarm_facts::Host, to: NodeName) -> Self {
         Self::Link { from: from.name.clone(), to }
+    }
+
+    /// A service or a plain container.
+    pub fn workload(name: &str) -> Self {
+        Self::Service(name.to_owned())
     }
 
     /// The word for its kind.

@@ -3,10 +3,13 @@
 use crate::networks::network_names::network_name;
 use crate::{CheckContext, Evidence, Subject, Target};
 use std::collections::BTreeSet;
-use swarm_facts::connection::{Client, Dependency, Line, MAX_FAILURE_AGE, Origin, add_failures, sockets};
+use swarm_facts::connection::routes::RouteTable;
+use swarm_facts::connection::{
+    Client, Dependency, Line, MAX_FAILURE_AGE, Origin, StoppedContainer, add_failures, sockets,
+};
 use swarm_facts::host::Protocol;
 use swarm_facts::service::Service;
-use swarm_facts::{Gap, NodeName, SignedDuration, Source, TaskState};
+use swarm_facts::{Gap, GapReason, Host, NodeName, SignedDuration, Source, TaskState};
 
 /// A service, seen through one of its containers or only by its specification; or a plain container.
 pub struct ClientService<'a> {
@@ -26,9 +29,40 @@ pub struct ClientService<'a> {
 impl<'a> ClientService<'a> {
     /// Whether its settings or the labels of other services give it backends.
     pub fn is_proxy(&self) -> bool {
-        self.dependencies
+        self.dependencies.iter().any(|known| {
+            matches!(known.origin, Origin::Label | Origin::LoadedRoute | Origin::File { proxy: Some(_), .. })
+        })
+    }
+
+    /// Its routes, where it is a proxy whose configuration was read.
+    pub fn routing(&self) -> Option<&'a RouteTable> {
+        self.read?.0.routing.as_ref()
+    }
+
+    /// The TCP ports that it publishes, each with the port inside.
+    pub fn published(&self) -> Vec<(u16, u16)> {
+        let of_service = self
+            .service
             .iter()
-            .any(|known| matches!(known.origin, Origin::Label | Origin::File { proxy: Some(_), .. }))
+            .flat_map(|service| &service.ports)
+            .filter(|port| port.protocol == Some(Protocol::Tcp));
+        let of_container = self.read.iter().flat_map(|(client, _)| client.published.clone());
+        of_service.map(|port| (port.published, port.target)).chain(of_container).collect()
+    }
+
+    /// The dependency that says most about a host. Where a setting has the address, a remedy can change it.
+    pub fn dependency(&self, host: &str, port: Option<u16>) -> Option<&Dependency> {
+        let same = self
+            .dependencies
+            .iter()
+            .filter(|known| known.host.eq_ignore_ascii_case(host) && (known.port == port || port.is_none()));
+        same.rev()
+            .max_by_key(|known| (known.probe.is_some(), known.port.is_some(), known.origin != Origin::Asked))
+    }
+
+    /// Something about it that is not known.
+    pub fn gap(&self, why: GapReason) -> Gap {
+        Gap { source: self.source.clone(), why }
     }
 
     /// A container that the node `seen_from` examined.
@@ -94,12 +128,12 @@ impl<'a> ClientService<'a> {
         Self::called(&service.name, ctx).or_else(specified)
     }
 
-    /// The service with this name, where the output of one of its containers was read.
+    /// The workload with this name, where the output of one of its containers was read.
     pub fn called(name: &str, ctx: &CheckContext<'a>) -> Option<Self> {
         let hosts = ctx.snapshot.hosts.iter().filter_map(|host| Some((&host.name, host.clients.get().ok()?)));
         let all = hosts.flat_map(|(node, clients)| clients.iter().map(move |it| (it, node, &clients.source)));
         let (client, node, source) =
-            all.filter(|(it, ..)| it.service == name).min_by_key(|(it, ..)| it.elsewhere.is_some())?;
+            all.filter(|(it, ..)| it.label() == name).min_by_key(|(it, ..)| it.elsewhere.is_some())?;
         Some(Self::new(client, node, source, ctx))
     }
 
@@ -146,8 +180,10 @@ pub fn callers<'a>(ctx: &CheckContext<'a>, mut unseen: impl FnMut(Subject, Gap))
             callers.push(ClientService::new(client, &host.name, &clients.source, ctx));
         }
     }
-    // A look from inside shows more than the output alone.
-    callers.sort_by_key(|caller| caller.container.is_none());
+    // A look from inside shows more than the output alone, and a replica that has just failed more than the others.
+    callers.sort_by_key(|caller| {
+        (caller.container.is_none(), caller.read.is_none_or(|(client, _)| client.meanwhile.is_empty()))
+    });
     let mut examined = BTreeSet::new();
     callers.retain(|caller| examined.insert(caller.name) || caller.container.is_some());
     for caller in &callers {
@@ -194,8 +230,46 @@ pub fn callers<'a>(ctx: &CheckContext<'a>, mut unseen: impl FnMut(Subject, Gap))
             add_failures(&mut caller.dependencies, lines, addresses);
         }
     }
+    if let Some(asked) = &ctx.interest.connection
+        && let Some(name) = caller_meant(&asked.client, &callers, ctx).map(|caller| caller.name)
+    {
+        for caller in callers.iter_mut().filter(|caller| caller.name == name) {
+            caller.dependencies.push(Dependency::new(&asked.host, asked.port, Origin::Asked));
+        }
+    }
     callers
+}
+
+/// The service or container with a name that the user typed, possibly without its stack.
+pub fn caller_meant<'a, 'c>(
+    typed: &str,
+    callers: &'c [ClientService<'a>],
+    ctx: &CheckContext<'a>,
+) -> Option<&'c ClientService<'a>> {
+    let called = |name: &str| {
+        callers.iter().find(|caller| {
+            caller.name == name || caller.container.is_some_and(|(client, _)| client.name == name)
+        })
+    };
+    if let Some(caller) = called(typed) {
+        return Some(caller);
+    }
+    if ctx.snapshot.services.peek().is_some() {
+        return called(&ctx.service_meant(typed)?.name);
+    }
+    // A worker has no list of services.
+    let suffix = format!("_{typed}");
+    let mut possible = callers.iter().filter(|caller| !caller.is_plain() && caller.name.ends_with(&suffix));
+    possible.next().filter(|first| possible.all(|other| other.name == first.name))
 }
 
 /// The time after which a running task shows that its service starts.
 const MIN_STABLE_UPTIME: SignedDuration = SignedDuration::from_mins(1);
+
+/// The plain container with this name that has stopped, with its node.
+pub fn stopped_container<'a>(name: &str, ctx: &CheckContext<'a>) -> Option<(&'a Host, &'a StoppedContainer)> {
+    ctx.snapshot
+        .hosts
+        .iter()
+        .find_map(|host| Some((host, host.stopped.items().iter().find(|stopped| stopped.name == name)?)))
+}

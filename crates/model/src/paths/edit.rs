@@ -14,6 +14,13 @@ pub(super) fn edit(owner: &ClientService<'_>, at: &FileLine, new: &str, ctx: &Ch
     let script = format!("{line}s|\\b{}\\b|{new}|", written.replace('.', "\\."));
     if let Some(source) = source {
         let write = step!("paths/edit-mounted-file", owner.node(), new, line, source, script);
+        // Traefik watches its folder.
+        if owner
+            .routing()
+            .is_some_and(|table| table.options.iter().any(|option| option.contains(".file.directory=")))
+        {
+            return vec![write];
+        }
         return vec![write, restart(owner, "restart it with the changed file".into())];
     }
     if let Some(config) = owner.service.and_then(|it| it.configs.iter().find(|it| it.path == *path)) {

@@ -22,7 +22,9 @@ pub fn report<'f>(
             Subject::Service(server.name.to_owned())
         }
         (_, Some(server), _) if caller.is_plain() => Subject::Service(server.name.to_owned()),
-        (_, None, Some(node)) if caller.is_plain() => Subject::Node(node.clone()),
+        (_, None, Some(node)) if caller.is_plain() && caller.routing().is_none() => {
+            Subject::Node(node.clone())
+        }
         _ => of_client.clone(),
     };
     let finding = out.report(subject, summary(trace, fault, ctx), caller.evidence(named(trace)));
@@ -66,8 +68,10 @@ pub fn report<'f>(
                 server.as_ref().filter(|it| task.netns.is_none() && !it.announced.is_empty())
             {
                 let sockets = listening::shown(server.announced);
-                finding
-                    .with(caller.evidence(format!("the output of {name} says that it listens on {sockets}")));
+                finding.with(caller.evidence(match server.service {
+                    Some(_) => format!("the output of {name} says that it listens on {sockets}"),
+                    None => format!("listening in {name}: {sockets}"),
+                }));
             }
             match why {
                 Some(ListenerMismatch::Elsewhere(_)) => finding.rests_on(Condition::Published),
@@ -125,6 +129,7 @@ fn named(trace: &Trace<'_, '_>) -> String {
         Origin::Argument => format!("{client}: its command names {dependency}"),
         Origin::File { at, .. } => format!("{client}: {}:{} names {dependency}", at.path, at.line),
         Origin::Label => format!("{client}: a label routes to {dependency}"),
+        Origin::LoadedRoute => format!("{client}: a route leads to {dependency}"),
         Origin::Output => {
             format!("only the output of {client} names {dependency}; no setting that was read does")
         }
@@ -132,7 +137,8 @@ fn named(trace: &Trace<'_, '_>) -> String {
     }
 }
 
-fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) -> String {
+/// The fault of a trace as a sentence.
+pub fn summary(trace: &Trace<'_, '_>, fault: &PathFailure<'_>, ctx: &CheckContext<'_>) -> String {
     let (client, to, host) = (trace.caller.name, trace.dependency, &trace.dependency.host);
     let server = trace.server.as_ref().map(|server| server.name).unwrap_or_default();
     let port = to.port.unwrap_or_default();

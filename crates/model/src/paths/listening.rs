@@ -126,12 +126,20 @@ pub fn listen_everywhere(
         .then([Step::update_by_hand(name, text, option).with_effect(Effect::GrantsAccess)])
 }
 
-/// Whether the settings of a service have the loopback address with this port where a program takes the address that it binds.
+/// Whether the settings of a service have the loopback address where a program takes the address that it binds.
 pub(super) fn names_loopback(service: &Service, port: u16) -> bool {
     let variables = service.env.iter().filter(|(name, _)| binds(name)).map(|(_, value)| value);
     let is_local =
         |text: &String| ["127.0.0.1", "localhost"].iter().any(|it| text.ends_with(&format!("{it}:{port}")));
-    variables.chain(&service.command).chain(&service.args).any(is_local)
+    // The port may be in a setting of its own.
+    let is_bare =
+        |text: &String| ["127.0.0.1", "localhost"].iter().any(|local| text.rsplit('=').next() == Some(local));
+    let mut options = service.args.windows(2).filter(|pair| {
+        pair.iter().any(|word| ["--host", "--bind"].iter().any(|flag| word.starts_with(flag)))
+    });
+    variables.clone().any(is_bare)
+        || options.any(|pair| is_bare(&pair[1]))
+        || variables.chain(&service.command).chain(&service.args).any(is_local)
 }
 
 /// The option of `docker service update` that replaces the only loopback address in the settings that may be the one it binds.

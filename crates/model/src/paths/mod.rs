@@ -9,11 +9,13 @@ mod finding;
 pub mod listening;
 mod node;
 mod remedy;
+mod route;
 mod target;
 mod trace;
 
-pub use client::{ClientService, callers};
-pub use finding::report;
+pub use client::{ClientService, caller_meant, callers, stopped_container};
+pub use finding::{report, summary};
 pub use remedy::{is_internal, readdress};
+pub use route::{Platform, place_of, workload_of};
 pub use target::{Instance, Server};
-pub use trace::{PathFailure, Trace};
+pub use trace::{PathFailure, Trace, unseen_reason};

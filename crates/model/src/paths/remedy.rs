@@ -244,7 +244,9 @@ pub fn readdress(trace: &Trace<'_, '_>, host: &str, port: Option<u16>, ctx: &Che
         Origin::File { at, .. } => {
             edit(trace.caller, at, if at.written == old.host && port == old.port { host } else { &new }, ctx)
         }
-        Origin::Label => {
+        Origin::Label
+            if trace.server.as_ref().and_then(|server| server.service?.traefik_port()).is_some() =>
+        {
             let server = trace
                 .server
                 .as_ref()
@@ -254,7 +256,7 @@ pub fn readdress(trace: &Trace<'_, '_>, host: &str, port: Option<u16>, ctx: &Che
                 label.zip(port).map(|(label, port)| ServiceChange::Label(label.to_owned(), port.to_string()));
             vec![Step::update(name.unwrap_or_default(), "set the port in the label", Vec::from_iter(change))]
         }
-        Origin::Output | Origin::Socket | Origin::Asked => {
+        Origin::Output | Origin::Socket | Origin::Asked | Origin::Label | Origin::LoadedRoute => {
             vec![step!("paths/write-in-configuration", Target::AnyManager, new, client, old)]
         }
     };

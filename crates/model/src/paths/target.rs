@@ -10,7 +10,7 @@ use swarm_facts::network::{EndpointRecord, Network};
 use swarm_facts::service::Service;
 use swarm_facts::{NodeName, Sourced, TaskId, TaskState};
 
-/// The service that a client connects to.
+/// The service or plain container that a client connects to.
 pub struct Server<'a> {
     pub name: &'a str,
     /// Its specification, where a manager was examined.
@@ -19,7 +19,7 @@ pub struct Server<'a> {
     pub network: Option<&'a str>,
     /// Its running tasks.
     pub instances: Vec<Instance<'a>>,
-    /// Where it says that it listens, for tasks whose sockets were not seen.
+    /// Where it says that it listens, for tasks whose sockets were not seen; or the sockets of a plain container.
     pub announced: &'a [Listener],
 }
 
@@ -41,6 +41,9 @@ impl<'a> Server<'a> {
         let own = caller.networks();
         let name = host.strip_prefix("tasks.").unwrap_or(host);
         let addr = host.parse::<IpAddr>().ok();
+        if let Some(plain) = Self::plain(host, caller, ctx) {
+            return Some(plain);
+        }
         let Ok(services) = ctx.snapshot.services.get() else {
             return Self::recorded(name, addr, &own, ctx);
         };
@@ -70,6 +73,37 @@ impl<'a> Server<'a> {
             }
         };
         Some(Self { network: own.iter().copied().find(shares), ..Self::of(service, &own, ctx) })
+    }
+
+    /// The plain container that has this name or address, or to which the client resolves it.
+    fn plain(host: &str, caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<Self> {
+        let own = caller.networks();
+        if ctx.services_called(host).next().is_some() {
+            return None;
+        }
+        let resolved =
+            || caller.dependency(host, None)?.probe.as_ref()?.resolved.as_ref().ok()?.first().copied();
+        for node in &ctx.snapshot.hosts {
+            for client in node.clients.peek().into_iter().flatten().filter(|client| client.image.is_some()) {
+                let shared =
+                    client.attachments.iter().filter(|attachment| own.contains(&attachment.network.as_str()));
+                let addrs: Vec<IpAddr> = shared.clone().filter_map(|attachment| attachment.addr).collect();
+                let has_address =
+                    host.parse().ok().or_else(resolved).is_some_and(|addr| addrs.contains(&addr));
+                if addrs.is_empty() || client.name != host && !has_address {
+                    continue;
+                }
+                let age = Some(seconds_since(client.started, ctx));
+                return Some(Self {
+                    name: &client.name,
+                    service: None,
+                    network: shared.map(|attachment| attachment.network.as_str()).next(),
+                    instances: vec![Instance { addrs, node: Some(node.name.clone()), age, netns: None }],
+                    announced: &client.listeners,
+                });
+            }
+        }
+        None
     }
 
     /// A service with the addresses of its tasks on these networks.

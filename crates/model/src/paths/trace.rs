@@ -115,6 +115,9 @@ impl<'a, 't> Trace<'a, 't> {
         if matches!(trace.fault, Some(PathFailure::Gone(..))) && trace.has_recovered() {
             trace.fault = None;
         }
+        if trace.fault.is_none() {
+            trace.fault = trace.fault_of_route(ctx);
+        }
         trace
     }
 
@@ -428,7 +431,7 @@ impl<'a, 't> Trace<'a, 't> {
     }
 
     /// The service on a network of the client that a wrong name may stand for.
-    fn similar(&self, ctx: &CheckContext<'a>) -> Option<&'a Service> {
+    pub(super) fn similar(&self, ctx: &CheckContext<'a>) -> Option<&'a Service> {
         let plain = |name: &str| name.to_ascii_lowercase().replace(['-', '.'], "_");
         let host = plain(self.dependency.host.trim_start_matches("tasks."));
         // Compose calls a container `shop_db_1`; swarm ignores `container_name`.
@@ -454,7 +457,7 @@ impl<'a, 't> Trace<'a, 't> {
 }
 
 /// Why a task whose sockets were not seen refuses a connection: by what it wrote at its start, else by its specification.
-fn unseen_reason(server: &Server<'_>, task: &Instance<'_>, port: u16) -> Option<ListenerMismatch> {
+pub fn unseen_reason(server: &Server<'_>, task: &Instance<'_>, port: u16) -> Option<ListenerMismatch> {
     let announced = deaf(server.announced, &task.addrs, port).filter(|why| *why != ListenerMismatch::Silent);
     let on_loopback =
         || server.service.filter(|it| names_loopback(it, port)).map(|_| vec![Ipv4Addr::LOCALHOST.into()]);

@@ -368,6 +368,34 @@ fn resource(kind: Kind, key: &str, line: u32, value: &Yaml) -> StackResource {
     }
 }
 
+/// A value of a YAML document that holds no others.
+pub(crate) struct YamlLeaf {
+    /// The keys that lead to it. The items of a list share theirs.
+    pub(crate) key: Vec<String>,
+    pub(crate) value: String,
+    pub(crate) line: u32,
+}
+
+pub(crate) fn yaml_leaves(text: &str) -> Result<Vec<YamlLeaf>, crate::engine::ParseError> {
+    fn below(key: &mut Vec<String>, yaml: &Yaml, leaves: &mut Vec<YamlLeaf>) {
+        if yaml.entries().is_empty() && yaml.items().is_empty() {
+            let value = yaml.text().unwrap_or_default().to_owned();
+            leaves.push(YamlLeaf { key: key.clone(), value, line: yaml.line });
+        }
+        yaml.items().iter().for_each(|item| below(key, item, leaves));
+        for (name, _, value) in yaml.entries() {
+            key.push(name.chars().take(MAX_KEY_LENGTH).collect());
+            below(key, value, leaves);
+            key.pop();
+        }
+    }
+    /// Each leaf has a copy of its keys.
+    const MAX_KEY_LENGTH: usize = 200;
+    let mut leaves = Vec::new();
+    below(&mut Vec::new(), &yaml::parse(text)?, &mut leaves);
+    Ok(leaves)
+}
+
 /// The keys of any YAML file as dotted paths, each with its value where that is a text; none of a malformed file.
 pub fn yaml_paths(text: &str) -> Vec<(String, String)> {
     fn below(path: &str, yaml: &yaml::Yaml, all: &mut Vec<(String, String)>) {

@@ -1,7 +1,7 @@
-//! Adds to the finding of another check which setting of its service is behind it.
+//! Lets a check name the setting behind its finding.
 
 use super::{answering, setting};
-use swarm_facts::connection::sockets;
+use swarm_facts::service::Service;
 use swarm_model::paths::ClientService;
 use swarm_model::remedies::roll_back::{has_way_back, or_roll_back, roll_back, rollback_in};
 use swarm_model::tasks::exit_output::is_error;
@@ -9,15 +9,12 @@ use swarm_model::tasks::last_update::main_edits;
 use swarm_model::{CheckContext, Finding, Risk};
 
 /// Names the setting or the server that the error of the service points to, and the values that its last update changed.
-/// `is_refused` says that it refused the connection.
-pub fn point<'a>(
+pub(in crate::service) fn name_quoted_setting<'a>(
     finding: &mut Finding,
     caller: &ClientService<'a>,
-    is_refused: bool,
     ctx: &CheckContext<'a>,
 ) {
-    let port_setting = is_refused.then(|| port_setting(caller)).flatten();
-    if let Some((name, text)) = port_setting.or_else(|| of_error(caller, ctx))
+    if let Some((name, text)) = of_error(caller, ctx)
         && !finding.summary.contains(&name)
     {
         finding.summary += &format!(" ({text})");
@@ -26,7 +23,6 @@ pub fn point<'a>(
     let Some(service) = caller.service.filter(|service| service.was_just_updated(ctx.snapshot.taken)) else {
         return;
     };
-    // `why` asks again about a finding that its check has completed.
     if finding.named_update.as_ref() == Some(&service.name) {
         return;
     }
@@ -50,12 +46,12 @@ pub fn point<'a>(
     }
 }
 
-/// The variable whose value is a port that the program listens on.
-fn port_setting(caller: &ClientService<'_>) -> Option<(String, String)> {
-    let (client, _) = caller.container?;
-    let is_open = |value: &str| sockets(&client.listeners).any(|socket| socket.port.to_string() == value);
-    let (name, value) = caller.service?.env.iter().find(|(_, value)| is_open(value))?;
-    Some((name.clone(), format!("it has {name}={value}")))
+/// Names the variable whose value is one of the ports that a server listens on.
+pub(in crate::service) fn name_port_setting(finding: &mut Finding, server: &Service, ports: &[u16]) {
+    let is_open = |value: &str| value.parse().is_ok_and(|port| ports.contains(&port));
+    if let Some((name, value)) = server.env.iter().find(|(_, value)| is_open(value)) {
+        finding.summary += &format!(" (it has {name}={value})");
+    }
 }
 
 fn of_error<'a>(caller: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<(String, String)> {

@@ -1,24 +1,57 @@
-//! One GET to one address. It asks no DNS server, follows no redirect, carries no credentials and keeps no body.
+//! One GET to one address. It asks no DNS server, carries no credentials and keeps no body.
 
 use crate::{millis, tls};
-use reqwest::header::HOST;
+use reqwest::header::{HOST, LOCATION, SET_COOKIE};
 use reqwest::{Client, Response};
 use std::error::Error;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
 use swarm_facts::GapReason;
-use swarm_facts::connection::request::{Exchange, Reply, Url};
+use swarm_facts::connection::request::{Exchange, Redirects, Reply, Url};
 use tracing::debug;
 
 /// The most bytes of a body that are read. That many have shown that full-size packets pass.
 const MAX_BODY_BYTES: usize = 1 << 20;
+
+/// The title of a page is looked for in this many bytes.
+const MAX_HEAD_BYTES: usize = 32 << 10;
+const MAX_REDIRECTS: usize = 8;
 
 /// What came back.
 pub(super) struct Answered {
     pub(super) exchange: Exchange,
     /// The length that the server gave for the body.
     pub(super) length: Option<u64>,
+    /// What tells the page from that of another site.
+    pub(super) signature: String,
+    location: Option<String>,
+    sets_cookie: bool,
+}
+
+/// The way of a request through the redirects of its site.
+#[derive(Default)]
+pub(super) struct Trail {
+    pub(super) redirects: Redirects,
+    visited: Vec<Url>,
+    has_cookie: bool,
+}
+
+impl Trail {
+    /// The URL to request after this answer, if there is one.
+    pub(super) fn next(&mut self, url: &Url, answered: &Answered) -> Option<Url> {
+        if !answered.exchange.is_redirect() || self.visited.len() >= MAX_REDIRECTS {
+            return None;
+        }
+        let next = url.redirected(answered.location.as_ref()?)?;
+        self.visited.push(url.clone());
+        self.has_cookie |= answered.sets_cookie;
+        if self.visited.contains(&next) {
+            self.redirects.is_loop = !self.has_cookie;
+            return None;
+        }
+        Some(next)
+    }
 }
 
 /// Sends the request for `url` to `addr`, over TLS if `tls` says so.
@@ -49,22 +82,43 @@ pub(super) async fn get(
     let began = Instant::now();
     let response = client.execute(request).await;
     let length = response.as_ref().ok().and_then(Response::content_length);
+    let header = |name| Some(response.as_ref().ok()?.headers().get(name)?.to_str().ok()?.to_owned());
+    let (location, sets_cookie) = (header(LOCATION), header(SET_COOKIE).is_some());
+    let mut head = Vec::new();
     let reply = match response {
-        Ok(response) => read_to_end(response).await,
+        Ok(response) => read_to_end(response, &mut head).await,
         Err(error) => failure(&error, tls),
     };
     debug!(took = ?began.elapsed(), "probe http {addr}: {reply:?}");
     let took_ms = millis(began.elapsed());
-    Ok(Answered { exchange: Exchange { addr, certificate: chain.judged(&url.host), reply, took_ms }, length })
+    Ok(Answered {
+        exchange: Exchange { addr, certificate: chain.judged(&url.host), reply, took_ms },
+        length,
+        signature: signature(&head),
+        location,
+        sets_cookie,
+    })
 }
 
-async fn read_to_end(mut response: Response) -> Reply {
+/// The title of a page, or else its first letters. Numbers and later parts change from one request to the next.
+fn signature(head: &[u8]) -> String {
+    const LETTERS: usize = 16;
+    let text = String::from_utf8_lossy(head);
+    let title = text.split_once("<title").and_then(|(_, rest)| rest.split('<').next());
+    let words = title.unwrap_or(&text).split(|char: char| !char.is_alphanumeric());
+    words.filter(|word| word.chars().all(char::is_alphabetic)).flat_map(str::chars).take(LETTERS).collect()
+}
+
+async fn read_to_end(mut response: Response, head: &mut Vec<u8>) -> Reply {
     let (status, has_length) = (response.status().as_u16(), response.content_length().is_some());
     let mut read = 0;
     // The page that explains an error adds nothing to its status.
     while status < 400 && read < MAX_BODY_BYTES {
         match response.chunk().await {
-            Ok(Some(chunk)) => read += chunk.len(),
+            Ok(Some(chunk)) => {
+                head.extend(chunk.iter().take(MAX_HEAD_BYTES.saturating_sub(read)));
+                read += chunk.len();
+            }
             Ok(None) => break,
             Err(error) if error.is_timeout() && !has_length => return Reply::Unfinished(status),
             Err(_) => return Reply::Cut(status),

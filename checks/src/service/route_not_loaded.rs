@@ -1,0 +1,247 @@
+use super::serving::without_time;
+use std::collections::BTreeSet;
+use swarm_facts::connection::Proxy;
+use swarm_facts::connection::routes::{Route, RouteTable};
+use swarm_facts::{GapReason, SignedDuration};
+use swarm_model::paths::{ClientService, Platform, Server, callers, place_of, workload_of};
+use swarm_model::service_change::update_command;
+use swarm_model::{
+    CheckContext, CheckResult, Confidence, Finding, Findings, Remedy, Severity, Subject, Target, shell_quote,
+};
+
+check! {
+    /// A route is declared in a file or in labels, and the proxy does not serve it.
+    ///
+    /// ## Why it matters
+    /// A proxy drops a route that it cannot use, keeps running, and answers 404. The check compares what is declared with what
+    /// Traefik's API lists, if `api.insecure` is on, and with the configuration that Caddy has saved. Without the API it reads Traefik's
+    /// log. It also finds a router at port 443 without TLS, and a file that nginx has not read since it changed, which is a warning.
+    /// A route file that is malformed or too large leaves the check incomplete.
+    ///
+    /// ## How to fix it
+    /// Correct what the proxy's reason names. Reload nginx or Caddy after a change of their files.
+    ///
+    /// ## When it is wrong
+    /// The route is left over, or is meant for another proxy. A load balancer sends plain HTTP to port 443.
+    ///
+    /// Source: Traefik docs, "API" and "Routers"; Caddy docs, "Conventions"; nginx docs, "Controlling nginx".
+    "service/route-not-loaded": Error, "a proxy does not serve a route that is declared";
+    healthy "no examined proxy has dropped a declared route";
+    needs Connections, Services, Tasks, Nodes, Containers, TaskNetns, Apps;
+    shows Loaded;
+    for each Cluster: run
+}
+
+/// Traefik gathers changes for 2 s.
+const LOAD_GRACE: SignedDuration = SignedDuration::from_secs(5);
+/// It reads the services every 15 s, and caddy-docker-proxy every 30 s.
+const POLL_GRACE: SignedDuration = SignedDuration::from_secs(35);
+
+fn run(ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResult {
+    let mut proxies = callers(ctx, |subject, gap| {
+        if matches!(subject, Subject::Node(_)) {
+            out.inconclusive(subject, gap);
+        }
+    });
+    let mut names = BTreeSet::new();
+    proxies.retain(|proxy| proxy.routing().is_some() && names.insert(proxy.name));
+    let routes = proxies.iter().filter_map(ClientService::routing).flat_map(|table| &table.routes);
+    let served: BTreeSet<_> =
+        routes.filter(|route| route.is_loaded != Some(false)).map(requests_of).collect();
+
+    for proxy in &proxies {
+        let Some(table) = proxy.routing() else { continue };
+        if let Some(why) = table.unread.clone() {
+            out.inconclusive(Subject::workload(proxy.name), proxy.gap(why));
+        }
+        let mut missing = Vec::new();
+        for route in table.routes.iter().filter(|route| route.is_loaded == Some(false)) {
+            match is_due(route, proxy, ctx) {
+                _ if served.contains(&requests_of(route)) => {}
+                Some(true) => missing.push(route),
+                Some(false) => {
+                    let what = format!("{} has yet to load the route {route}", proxy.name);
+                    out.inconclusive(
+                        Subject::workload(workload_of(route, proxy, ctx)),
+                        proxy.gap(GapReason::Starting { what }),
+                    );
+                }
+                None => {}
+            }
+        }
+        let (in_files, others): (Vec<&Route>, Vec<&Route>) =
+            missing.into_iter().partition(|route| route.file.is_some() && route.errors.is_empty());
+        report_files(&in_files, table, proxy, ctx, out);
+        let mut reported = BTreeSet::new();
+        for route in others.into_iter().filter(|route| reported.insert(workload_of(route, proxy, ctx))) {
+            report_rejected(route, proxy, ctx, out);
+        }
+        for route in table.routes.iter().filter(|route| lacks_tls(route, table, proxy)) {
+            if is_due(route, proxy, ctx).is_some() {
+                report_without_tls(route, proxy, ctx, out);
+            }
+        }
+    }
+    Ok(())
+}
+
+fn requests_of(route: &Route) -> (&[String], &str, bool) {
+    (&route.hosts, &route.path, route.tls)
+}
+
+/// Whether the proxy has had the time to load a route. `None` for the route of a service without tasks, which no one misses.
+fn is_due<'a>(route: &'a Route, proxy: &ClientService<'a>, ctx: &CheckContext<'a>) -> Option<bool> {
+    let (name, age) = (workload_of(route, proxy, ctx), ctx.age_of(route.changed));
+    let Some(service) = ctx.services_called(name).find(|service| service.name == name) else {
+        return Some(age >= LOAD_GRACE);
+    };
+    if service.replicas == Some(0) {
+        return None;
+    }
+    if route.owner.is_none() || !route.errors.is_empty() {
+        return Some(age >= LOAD_GRACE);
+    }
+    let oldest = Server::of(service, &[], ctx).instances.iter().filter_map(|task| task.age).max()?;
+    Some(age.as_secs().min(oldest) >= POLL_GRACE.as_secs())
+}
+
+/// Reports files that the proxy has not read, or could not read.
+fn report_files<'a>(
+    missing: &[&'a Route],
+    table: &RouteTable,
+    proxy: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+    out: &mut Findings<'_>,
+) {
+    let name = proxy.name;
+    // Traefik does not log that a file has been mended.
+    let error = table.errors.first().filter(|_| !missing.is_empty() || table.unread.is_some());
+    let (summary, remedy) = match (error, missing.first(), proxy.container) {
+        (Some(error), ..) => (
+            format!("{name} cannot load its route files: {}", without_time(error)),
+            remedy!("paths/correct-route-files", proxy.node(), name),
+        ),
+        (None, Some(route), Some((client, node))) if table.proxy != Proxy::Traefik => {
+            let path = route.file.as_ref().map_or("", |file| &file.path);
+            let shell_reload = match table.proxy {
+                Proxy::Caddy => "caddy reload --config /etc/caddy/Caddyfile",
+                _ => "nginx -s reload",
+            };
+            let remedy = remedy!("paths/reload-proxy", node, name, container = client.name, shell_reload);
+            (format!("{name} has not read {path} since that file changed"), remedy)
+        }
+        (None, Some(route), _) => return report_rejected(route, proxy, ctx, out),
+        (None, None, _) => return,
+    };
+    let shown = error.cloned().into_iter().chain(missing.iter().take(3).map(|route| declaration(route)));
+    let Some(finding) =
+        out.report_all(Subject::workload(name), summary, shown.map(|text| proxy.evidence(text)))
+    else {
+        return;
+    };
+    finding.leads_to = missing
+        .iter()
+        .map(|route| workload_of(route, proxy, ctx))
+        .chain([name])
+        .map(Subject::workload)
+        .collect();
+    // A proxy goes on with the routes that it had, and those of nginx may be the same.
+    if missing.is_empty() || table.proxy == Proxy::Nginx && error.is_none() {
+        finding.severity(Severity::Warning);
+    }
+    finding.remedy(remedy);
+}
+
+fn report_rejected<'a>(
+    route: &'a Route,
+    proxy: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+    out: &mut Findings<'_>,
+) {
+    let (name, place) = (proxy.name, place_of(route));
+    let Some(reason) = route.errors.first() else {
+        let advice = format!("read in the log of {name} why it skips the route, and correct that");
+        let remedy = remedy!("paths/correct-route", proxy.node(), route, advice, place);
+        let summary = format!("{name} has not loaded the route {route} in {place}");
+        report(route, summary, remedy, proxy, ctx, out).confidence(Confidence::Medium).needs_service(name);
+        return;
+    };
+    let remedy =
+        remedy!("paths/correct-route", proxy.node(), route, advice = "correct what the error names", place);
+    report(
+        route,
+        format!("{name} rejects the route {route}: {}", without_time(reason)),
+        remedy,
+        proxy,
+        ctx,
+        out,
+    );
+}
+
+/// Whether a router of Traefik is only at the port of https, and takes only plain HTTP there.
+fn lacks_tls(route: &Route, table: &RouteTable, proxy: &ClientService<'_>) -> bool {
+    let [port] = route.ports[..] else { return false };
+    table.proxy == Proxy::Traefik
+        && !route.tls
+        && route.is_loaded != Some(false)
+        && proxy.published().contains(&(443, port))
+        && !table
+            .routes
+            .iter()
+            .any(|other| other.tls && (&other.hosts, &other.path) == (&route.hosts, &route.path))
+}
+
+fn report_without_tls<'a>(
+    route: &'a Route,
+    proxy: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+    out: &mut Findings<'_>,
+) {
+    let router = route.name.split('@').next().unwrap_or_default();
+    let summary =
+        format!("{} answers 404 for https://{route} because the router {router} has no tls key", proxy.name);
+    let label = |option: &str| format!("traefik.http.routers.{router}.{option}");
+    let service = route
+        .owner
+        .as_ref()
+        .and_then(|name| ctx.service_meant(name))
+        .filter(|service| service.labels.contains_key(&label("rule")));
+    let (site, command) =
+        match (service, route.file.as_ref().and_then(|file| Some((file.line, file.source.as_ref()?)))) {
+            (Some(service), _) => (
+                Target::AnyManager,
+                Some(update_command(
+                    format!("--label-add {}", shell_quote(&label("tls=true"))),
+                    &service.name,
+                )),
+            ),
+            (None, Some((line @ 1.., source))) => {
+                let script = format!("{line}s/^\\( *\\)rule:/\\1tls: {{}}\\n&/");
+                (proxy.node(), Some(format!("sed -i {} {}", shell_quote(&script), shell_quote(source))))
+            }
+            _ => (proxy.node(), None),
+        };
+    let remedy = remedy!("paths/add-router-tls", site, route, place = place_of(route)).running(command);
+    report(route, summary, remedy, proxy, ctx, out);
+}
+
+fn report<'a, 'f>(
+    route: &'a Route,
+    summary: String,
+    remedy: Remedy,
+    proxy: &ClientService<'a>,
+    ctx: &CheckContext<'a>,
+    out: &'f mut Findings<'_>,
+) -> &'f mut Finding {
+    let workload = Subject::workload(workload_of(route, proxy, ctx));
+    let in_panel = Platform::with_proxy(proxy.name).map(|platform| {
+        step!("paths/change-in-panel", Target::AnyManager, platform = format!("{platform:?}"))
+    });
+    let finding = out.report(workload.clone(), summary, proxy.evidence(declaration(route)));
+    finding.leads_to.push(workload);
+    finding.remedy(remedy.then(in_panel))
+}
+
+fn declaration(route: &Route) -> String {
+    format!("the route {route} is declared in {}", place_of(route))
+}

@@ -1,0 +1,78 @@
+//! A container as the engine lists it.
+
+use super::inspected::is_image_id;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use swarm_facts::connection::Client;
+use swarm_facts::{ContainerId, Timestamp};
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(crate) struct Listed {
+    pub(crate) id: ContainerId,
+    names: Option<Vec<String>>,
+    pub(super) labels: Option<BTreeMap<String, String>>,
+    /// The id of the image in place of its name, once the name stands for another one or for none.
+    pub(super) image: String,
+    ports: Option<Vec<Port>>,
+    created: i64,
+    state: String,
+    status: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct Port {
+    #[serde(rename = "IP")]
+    addr: String,
+    public_port: Option<u16>,
+    private_port: u16,
+    r#type: String,
+}
+
+impl Listed {
+    pub(crate) fn name(&self) -> &str {
+        self.names.iter().flatten().next().map_or("", |name| name.trim_start_matches('/'))
+    }
+
+    /// The name of its service; `None` for a plain container.
+    pub(crate) fn service(&self) -> Option<&str> {
+        self.labels.as_ref()?.get("com.docker.swarm.service.name").map(String::as_str)
+    }
+
+    /// The name of its service, else its own.
+    pub(super) fn workload(&self) -> &str {
+        self.service().unwrap_or(self.name())
+    }
+
+    pub(super) fn created(&self) -> Option<Timestamp> {
+        Timestamp::from_second(self.created).ok()
+    }
+
+    /// Whether it is between two runs, or its health check has yet to pass for the first time.
+    pub(super) fn is_starting(&self) -> bool {
+        self.state == "restarting" || self.status.ends_with("(health: starting)")
+    }
+
+    /// The TCP ports that other hosts reach it at, each with the port inside.
+    pub(super) fn public_ports(&self) -> BTreeMap<u16, u16> {
+        self.tcp_ports(|port| !port.addr.parse().is_ok_and(|addr: IpAddr| addr.is_loopback()))
+    }
+
+    fn tcp_ports(&self, is_wanted: fn(&Port) -> bool) -> BTreeMap<u16, u16> {
+        let ports = self.ports.iter().flatten().filter(|port| port.r#type == "tcp" && is_wanted(port));
+        ports.filter_map(|port| Some((port.public_port?, port.private_port))).collect()
+    }
+
+    pub(super) fn client(&self) -> Client {
+        Client {
+            container: self.id.clone(),
+            name: self.name().to_owned(),
+            service: self.service().unwrap_or_default().to_owned(),
+            published: if self.service().is_none() { self.tcp_ports(|_| true) } else { BTreeMap::new() },
+            replaced_image: is_image_id(&self.image).then(|| self.image.clone()),
+            ..Client::default()
+        }
+    }
+}

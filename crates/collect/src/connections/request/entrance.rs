@@ -1,0 +1,142 @@
+//! Chooses the node and the container at which a request enters the swarm.
+
+use crate::connections::listed::Listed;
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use swarm_facts::host::Protocol;
+use swarm_facts::link::Peer;
+use swarm_facts::service::PublishedPort;
+use swarm_facts::swarm::{Node, NodeState};
+use swarm_facts::{GapReason, NodeName, Snapshot, TaskState};
+
+/// In a larger swarm, a worker sends the request only if it runs the service. Otherwise `--all-nodes` would flood the site.
+const MAX_SENDING_PEERS: usize = 4;
+
+/// What this node knows of the swarm.
+pub(super) struct Surroundings<'a> {
+    pub(super) snapshot: Snapshot,
+    pub(super) peers: &'a [Peer],
+    pub(super) containers: &'a [Listed],
+    /// A node that a manager says serves the port.
+    pub(super) serving: Option<IpAddr>,
+}
+
+/// Where the request enters the swarm.
+pub(super) struct Entrance<'a> {
+    pub(super) addr: IpAddr,
+    pub(super) other_node: Option<NodeName>,
+    /// The service or plain container that has the port.
+    pub(super) service: Option<String>,
+    /// A container of it on this node.
+    pub(super) container: Option<&'a Listed>,
+    /// The port inside that container.
+    pub(super) target: u16,
+    /// Whether anything is known to have the port.
+    pub(super) is_taken: bool,
+}
+
+impl<'a> Entrance<'a> {
+    /// Whether clients reach the same program there, and not one that only this node may talk to.
+    pub(super) fn is_public(&self, port: u16, around: &Surroundings<'_>) -> bool {
+        let (snapshot, serving) = (&around.snapshot, around.serving);
+        let Some(host) = snapshot.hosts.first() else { return false };
+        let mut of_mesh = host.networks.items().iter().flat_map(|network| &network.ports);
+        if of_mesh.any(|published| published.published == port) {
+            return true;
+        }
+        if self.other_node.is_some() {
+            let service =
+                snapshot.services.items().iter().find(|service| Some(&service.name) == self.service.as_ref());
+            let node = snapshot.nodes.items().iter().find(|node| node.addr == Some(self.addr));
+            let Some((service, node)) = service.zip(node) else { return serving == Some(self.addr) };
+            let mut tasks = snapshot.tasks.items().iter().filter(|task| task.state == TaskState::Running);
+            return service.ports.iter().any(|own| own.published == port && own.ingress)
+                || tasks.any(|task| task.service == service.id && task.node.as_ref() == Some(&node.id));
+        }
+        // A web server in front of the swarm may trust requests from the loopback address.
+        let is_web_server = [80, 443].contains(&port)
+            && !self.addr.is_loopback()
+            && swarm_facts::connection::sockets(host.listeners.items())
+                .any(|socket| socket.port == port && socket.addr.is_unspecified());
+        let is_published = self.container.is_some_and(|container| {
+            container.service().is_some() || [80, 443].contains(&port) && !self.addr.is_loopback()
+        });
+        is_published || is_web_server
+    }
+
+    /// `named` has the addresses that the URL stands for. One of a node is used as it is.
+    pub(super) fn find(number: u16, named: &[IpAddr], around: &Surroundings<'a>) -> Result<Self, GapReason> {
+        let Surroundings { snapshot, peers, containers, serving } = around;
+        let not_here = |reason: &str| GapReason::NotApplicable { reason: reason.to_owned() };
+        let host = snapshot.hosts.first().ok_or_else(|| not_here("no node was examined"))?;
+        let own = &host.info.get().map_err(|gap| gap.why)?.swarm;
+        let is_asked =
+            |port: &&PublishedPort| port.published == number && port.protocol == Some(Protocol::Tcp);
+        let mut services = snapshot.services.items().iter();
+        let listed = services.find_map(|service| Some((service, service.ports.iter().find(is_asked)?)));
+        // A worker knows the ports of the routing mesh, and those of its own tasks.
+        let mut of_mesh = host.networks.items().iter().flat_map(|network| &network.ports);
+        let in_mesh =
+            of_mesh.find(|port| port.published == number).map(|port| (port.service.as_str(), port.target));
+        let of_task = containers
+            .iter()
+            .find_map(|container| Some((container.workload(), *container.public_ports().get(&number)?)));
+        let (service, target) = listed
+            .map(|(service, port)| (service.name.as_str(), port.target))
+            .or(in_mesh)
+            .or(of_task)
+            .unzip();
+        let container = containers.iter().find(|container| Some(container.workload()) == service);
+        if !own.control_available && container.is_none() && peers.len() > MAX_SENDING_PEERS {
+            return Err(not_here("this worker runs no task behind that port"));
+        }
+        let mut sockets = swarm_facts::connection::sockets(host.listeners.items());
+        let is_taken = service.is_some() || sockets.any(|socket| socket.port == number);
+        let (service, target) = (service.map(str::to_owned), target.unwrap_or(number));
+        let at = |addr, other_node| {
+            Ok(Self { addr, other_node, service: service.clone(), container, target, is_taken })
+        };
+
+        for &addr in named.iter().filter(|addr| addr.is_ipv4()) {
+            if addr.is_loopback() || host.interfaces.items().iter().any(|interface| interface.holds(addr)) {
+                return at(addr, None);
+            }
+            let listed = snapshot
+                .nodes
+                .items()
+                .iter()
+                .find(|node| node.addr == Some(addr))
+                .map(|node| node.name.clone());
+            let known = || peers.iter().find(|peer| peer.addr == addr).map(|peer| NodeName(peer.label()));
+            if let Some(name) = listed.or_else(known) {
+                return at(addr, Some(name));
+            }
+        }
+        // Only a request to another node passes a firewall and the address translation, as that of a client does.
+        if let Some((service, port)) = listed {
+            let running = snapshot
+                .tasks
+                .items()
+                .iter()
+                .filter(|task| task.service == service.id && task.state == TaskState::Running);
+            let with_task: BTreeSet<_> = running.filter_map(|task| task.node.as_ref()).collect();
+            let serves = |node: &&Node| {
+                node.id != own.node_id
+                    && node.state == NodeState::Ready
+                    && (port.ingress || with_task.contains(&node.id))
+            };
+            for node in snapshot.nodes.items().iter().filter(serves) {
+                if let Some(addr) = node.addr.filter(|addr| !addr.is_unspecified() && !addr.is_loopback()) {
+                    return at(addr, Some(node.name.clone()));
+                }
+            }
+        }
+        if let Some(peer) = peers.iter().find(|peer| Some(peer.addr) == *serving && of_task.is_none()) {
+            return at(peer.addr, Some(NodeName(peer.label())));
+        }
+        match own.node_addr.filter(|_| is_taken || own.control_available) {
+            Some(addr) => at(addr, None),
+            None => Err(not_here("this node knows of nothing that has that port")),
+        }
+    }
+}

@@ -1,0 +1,227 @@
+//! Sends one request, and follows it through the redirects of its site.
+
+use super::behind::{BACKEND_LIMIT, FrontProxy};
+use super::entrance::{Entrance, Surroundings};
+use super::get::{Answered, Trail, get};
+use super::{public, sites};
+use crate::connections::directory::Directory;
+use crate::{Session, join_all};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
+use swarm_facts::connection::request::{PublicExchange, Redirects, Request, Url};
+use swarm_facts::connection::router::Router;
+use swarm_facts::connection::traefik_rule;
+use swarm_facts::host::Protocol;
+use swarm_facts::{FactGroup, GapReason, Snapshot};
+use tokio::sync::OnceCell;
+
+/// How long the published port may take to answer, with all redirects.
+const FRONT_LIMIT: Duration = Duration::from_secs(10);
+pub(super) const REQUEST_LIMIT: Duration =
+    public::RESOLVE_LIMIT.saturating_add(FRONT_LIMIT).saturating_add(BACKEND_LIMIT);
+
+/// Where a URL comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Occasion {
+    Typed,
+    Listed,
+    Discovered,
+}
+
+pub(super) struct Sender<'s> {
+    pub(super) around: Surroundings<'s>,
+    session: &'s Session,
+    directory: &'s Directory,
+    /// By the name of the service or container.
+    publishers: BTreeMap<String, Publisher>,
+}
+
+#[derive(Default)]
+struct Publisher {
+    /// Its published ports, each with the port inside.
+    ports: BTreeMap<u16, u16>,
+    /// It is read once, however many sites it has.
+    proxy: OnceCell<Option<FrontProxy>>,
+}
+
+/// The end of a request's way through the redirects.
+struct Arrival<'s> {
+    url: Url,
+    entrance: Entrance<'s>,
+    answered: Answered,
+    redirects: Redirects,
+}
+
+impl<'s> Sender<'s> {
+    pub(super) async fn new(session: &'s Session) -> Result<Self, GapReason> {
+        use FactGroup::{Info, Interfaces, Networks, Nodes, Services, Sockets, Tasks};
+        if let Some(why) = session.elsewhere() {
+            return Err(why);
+        }
+        let snapshot = Snapshot::from_bundle(
+            &session.partial(&[Info, Nodes, Services, Tasks, Networks, Interfaces, Sockets]).await,
+        );
+        let directory = &**Directory::of(session).await;
+        let mut publishers: BTreeMap<String, Publisher> = BTreeMap::new();
+        let mut add = |name: &str, published, inside| {
+            publishers.entry(name.to_owned()).or_default().ports.insert(published, inside)
+        };
+        for service in directory.services() {
+            for port in service.ports.iter().filter(|port| port.protocol == Some(Protocol::Tcp)) {
+                add(&service.name, port.published, port.target);
+            }
+        }
+        for port in
+            snapshot.hosts.iter().flat_map(|host| host.networks.items()).flat_map(|network| &network.ports)
+        {
+            add(&port.service, port.published, port.target);
+        }
+        for container in directory.containers() {
+            for (published, inside) in container.public_ports() {
+                add(container.workload(), published, inside);
+            }
+        }
+        let (peers, containers) = (session.peers().await, directory.containers());
+        let around = Surroundings { snapshot, peers, containers, serving: session.options.request_at };
+        Ok(Self { around, session, directory, publishers })
+    }
+
+    async fn proxy(&self, name: &str) -> Option<&FrontProxy> {
+        let read = async || match self.around.containers.iter().find(|container| container.workload() == name)
+        {
+            // Without root the proxy cannot be entered, and the answer of the published port still counts.
+            Some(container) => FrontProxy::on_this_node(self.session, container).await.ok(),
+            None => FrontProxy::elsewhere(self.session, name).await,
+        };
+        self.publishers.get(name)?.proxy.get_or_init(read).await.as_ref()
+    }
+
+    /// The sites of all proxies that publish a port.
+    pub(super) async fn start_pages(&self) -> Vec<(Url, Option<&'static str>)> {
+        let mut pages = Vec::new();
+        for (name, publisher) in &self.publishers {
+            if let Some(proxy) = self.proxy(name).await {
+                pages.extend(sites::start_pages(proxy.routes(), &publisher.ports, self.directory));
+            }
+        }
+        pages
+    }
+
+    pub(super) async fn send(&self, asked: &Url, occasion: Occasion) -> Result<Request, GapReason> {
+        let swarm_only = self.session.options.swarm_only;
+        let resolved = match public::literal(&asked.host) {
+            Some(_) if occasion == Occasion::Discovered => None,
+            None if !swarm_only => Some(public::resolve(&asked.host).await),
+            literal => literal,
+        };
+        let named = resolved.as_deref().unwrap_or_default();
+        let (mut url, mut entrance) = (asked.clone(), Entrance::find(asked.port, named, &self.around));
+        // TLS may end in front of the swarm.
+        if asked.tls
+            && asked.port == 443
+            && !entrance.as_ref().is_ok_and(|entrance| entrance.is_taken || named.contains(&entrance.addr))
+            && let Ok(plain @ Entrance { is_taken: true, .. }) = Entrance::find(80, named, &self.around)
+        {
+            (url, entrance) = (Url { tls: false, port: 80, ..url }, Ok(plain));
+        }
+        let entrance = entrance?;
+        if swarm_only && !entrance.is_public(url.port, &self.around) {
+            let reason = format!("port {} of {} is not published", url.port, entrance.addr);
+            return Err(GapReason::NotApplicable { reason });
+        }
+
+        let until = Instant::now() + FRONT_LIMIT;
+        let may_leave = occasion == Occasion::Typed && !swarm_only;
+        let outside = if may_leave { public::untried(named, entrance.addr) } else { Vec::new() };
+        let first = (entrance.service.clone(), Url { port: entrance.target, ..url.clone() });
+        let (arrival, public) = tokio::join!(
+            self.follow(url.clone(), entrance, named, until),
+            join_all(outside.into_iter().map(|addr| public::request_at(addr, asked, until)))
+        );
+        let Arrival { url: last, entrance, answered, redirects } = arrival?;
+        let compared =
+            |(public, signature)| PublicExchange { is_same_page: signature == answered.signature, ..public };
+        let mut request = Request {
+            digest: swarm_os::sha256::of(asked.to_string()),
+            url: Some(self.without_secrets(&last, None)),
+            other_node: entrance.other_node,
+            service: entrance.service,
+            front: answered.exchange.clone(),
+            redirects,
+            public: public.into_iter().flatten().map(compared).collect(),
+            resolved,
+            skips_tls: url != *asked,
+            is_discovered: occasion == Occasion::Discovered,
+            backends: Vec::new(),
+            first_backends: Vec::new(),
+            routing: None,
+            is_held_back: false,
+            is_default_site: false,
+            expects_balancer: false,
+        };
+        let Some(proxy) = self.proxy(request.service.as_deref().unwrap_or_default()).await else {
+            return Ok(request);
+        };
+        let inside = Url { port: entrance.target, ..last.clone() };
+        request.url = Some(self.without_secrets(&last, Some(proxy)));
+        (request.backends, request.routing) = proxy.backends(&inside);
+        if last.path != url.path && first.0 == request.service {
+            (request.first_backends, _) = proxy.backends(&first.1);
+        }
+        request.is_default_site = proxy.lacks_site(&inside, &answered);
+        request.expects_balancer = proxy.expects_balancer();
+        // A request that succeeded has been carried out, so only a failed one is repeated.
+        if request.front.reply.may_be_of_backend() && !request.backends.is_empty() {
+            request.is_held_back = proxy.may_have_refused(&inside, &answered);
+            if !request.is_held_back {
+                proxy.ask(&mut request.backends, &last).await;
+            }
+        }
+        Ok(request)
+    }
+
+    async fn follow(
+        &self,
+        mut url: Url,
+        mut entrance: Entrance<'s>,
+        named: &[IpAddr],
+        until: Instant,
+    ) -> Result<Arrival<'s>, GapReason> {
+        let mut trail = Trail::default();
+        loop {
+            let limit = until.saturating_duration_since(Instant::now());
+            let answered = get(&url, SocketAddr::new(entrance.addr, url.port), url.tls, limit).await?;
+            let next = trail.next(&url, &answered).and_then(|next| {
+                let there = Entrance::find(next.port, named, &self.around).ok()?;
+                // An application must not steer the doctor to a port that only this node may talk to.
+                let is_allowed = next.port == url.port || there.is_public(next.port, &self.around);
+                let is_closed = next.port == 443 && !there.is_taken && named.contains(&there.addr);
+                (is_allowed || is_closed && !self.session.options.swarm_only).then_some((next, there))
+            });
+            let Some(next) = next else {
+                return Ok(Arrival { url, entrance, answered, redirects: trail.redirects });
+            };
+            trail.redirects.followed.push(answered.exchange);
+            (url, entrance) = next;
+        }
+    }
+
+    /// The URL with only that part of its path which a route names, and an asterisk for the rest.
+    fn without_secrets(&self, url: &Url, proxy: Option<&FrontProxy>) -> Url {
+        let mut prefixes: Vec<&str> =
+            proxy.iter().flat_map(|proxy| proxy.routes()).map(|route| route.path.as_str()).collect();
+        for router in Router::all(self.directory.services()) {
+            prefixes.extend(
+                ["Path", "PathPrefix"]
+                    .into_iter()
+                    .flat_map(|matcher| traefik_rule::values(router.rule, matcher)),
+            );
+        }
+        let matching =
+            prefixes.into_iter().chain(["/"]).filter(|prefix| url.path_alone().starts_with(prefix));
+        let known = matching.max_by_key(|prefix| prefix.len()).unwrap_or_default();
+        let rest = if known == url.path_alone() { "" } else { "*" };
+        Url { path: format!("{known}{rest}"), ..url.clone() }.masked()
+    }
+}

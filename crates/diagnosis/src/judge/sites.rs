@@ -1,0 +1,45 @@
+//! Says which sites `--sites` has requested, and which it has not.
+
+use std::collections::BTreeMap;
+use swarm_facts::GapReason;
+use swarm_model::CheckContext;
+use swarm_model::conditions::State;
+use swarm_model::requests::{describe, unsent, visits};
+use swarm_terminal::text::count;
+
+const MAX_LISTED: usize = 5;
+
+pub(super) fn notes(ctx: &CheckContext<'_>, is_asked: bool) -> Vec<String> {
+    let visits = visits(ctx);
+    if !is_asked && visits.iter().all(|visit| !visit.sent.request.is_discovered) {
+        return Vec::new();
+    }
+    let mut by_remark: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for (site, _) in unsent(ctx) {
+        if let GapReason::NotAsked { reason } = &site.why {
+            by_remark.entry(format!("not requested, because {reason}")).or_default().push(&site.site);
+        }
+    }
+    for visit in visits.iter().filter(|visit| visit.sent.request.is_discovered) {
+        let remark = match (visit.answer(ctx).state, visit.certificate()) {
+            (State::Unknown, _) => {
+                format!("not judged, because the request {}", describe(&visit.sent.request.front))
+            }
+            (_, Some((State::Unknown, _))) => {
+                "served with a certificate that this node cannot verify".to_owned()
+            }
+            _ => continue,
+        };
+        by_remark.entry(remark).or_default().push(visit.host());
+    }
+    let mut notes = vec![format!("{} requested", count(visits.len(), "site"))];
+    for (remark, sites) in by_remark {
+        let more = if sites.len() > MAX_LISTED {
+            format!(" and {} more", sites.len() - MAX_LISTED)
+        } else {
+            String::new()
+        };
+        notes.push(format!("{}{more}: {remark}", sites[..sites.len().min(MAX_LISTED)].join(", ")));
+    }
+    notes
+}

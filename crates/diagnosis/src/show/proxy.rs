@@ -1,0 +1,78 @@
+//! The routes of a proxy, and the facts of a plain container.
+
+use super::Showing;
+use super::sheet::{Row, Section, join_present, row};
+use swarm_facts::connection::routes::{Route, RouteTable};
+use swarm_model::paths::{ClientService, listening, place_of, stopped_container};
+
+const MAX_ROUTES: usize = 200;
+
+pub(super) fn routes(table: &RouteTable) -> Section {
+    let mut routes: Vec<&Route> = table.routes.iter().collect();
+    routes.sort_by_key(|route| (route.is_loaded != Some(false), &route.hosts));
+    let unread = table.unread.iter().map(|why| row("not seen", why));
+    Section::up_to(MAX_ROUTES, "Routes", unread.chain(routes.into_iter().map(route))).untrusted()
+}
+
+fn route(route: &Route) -> Row {
+    let mut parts = Vec::new();
+    if route.is_loaded == Some(false) {
+        parts.push("not loaded".to_owned());
+        parts.extend(route.errors.first().cloned());
+    }
+    if route.backends.is_empty() {
+        parts.push("no backend".to_owned());
+    } else {
+        parts.push(format!("to {}", join_present(&route.backends)));
+    }
+    if !route.ports.is_empty() {
+        parts.push(format!(
+            "port {}{}",
+            join_present(&route.ports),
+            if route.tls { " with TLS" } else { "" }
+        ));
+    }
+    parts.push(place_of(route));
+    row(route, parts.join("; "))
+}
+
+impl Showing<'_> {
+    /// It is empty for a service.
+    pub(super) fn plain_container(&self, name: &str, caller: Option<&ClientService<'_>>) -> Section {
+        let mut rows = Vec::new();
+        if let Some((client, node)) =
+            caller.filter(|caller| caller.is_plain()).and_then(|caller| caller.container)
+        {
+            rows.extend([
+                row("runs on", node),
+                row("started", self.ago(client.started)),
+                row("image", client.image.as_deref().unwrap_or_default()),
+                row("networks", join_present(client.attachments.iter().map(|attachment| &attachment.name))),
+                row(
+                    "ports",
+                    join_present(
+                        client.published.iter().map(|(outside, inside)| format!("{outside}:{inside}")),
+                    ),
+                ),
+                row("listens on", listening::shown(&client.listeners)),
+            ]);
+        } else if let Some((host, stopped)) = stopped_container(name, &self.ctx) {
+            rows.extend([
+                row(
+                    "stopped",
+                    format!(
+                        "on {} {}, with exit code {}",
+                        host.name,
+                        self.ago(stopped.ended),
+                        stopped.exit_code
+                    ),
+                ),
+                row("image", &stopped.image),
+                row("networks", join_present(&stopped.networks)),
+                row("ports", join_present(&stopped.ports)),
+            ]);
+            rows.extend(stopped.errors.iter().chain([&stopped.start_error]).map(|error| row("error", error)));
+        }
+        Section::new("Plain container", rows).untrusted()
+    }
+}

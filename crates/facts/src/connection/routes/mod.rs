@@ -1,0 +1,193 @@
+//! The routes of a proxy: as the user declared them, and as the proxy loaded them.
+
+pub mod caddy;
+mod haproxy;
+mod nginx;
+pub mod traefik;
+
+use super::address::Address;
+use super::request::Url;
+use super::{Dependency, FileLine, Proxy, traefik_rule};
+use crate::{GapReason, Timestamp};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// All that one proxy is meant to serve.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RouteTable {
+    /// The program.
+    pub proxy: Proxy,
+    /// Its routes.
+    pub routes: Vec<Route>,
+    /// The providers and entry points of a Traefik, as options of its command line.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub options: Vec<String>,
+    /// When an nginx last read its files.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub loaded_at: Option<Timestamp>,
+    /// What the proxy has logged about its files since they last changed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub errors: Vec<String>,
+    /// Why some of its routes may be missing here.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unread: Option<GapReason>,
+}
+
+/// Requests of one kind, and where they go.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[schemars(rename = "ProxyRoute")]
+pub struct Route {
+    /// The name of a router of Traefik, with its provider.
+    pub name: String,
+    /// The host names; empty for all.
+    pub hosts: Vec<String>,
+    /// How the path begins; empty where no prefix describes it.
+    #[serde(rename = "route")]
+    pub path: String,
+    /// The ports inside the container at which it is served; empty where they are not known.
+    pub ports: Vec<u16>,
+    /// Whether it is served over TLS.
+    pub tls: bool,
+    /// Where requests go; empty where the proxy answers by itself.
+    pub backends: Vec<Upstream>,
+    /// The line that declares it, if a file does.
+    pub file: Option<FileLine>,
+    /// The service or container whose labels declare it.
+    pub owner: Option<String>,
+    /// When the declaration last changed, or the proxy started if that was later.
+    pub changed: Option<Timestamp>,
+    /// Whether the proxy serves it; `None` where the proxy does not say.
+    pub is_loaded: Option<bool>,
+    /// The proxy's reasons for not serving it.
+    pub errors: Vec<String>,
+    /// Whether a login, a list of addresses or a rate limit may answer in place of the backend.
+    pub is_guarded: bool,
+    /// Whether a request may wake a sleeping service or order a certificate.
+    pub is_on_demand: bool,
+    /// Whether the proxy resolves the names of the backends only when it reads its files.
+    pub resolves_once: bool,
+    /// The rule of a router of Traefik. It may ask for a token in a header, so it is not stored.
+    #[serde(skip)]
+    pub rule: Option<String>,
+    /// The priority that was set for that rule.
+    #[serde(skip)]
+    pub priority: Option<usize>,
+}
+
+/// A server to which a route leads.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+pub struct Upstream {
+    /// A name or an address.
+    pub host: String,
+    /// The TCP port.
+    pub port: u16,
+}
+
+/// A service or container whose labels may ask for routes.
+pub struct Labelled<'a> {
+    /// The name by which the proxy reaches it.
+    pub name: &'a str,
+    /// Its labels.
+    pub labels: &'a BTreeMap<String, String>,
+    /// Whether they are those of a container.
+    pub is_container: bool,
+    /// When they were set.
+    pub changed: Option<Timestamp>,
+}
+
+impl RouteTable {
+    fn new(proxy: Proxy, routes: Vec<Route>) -> Self {
+        Self { proxy, routes, options: Vec::new(), loaded_at: None, errors: Vec::new(), unread: None }
+    }
+
+    /// The routes in the files of nginx, Caddy or HAProxy, each given with its path.
+    pub fn from_files(proxy: Proxy, files: &[(String, String)]) -> Option<Self> {
+        match proxy {
+            Proxy::Nginx => Some(nginx::table(files)),
+            Proxy::Caddy => Some(Self::new(proxy, caddy::declared(files))),
+            Proxy::Haproxy => Some(Self::new(proxy, haproxy::declared(files))),
+            Proxy::Traefik | Proxy::Prometheus => None,
+        }
+    }
+
+    /// The most specific routes that match a URL whose port is the one inside the container.
+    pub fn taking(&self, url: &Url) -> Vec<&Route> {
+        let rank = |route: &Route| match &route.rule {
+            Some(rule) => (route.is_loaded != Some(false), route.priority.unwrap_or(rule.len())),
+            None => (!route.hosts.is_empty(), route.path.len()),
+        };
+        let mut matching: Vec<&Route> = self.routes.iter().filter(|route| route.matches(url)).collect();
+        let best = matching.iter().map(|route| rank(route)).max();
+        matching.retain(|route| Some(rank(route)) == best);
+        matching
+    }
+
+    /// The routes that lead to a dependency of the proxy.
+    pub fn leading_to<'a>(&'a self, dependency: &Dependency) -> impl Iterator<Item = &'a Route> {
+        self.routes.iter().filter(|route| route.backends.iter().any(|backend| backend.is(dependency)))
+    }
+}
+
+impl Route {
+    /// Whether it names the host of the URL.
+    pub fn names_host(&self, url: &Url) -> bool {
+        self.hosts.iter().any(|host| url.is_for(host))
+    }
+
+    /// Whether it is served at this port of the container.
+    pub fn has_port(&self, port: u16) -> bool {
+        self.ports.is_empty() || self.ports.contains(&port)
+    }
+
+    fn matches(&self, url: &Url) -> bool {
+        if !self.has_port(url.port) {
+            return false;
+        }
+        match &self.rule {
+            Some(rule) => self.tls == url.tls && traefik_rule::matches(rule, url) == Some(true),
+            None => (self.hosts.is_empty() || self.names_host(url)) && url.path.starts_with(&self.path),
+        }
+    }
+}
+
+/// Its first host with its path, such as `shop.example/api`.
+impl fmt::Display for Route {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.hosts.first() {
+            Some(host) => write!(f, "{host}{}", self.path.trim_end_matches('/')),
+            None if !self.name.is_empty() => f.write_str(&self.name),
+            None => write!(f, "*{}", self.path),
+        }
+    }
+}
+
+impl Upstream {
+    fn parse(text: &str) -> Option<Self> {
+        let address = Address::parse(text)?;
+        Some(Self { host: address.host.to_owned(), port: address.port.unwrap_or(80) })
+    }
+
+    /// Whether it is the same host and port.
+    pub fn is(&self, dependency: &Dependency) -> bool {
+        self.host == dependency.host && Some(self.port) == dependency.port
+    }
+}
+
+impl fmt::Display for Upstream {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.host, self.port)
+    }
+}
+
+/// The port in `80`, `:80`, `[::]:80` or `:80/tcp`.
+fn listening_port(address: &str) -> Option<u16> {
+    address.rsplit(':').next()?.trim_end_matches("/tcp").parse().ok()
+}
+
+/// A path without the parts that look like tokens.
+fn masked_path(path: &str) -> String {
+    Url { tls: false, host: String::new(), port: 0, path: path.to_owned() }.masked().path
+}

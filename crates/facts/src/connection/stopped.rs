@@ -1,0 +1,43 @@
+//! Plain containers that served the swarm and no longer run.
+
+use crate::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// A container outside any service that has exited, keeps restarting, or could not be started.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct StoppedContainer {
+    /// Its name.
+    pub name: String,
+    /// Its image.
+    pub image: String,
+    /// The names of its networks.
+    pub networks: Vec<String>,
+    /// The TCP ports of the node that it publishes when it runs.
+    pub ports: Vec<u16>,
+    /// The host names that its labels ask Traefik to route to it.
+    pub hosts: Vec<String>,
+    /// When it exited.
+    pub ended: Option<Timestamp>,
+    /// Its exit code.
+    pub exit_code: i64,
+    /// Whether the kernel killed it for lack of memory.
+    pub is_out_of_memory: bool,
+    /// Whether the engine is about to start it again.
+    pub is_restarting: bool,
+    /// Whether it has a restart policy.
+    pub restarts: bool,
+    /// Why the engine could not start it.
+    #[serde(rename = "Error")]
+    pub start_error: String,
+    /// Its last errors.
+    pub errors: Vec<String>,
+}
+
+impl StoppedContainer {
+    /// Whether it ended in another way than `docker stop` ends a container.
+    pub fn has_failed(&self) -> bool {
+        let is_orderly = matches!(self.exit_code, 0 | 130 | 137 | 143);
+        !is_orderly || self.is_out_of_memory || !self.start_error.is_empty()
+    }
+}
