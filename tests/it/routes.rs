@@ -90,7 +90,7 @@ fn a_malformed_file_is_unknown_and_the_others_are_still_read() {
         "{:?}",
         table.unread
     );
-    assert_eq!(backends(&table, "http://shop.example/"), "shop:3000");
+    assert_eq!(backends(&table, "https://shop.example/"), "shop:3000");
     let cut =
         RouteTable::from_files(Proxy::Nginx, &[("/a.conf".into(), "server { location / {".into())]).unwrap();
     assert!(cut.unread.unwrap().is_inconclusive());

@@ -80,9 +80,9 @@ fn run(host: &Host, ctx: &CheckContext<'_>, out: &mut Findings<'_>) -> CheckResu
         out.report(
             Subject::workload("dokploy-traefik"),
             summary,
-            Evidence::absent(clients, "a container dokploy-traefik"),
+            Evidence::absent(clients, "no container is called dokploy-traefik"),
         )
-        .with(Evidence::absent(host.listeners.get()?, "a socket on port 80 or 443"))
+        .with(Evidence::absent(host.listeners.get()?, "nothing listens on port 80 or 443"))
         .on_nodes([host.name.clone()])
         .about(Flow::tcp(80))
         .about(Flow::tcp(443))

@@ -168,14 +168,8 @@ fn report_rejected<'a>(
     };
     let remedy =
         remedy!("paths/correct-route", proxy.node(), route, advice = "correct what the error names", place);
-    report(
-        route,
-        format!("{name} rejects the route {route}: {}", without_time(reason)),
-        remedy,
-        proxy,
-        ctx,
-        out,
-    );
+    let summary = format!("{name} rejects the route {route}: {}", without_time(reason));
+    report(route, summary, remedy, proxy, ctx, out).with(proxy.evidence(format!("{name}: {reason}")));
 }
 
 /// Whether a router of Traefik is only at the port of https, and takes only plain HTTP there.
@@ -215,7 +209,7 @@ fn report_without_tls<'a>(
                     &service.name,
                 )),
             ),
-            (None, Some((line @ 1.., source))) => {
+            (None, Some((line @ 1.., source))) if proxy.routing().is_some_and(RouteTable::watches_folder) => {
                 let script = format!("{line}s/^\\( *\\)rule:/\\1tls: {{}}\\n&/");
                 (proxy.node(), Some(format!("sed -i {} {}", shell_quote(&script), shell_quote(source))))
             }

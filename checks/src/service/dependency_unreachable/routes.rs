@@ -30,7 +30,7 @@ pub(super) fn verdict(
     if trace.dependency.origin == Origin::Label && is_judged_by_labels(fault, service) {
         return RouteVerdict::OfLabels;
     }
-    if trace.routes().next().is_none() {
+    if trace.routes().next().is_none() || trace.target() == trace.caller.name {
         return RouteVerdict::NoRoute;
     }
     let is_probed = trace.connects().next().is_some();
@@ -47,6 +47,20 @@ pub(super) fn verdict(
         }
         PathFailure::Refused(task, _) => (task.age, START_GRACE, is_probed || task.netns.is_some()),
         PathFailure::Unanswered(task) => (task.age, START_GRACE_AFTER_FAILURE, is_probed),
+        // Traefik takes the address from the engine, and the container may have the network of its host.
+        PathFailure::NoSuchName(_) if trace.dependency.origin == Origin::Label => {
+            return RouteVerdict::NoRoute;
+        }
+        // Labels that the proxy has not confirmed may be meant for another one.
+        PathFailure::NoSharedNetwork
+            if trace.routes().all(|route| route.owner.is_some() && route.is_loaded.is_none()) =>
+        {
+            return RouteVerdict::AtLeast(Severity::Warning);
+        }
+        // The proxy has yet to read the new addresses of the tasks.
+        PathFailure::Gone(..) if trace.dependency.origin == Origin::LoadedRoute => {
+            return RouteVerdict::Starting;
+        }
         // A worker cannot tell a wrong name from a service that was scaled to 0.
         PathFailure::NoSuchName(_) if ctx.snapshot.services.peek().is_none() => {
             return RouteVerdict::AtLeast(Severity::Warning);
@@ -128,6 +142,20 @@ fn has_other_backend(route: &Route, trace: &Trace<'_, '_>) -> bool {
 pub(super) fn name_route(finding: &mut Finding, trace: &Trace<'_, '_>) {
     let Some(route) = trace.routes().next() else { return };
     finding.with(trace.caller.evidence(format!("the route {route} in {} needs it", place_of(route))));
+    if let (Some(PathFailure::NoSharedNetwork), Some(server), Some((proxy, node))) =
+        (&trace.fault, &trace.server, trace.caller.container)
+        && server.service.is_none()
+        && let Some(shared) =
+            proxy.attachments.iter().find(|own| !["bridge", "ingress"].contains(&own.name.as_str()))
+    {
+        let (client, network) = (server.name, &shared.name);
+        finding.summary = format!(
+            "{} cannot reach the container {client} because that is not on the network {network}",
+            trace.caller.name
+        );
+        let attach = step!("paths/attach-container", node, client, network);
+        finding.remedy(remedy!("paths/attach-running-client", node, client, network).then([attach]));
+    }
     let changes_route = matches!(
         trace.fault,
         Some(PathFailure::NoSuchName(_) | PathFailure::Refused(_, Some(ListenerMismatch::OtherPorts(_))))

@@ -6,6 +6,7 @@ use crate::service_change::update_command;
 use crate::service_edit::{create_config, edit_config, mounted};
 use crate::{CheckContext, Effect, ServiceChange, Step, Target};
 use swarm_facts::connection::FileLine;
+use swarm_facts::connection::routes::RouteTable;
 use swarm_facts::service::ConfigFile;
 
 /// The steps that write `new` in place of the address, and start the container with it.
@@ -14,11 +15,7 @@ pub(super) fn edit(owner: &ClientService<'_>, at: &FileLine, new: &str, ctx: &Ch
     let script = format!("{line}s|\\b{}\\b|{new}|", written.replace('.', "\\."));
     if let Some(source) = source {
         let write = step!("paths/edit-mounted-file", owner.node(), new, line, source, script);
-        // Traefik watches its folder.
-        if owner
-            .routing()
-            .is_some_and(|table| table.options.iter().any(|option| option.contains(".file.directory=")))
-        {
+        if owner.routing().is_some_and(RouteTable::watches_folder) {
             return vec![write];
         }
         return vec![write, restart(owner, "restart it with the changed file".into())];

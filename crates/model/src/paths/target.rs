@@ -84,13 +84,26 @@ impl<'a> Server<'a> {
         let resolved =
             || caller.dependency(host, None)?.probe.as_ref()?.resolved.as_ref().ok()?.first().copied();
         for node in &ctx.snapshot.hosts {
-            for client in node.clients.peek().into_iter().flatten().filter(|client| client.image.is_some()) {
+            for client in node
+                .clients
+                .peek()
+                .into_iter()
+                .flatten()
+                .filter(|client| client.service.is_empty() && client.started.is_some())
+            {
                 let shared =
                     client.attachments.iter().filter(|attachment| own.contains(&attachment.network.as_str()));
                 let addrs: Vec<IpAddr> = shared.clone().filter_map(|attachment| attachment.addr).collect();
                 let has_address =
                     host.parse().ok().or_else(resolved).is_some_and(|addr| addrs.contains(&addr));
-                if addrs.is_empty() || client.name != host && !has_address {
+                // A neighbour of a proxy that lacks its network is still the one that a route means.
+                let is_neighbour = caller.routing().is_some()
+                    && caller.container.is_some_and(|(_, here)| *here == node.name)
+                    && client.attachments.iter().any(|attachment| attachment.addr.is_some())
+                    && caller.read.is_some_and(|(own, _)| {
+                        own.attachments.iter().all(|attachment| attachment.name != "host")
+                    });
+                if addrs.is_empty() && !is_neighbour || client.name != host && !has_address {
                     continue;
                 }
                 let age = Some(seconds_since(client.started, ctx));

@@ -125,6 +125,11 @@ impl RouteTable {
         matching
     }
 
+    /// Whether the proxy notices by itself that one of its files was replaced.
+    pub fn watches_folder(&self) -> bool {
+        self.options.iter().any(|option| option.starts_with("--providers.file.directory="))
+    }
+
     /// The routes that lead to a dependency of the proxy.
     pub fn leading_to<'a>(&'a self, dependency: &Dependency) -> impl Iterator<Item = &'a Route> {
         self.routes.iter().filter(|route| route.backends.iter().any(|backend| backend.is(dependency)))

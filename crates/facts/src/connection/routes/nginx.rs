@@ -28,7 +28,9 @@ pub(super) fn table(files: &[(String, String)]) -> RouteTable {
         let backend = with_variables(target, at, &configuration).as_deref().and_then(Upstream::parse);
         match backend.as_ref().and_then(|backend| groups.get(backend.host.as_str())) {
             Some(group) => {
-                for (_, words) in configuration.inside(*group, "server") {
+                for (_, words) in
+                    configuration.inside(*group, "server").filter(|(_, words)| !words.contains(&"down"))
+                {
                     route.backends.extend(words.first().copied().and_then(Upstream::parse));
                     route.resolves_once = !words.contains(&"resolve");
                 }

@@ -120,14 +120,18 @@ impl<'a> Objects<'a> {
                 priority: router.values("priority").find_map(|priority| priority.parse().ok()),
                 ..Route::default()
             };
+            let mut redirects_to_https = false;
             for name in router.names("middlewares") {
                 let middleware = self.middlewares.get(&qualified(name, provider));
                 let mut settings = middleware.iter().flat_map(|known| &known.options).map(|(name, _)| name);
                 route.is_on_demand |= settings.clone().any(|name| name.starts_with("plugin.sablier"));
+                redirects_to_https |= settings.clone().any(|name| is_below(name, "redirectscheme"));
                 route.is_guarded |= !settings.any(|name| PASSING.iter().any(|kind| is_below(name, kind)));
             }
             for (tls, ports) in entrances(router, options) {
-                routes.push(Route { tls, ports, ..route.clone() });
+                // A router that only redirects has to name a service too, so that is often a dummy.
+                let backends = if redirects_to_https && !tls { Vec::new() } else { route.backends.clone() };
+                routes.push(Route { tls, ports, backends, ..route.clone() });
             }
         }
         routes
