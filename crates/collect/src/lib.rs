@@ -587,8 +587,8 @@ fn collect(id: Id, session: &Session) -> LocalBoxFuture<'_, Vec<Artifact>> {
         Id::Stopped => Box::pin(connections::stopped::stopped(session)),
         Id::NameServers => Box::pin(name_servers::name_servers(session)),
         Id::Usage => Box::pin(usage::usage(session)),
-        // They follow from the probes of the clients, and come with those.
-        Id::Losses => Box::pin(async { Vec::new() }),
+        // They follow from what the clients show, and come with those.
+        Id::Losses | Id::Volumes => Box::pin(async { Vec::new() }),
         Id::Details => Box::pin(details::details(session)),
         Id::Join => Box::pin(join::join(session)),
         Id::Apps => Box::pin(apps::apps(session)),

@@ -43,6 +43,7 @@ mod states;
 pub mod swarm;
 mod text;
 pub mod usage;
+pub mod volume;
 
 pub use fact::{FACT_KEYWORD, Fact, FactGroup, GAP_KEY, Gap, GapReason, Source, Sourced};
 pub use ids::{ContainerId, NetworkId, NodeId, NodeName, ServiceId, TaskId};

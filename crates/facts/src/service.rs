@@ -77,6 +77,9 @@ pub struct Service {
     pub health_test: Vec<String>,
     /// Its environment by name, without secrets.
     pub env: BTreeMap<String, String>,
+    /// The variables that it sets more than once. `env` has the last value, as its containers do.
+    #[serde(skip)]
+    pub duplicate_variables: Vec<String>,
     /// What is known about its values, also where they are secrets.
     pub hidden: Hidden,
     /// Its mounts.
@@ -139,6 +142,9 @@ pub struct Service {
     pub update_config: UpdateConfig,
     /// A digest of what each task is created from; tasks with another one are of an older version.
     pub template: Option<u64>,
+    /// The same without the placement. Swarm keeps a task if only that differs and its node still fits.
+    #[serde(skip)]
+    pub unplaced_template: Option<u64>,
     /// How long a task may take to stop, in seconds; `None` where the engine's default of 10 s applies.
     pub stop_grace: Option<u64>,
     /// When it was last changed.
@@ -341,6 +347,16 @@ pub struct Mount {
     pub size_bytes: u64,
 }
 
+impl Mount {
+    /// Whether it is a named volume whose data is on one node only.
+    pub fn is_local_volume(&self) -> bool {
+        self.kind == "volume"
+            && !self.source.is_empty()
+            && matches!(self.driver.as_str(), "" | "local")
+            && self.options.is_empty()
+    }
+}
+
 /// A config as a file in the containers of a service.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ConfigFile {
@@ -455,6 +471,9 @@ pub struct Task {
     pub image: String,
     /// A digest of what it was created from, to compare with its service's.
     pub template: Option<u64>,
+    /// The same without the placement. Swarm keeps a task if only that differs and its node still fits.
+    #[serde(skip)]
+    pub unplaced_template: Option<u64>,
     /// Its addresses.
     pub addresses: Vec<IpAddr>,
     /// Its networks, with its addresses on each.

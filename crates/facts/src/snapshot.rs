@@ -26,6 +26,7 @@ use crate::service::{Service, Task};
 use crate::stack::Stack;
 use crate::swarm::{Certificate, Cluster, LocalState, Node, RaftLog, RemoteManager, SwarmState};
 use crate::usage::Usage;
+use crate::volume::Volume;
 use crate::{Fact, FactGroup, Gap, NodeId, NodeName, parallel};
 use jiff::Timestamp;
 use schemars::JsonSchema;
@@ -269,6 +270,8 @@ declare! {
         log: Log = EngineLog(EngineLog, "log", parse::engine_log::engine_log);
         /// The past events of its engine, which add to the history of tasks. Absent in bundles of older versions.
         events: Events = Events(Tasks, "events.json", RawArtifact::json);
+        /// Its named local volumes. They are listed only while a task repeats an error or waits for a node.
+        volumes: Vec<Volume> = Volumes(Connections, "volumes.json", RawArtifact::json);
         /// The addresses that completed a connection to its 7946/tcp within the last two minutes.
         gossip_clients: BTreeSet<IpAddr> = GossipClients(Conntrack, "host/gossip-clients.json", RawArtifact::json);
         /// The swarm that it would join, for `preflight --join`.

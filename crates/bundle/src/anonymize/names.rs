@@ -217,6 +217,7 @@ impl Names {
             let requests =
                 host.site_requests.peek().into_iter().flat_map(|all| &all.sent).chain(host.request.peek());
             self.sites(requests.filter_map(|request| Some(&request.url.as_ref()?.host)));
+            self.others.extend(host.volumes.items().iter().map(|volume| volume.name.clone()));
             for app in host.apps.get().iter().flat_map(|apps| &apps.apps) {
                 self.service(&app.service_name);
                 self.image(&app.image);

@@ -219,6 +219,8 @@ async fn client(
         note_rejections(&mut table, &output, session.taken);
         client.routing = Some(table);
     }
+    let read = |path: &str| texts.iter().find(|(own, _)| own == path).map(|(_, text)| text.clone());
+    connection::access::note_log_filter(&mut client.requests, read);
     client.loopback = loopback_line(&texts, &local).filter(|_| !local.is_empty());
     files::add_sources(&mut client, &binds, |path| Some(path.into()));
     add_failures(&mut client.dependencies, failures(&output, session.taken), |host| {

@@ -54,7 +54,8 @@ pub(super) async fn clients(session: &Session) -> Vec<Artifact> {
                 session.patience(FOLLOWED_WITHIN),
                 crate::trace::losses(session, &clients),
             );
-            [kept].into_iter().chain(losses.await.ok().flatten()).collect()
+            let (losses, volumes) = tokio::join!(losses, crate::engine_api::volumes(session, &clients));
+            [kept].into_iter().chain(losses.ok().flatten()).chain(volumes).collect()
         }
         Err(why) => vec![place.unavailable(why)],
     }
@@ -192,6 +193,9 @@ async fn examine(
         };
         let deleted = process.local_mounts().into_iter().filter(|(_, is_deleted)| *is_deleted);
         client.replaced_mounts = deleted.map(|(point, _)| point).collect();
+        swarm_facts::connection::access::note_log_filter(&mut client.requests, |path| {
+            files::text(&process, path)
+        });
         client.anonymous_volume = files::anonymous_volume(&process, &inspected);
         let hosts = swarm_facts::parse::hosts_file(&inside::text(&process, "etc/hosts"));
         let listeners = inside::listeners(&process);

@@ -4,6 +4,7 @@ mod engine;
 mod events;
 pub(crate) mod running;
 mod transport;
+mod volumes;
 
 #[cfg(test)]
 mod tests;
@@ -21,6 +22,7 @@ use swarm_facts::{Fact, FactGroup, GapReason, artifact};
 
 pub use engine::Engine;
 pub(super) use events::events;
+pub(super) use volumes::volumes;
 
 /// Maximum number of inspected networks.
 const MAX_NETWORKS: usize = 64;

@@ -1,6 +1,6 @@
 //! Requests in an access log: the common format of nginx, Traefik and most servers, that of HAProxy, and JSON.
 
-use super::Line;
+use super::{Line, PROXY_FILES, Proxy};
 use crate::Timestamp;
 use jiff::SignedDuration;
 use schemars::JsonSchema;
@@ -41,9 +41,12 @@ pub struct Requests {
     /// When the last failure was, if a request had succeeded just before it. An outage that lasts has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lapsed: Option<Timestamp>,
+    /// Whether the log leaves out requests that succeed, so that the share of failures is unknown.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub omits_successes: bool,
 }
 
-#[derive(Debug, PartialEq)]
+#[derive(Debug, Default, PartialEq)]
 struct Logged {
     route: String,
     /// The host or the router, which tells sites apart and is not kept.
@@ -51,22 +54,40 @@ struct Logged {
     status: u16,
     seconds: Option<f64>,
     upstream: Option<IpAddr>,
+    /// Traefik numbers all requests, including those that it does not log.
+    number: Option<u64>,
+    /// Caddy logs the reason for a 502 in a line of its own, even if it has no access log.
+    is_error_line: bool,
 }
 
 /// The status, if the line is one of an access log.
 pub fn status(line: &str) -> Option<u16> {
-    Some(logged(line)?.status)
+    logged(line).filter(|entry| !entry.is_error_line).map(|entry| entry.status)
 }
 
 /// Counts the recent requests by route, without those of the doctor.
 pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Vec<Requests> {
     let mut routes = std::collections::BTreeMap::<_, (Requests, Option<Timestamp>)>::new();
-    for line in
-        lines.filter(|line| line.is_within(MAX_REQUEST_AGE, now) && !line.text.contains("swarm-doctor/"))
-    {
-        let Some(Logged { route, site, status, seconds, upstream }) = logged(line.text) else { continue };
+    let mut entries: Vec<(Line<'_>, Logged)> =
+        lines.filter_map(|line| Some((line, logged(line.text)?))).collect();
+    let has_access_log = entries.iter().any(|(_, entry)| !entry.is_error_line);
+    entries.retain(|(_, entry)| !(has_access_log && entry.is_error_line));
+    let omits_successes = !has_access_log || skips_successes(&entries);
+    for (line, entry) in entries.into_iter().filter(|(line, _)| line.is_within(MAX_REQUEST_AGE, now)) {
+        let Logged { route, site, status, seconds, upstream, number, .. } = entry;
+        let key = (site, route.clone());
+        // Traefik logs no user agent by default, so any request since the start of this run may be ours.
+        if line.text.contains("swarm-doctor/") || number.is_some() && line.at >= Some(now) {
+            // Our own success still shows that an outage is over.
+            if let Some((counts, _)) =
+                routes.get_mut(&key).filter(|_| (200..300).contains(&status) && seconds < Some(SLOW))
+            {
+                counts.streak = 0;
+            }
+            continue;
+        }
         let (counts, last_success) =
-            routes.entry((site, route.clone())).or_insert((Requests { route, ..Requests::default() }, None));
+            routes.entry(key).or_insert((Requests { route, omits_successes, ..Requests::default() }, None));
         let has_failed = matches!(status, 500 | 502..=504);
         // A WebSocket is logged with 101 or 0 when it ends.
         let is_slow = !has_failed && status >= 200 && (status == ABANDONED || seconds >= Some(SLOW));
@@ -89,56 +110,101 @@ pub fn requests<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> Ve
     routes
 }
 
+/// Whether a log has only failures, although its numbers show many more requests.
+fn skips_successes(entries: &[(Line<'_>, Logged)]) -> bool {
+    let numbers = entries.iter().filter_map(|(_, entry)| entry.number);
+    let (Some(first), Some(last)) = (numbers.clone().min(), numbers.max()) else { return false };
+    last - first >= 2 * entries.len() as u64 && entries.iter().all(|(_, entry)| entry.status >= 400)
+}
+
+/// Marks the routes of a proxy that is configured to log only failures. `read` returns a file of its container.
+pub fn note_log_filter(routes: &mut [Requests], read: impl Fn(&str) -> Option<String>) {
+    if routes.is_empty() || routes.iter().any(|route| route.status < 400) {
+        return;
+    }
+    for (proxy, path) in PROXY_FILES {
+        let text = read(path).unwrap_or_default();
+        let statements: Vec<_> = super::proxy::statements(proxy, &text).map(|(_, words)| words).collect();
+        let is_filter = |words: &Vec<&str>| match (proxy, &words[..]) {
+            (Proxy::Haproxy, ["option", "dontlog-normal"]) => true,
+            (Proxy::Nginx, ["map", "$status", variable, ..]) => {
+                statements.iter().flatten().any(|word| word.strip_prefix("if=") == Some(variable))
+            }
+            _ => false,
+        };
+        if statements.iter().any(is_filter) {
+            routes.iter_mut().for_each(|route| route.omits_successes = true);
+        }
+    }
+}
+
 fn logged(line: &str) -> Option<Logged> {
     if line.starts_with('{') {
-        return in_json(line);
+        return in_json(line, "");
     }
-    // Servers escape the quotes that a client sends, so the first pair holds the request.
-    let (before, rest) = line.split_once('"')?;
-    let (request, after) = rest.split_once('"').filter(|(request, _)| !request.ends_with('\\'))?;
-    let [_, path, version] = request.split(' ').collect::<Vec<_>>()[..] else { return None };
-    version.strip_prefix("HTTP/")?;
-    let route = route(path);
-    if after.trim().is_empty() {
-        // HAProxy: `backend/server 0/0/1/2/3 200`, where the last timer is the whole time.
+    // Caddy's console format has the time, the level, the logger and the message before its JSON.
+    if let Some(logger) = line.split('\t').nth(2).filter(|logger| logger.starts_with("http.log.")) {
+        return in_json(line.rsplit('\t').next()?, logger);
+    }
+    // Servers escape the quotes that a client sends, so the first pair holds the request, or the host before it.
+    let (before, first, after) = split_at_quotes(line)?;
+    let (host, request, after) = match split_at_quotes(after) {
+        Some((" ", request, after)) if !first.contains(' ') => (first, request, after),
+        _ => ("", first, after),
+    };
+    let route = route(path_in(request)?);
+    // HAProxy: `backend/server 0/0/1/2/3 200`, where the last timer is the whole time.
+    let Some(status) =
+        after.split_whitespace().next().and_then(|word| word.parse().ok()).filter(|status| *status < 600)
+    else {
         let words: Vec<&str> = before.split(' ').collect();
         let found = words.windows(3).find(|three| three[1].matches('/').count() == 4)?;
         let seconds = found[1].rsplit('/').next()?.parse::<f64>().ok().map(|millis| millis / 1000.0);
         let site = found[0].split('/').next()?.to_owned();
-        return Some(Logged { route, site, status: found[2].parse().ok()?, seconds, upstream: None });
-    }
-    let status = after.split_whitespace().next()?.parse().ok().filter(|status| *status < 600)?;
-    let last: Vec<&str> = after.rsplit(' ').take(3).collect();
-    if let [time, server, router] = last[..]
+        return Some(Logged { route, site, status: found[2].parse().ok()?, seconds, ..Logged::default() });
+    };
+    let entry = Logged { route, site: host.to_owned(), status, ..Logged::default() };
+    let last: Vec<&str> = after.rsplit(' ').take(4).collect();
+    if let [time, server, router, number] = last[..]
         && let Some(Ok(millis)) = time.strip_suffix("ms").map(str::parse::<f64>)
     {
-        let upstream = address(server);
         let site = if router.contains('@') { router.to_owned() } else { String::new() };
-        return Some(Logged { route, site, status, seconds: Some(millis / 1000.0), upstream });
+        let number = number.parse().ok().filter(|_| router.starts_with('"') && server.starts_with('"'));
+        return Some(Logged {
+            site,
+            seconds: Some(millis / 1000.0),
+            upstream: address(server),
+            number,
+            ..entry
+        });
     }
     // `$request_time` of nginx has three decimals, and follows what the client sent.
     let mut words = after.rsplit('"').next()?.split([' ', '=']);
     let seconds = words.find(|word| word.split_once('.').is_some_and(|(_, decimals)| decimals.len() == 3));
-    Some(Logged {
-        route,
-        site: String::new(),
-        status,
-        seconds: seconds.and_then(|word| word.parse().ok()),
-        upstream: None,
-    })
+    Some(Logged { seconds: seconds.and_then(|word| word.parse().ok()), ..entry })
+}
+
+/// The text before, inside and after the first pair of quotes.
+fn split_at_quotes(text: &str) -> Option<(&str, &str, &str)> {
+    let (before, rest) = text.split_once('"')?;
+    let (inside, after) = rest.split_once('"').filter(|(inside, _)| !inside.ends_with('\\'))?;
+    Some((before, inside, after))
+}
+
+/// The path in `GET /cart HTTP/1.1`.
+fn path_in(request: &str) -> Option<&str> {
+    let [_, path, version] = request.split(' ').collect::<Vec<_>>()[..] else { return None };
+    version.starts_with("HTTP/").then_some(path)
 }
 
 /// The keys are those of Traefik, of Caddy, and the names of the variables of nginx.
-fn in_json(line: &str) -> Option<Logged> {
+fn in_json(line: &str, logger: &str) -> Option<Logged> {
     let entry: Value = line.contains("tatus\"").then(|| serde_json::from_str(line).ok())??;
     let text = |keys: &[&str]| keys.iter().find_map(|key| entry.pointer(key)?.as_str());
     let number = |key: &str| entry[key].as_f64().or_else(|| entry[key].as_str()?.parse().ok());
-    // Caddy logs the reason for a 502 in a second line with the same keys.
-    if text(&["/logger"]).is_some_and(|logger| logger.starts_with("http.log.error")) {
-        return None;
-    }
+    let path = text(&["/RequestPath", "/request/uri", "/request_uri", "/uri"]);
     Some(Logged {
-        route: route(text(&["/RequestPath", "/request/uri", "/request_uri", "/uri"])?),
+        route: route(path.or_else(|| path_in(text(&["/request"])?))?),
         site: text(&["/RouterName", "/request/host", "/host"]).unwrap_or_default().to_owned(),
         status: number("DownstreamStatus").or(number("status"))? as u16,
         seconds: number("Duration")
@@ -146,6 +212,8 @@ fn in_json(line: &str) -> Option<Logged> {
             .or(number("duration"))
             .or(number("request_time")),
         upstream: text(&["/ServiceAddr", "/upstream_addr"]).and_then(address),
+        number: entry["RequestCount"].as_u64(),
+        is_error_line: text(&["/logger"]).unwrap_or(logger).starts_with("http.log.error"),
     })
 }
 
@@ -186,6 +254,19 @@ mod tests {
                 r#"10.0.0.2:4 [01/Jan/2026:00:00:00.000] in~ shop/a 0/0/-1/-1/2500 502 217 - - SC-- 1/1/0/0/3 0/0 "GET https://a/cart HTTP/2.0""#,
                 Some(2.5),
             ),
+            (
+                r#"10.0.0.2 - - [01/Jan/2026:00:00:00 +0000] "shop.example" "GET /cart HTTP/1.1" 502 157 "-" "curl" "-""#,
+                None,
+            ),
+            (
+                r#"10.0.0.2:4 [01/Jan/2026:00:00:00.000] in~ shop/a 0/0/-1/-1/2500 502 217 - - SC-- 1/1/0/0/3 0/0 "GET /cart HTTP/1.1" 0/0/0/0/0 a/TLSv1.3/TLS_AES_256_GCM_SHA384"#,
+                Some(2.5),
+            ),
+            (
+                "2026/01/01 00:00:00.000\tERROR\thttp.log.access.log0\thandled request\t{\"request\": {\"uri\": \"/cart\"}, \"status\": 502}",
+                None,
+            ),
+            (r#"{"request":"GET /cart HTTP/1.1","status":"502"}"#, None),
             (r#"{"DownstreamStatus":502,"Duration":2500000000,"RequestPath":"/cart"}"#, Some(2.5)),
             (
                 r#"{"logger":"http.log.access","request":{"uri":"/cart"},"duration":2.5,"status":502}"#,
@@ -209,6 +290,40 @@ mod tests {
         assert_eq!(lapsed(&[200, 502, 200]), Some(second(1)));
         assert_eq!(lapsed(&[200, 502, 502, 502, 502, 200]), None);
         assert_eq!(lapsed(&[502, 200]), None);
+    }
+
+    /// One line each second. The run starts with the fourth.
+    fn counted(texts: &[String]) -> Requests {
+        let lines = (0..).zip(texts).map(|(at, text)| Line { at: Timestamp::from_second(at).ok(), text });
+        requests(lines, Timestamp::from_second(3).unwrap()).remove(0)
+    }
+
+    fn of_traefik((number, status): (u32, u16)) -> String {
+        format!(
+            r#"a - - [t] "GET / HTTP/1.1" {status} 1 "-" "-" {number} "a@swarm" "http://10.0.1.5:80" 2ms"#
+        )
+    }
+
+    #[test]
+    fn a_log_of_failures_alone_is_recognised() {
+        assert!(counted(&[(8, 500), (16, 500), (24, 500)].map(of_traefik)).omits_successes);
+        let mut outage = [counted(&[(8, 500), (9, 500), (10, 500)].map(of_traefik))];
+        note_log_filter(&mut outage, |_| Some("# option dontlog-normal".into()));
+        assert!(!outage[0].omits_successes);
+        note_log_filter(&mut outage, |_| Some("defaults\n  option dontlog-normal".into()));
+        assert!(outage[0].omits_successes);
+
+        let of_caddy =
+            |logger| format!(r#"{{"logger":"http.log.{logger}","request":{{"uri":"/"}},"status":502}}"#);
+        assert!(counted(&["error"].map(of_caddy)).omits_successes);
+        let both = counted(&["error", "access"].map(of_caddy));
+        assert_eq!((both.failed, both.omits_successes), (1, false));
+    }
+
+    #[test]
+    fn our_own_requests_are_not_counted_and_their_success_ends_an_outage() {
+        let route = counted(&[(1, 500), (2, 500), (3, 500), (4, 500), (5, 200)].map(of_traefik));
+        assert_eq!((route.total, route.streak), (3, 0));
     }
 
     #[test]

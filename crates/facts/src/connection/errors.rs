@@ -18,11 +18,10 @@ const MAX_ERRORS: usize = 8;
 pub fn errors<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> (Vec<String>, Vec<String>) {
     let mut shapes: Vec<(String, usize, Line<'_>)> = Vec::new();
     for line in lines.filter(|line| !line.is_network_error()) {
-        let mut shape = line.text.to_ascii_lowercase();
-        if !WORDS.error.matches(&shape) || line.is_quotation() {
+        if !WORDS.error.matches(line.text) || line.is_quotation() {
             continue;
         }
-        shape.retain(|char| !char.is_ascii_digit());
+        let shape = shape(line.text);
         let before =
             shapes.iter().position(|(other, ..)| *other == shape).map_or(0, |at| shapes.remove(at).1);
         shapes.push((shape, before + usize::from(line.is_within(COUNTING_WINDOW, now)), line));
@@ -36,6 +35,12 @@ pub fn errors<'a>(lines: impl Iterator<Item = Line<'a>>, now: Timestamp) -> (Vec
     (newest(repeated), newest(others))
 }
 
+/// What the repetitions of an error have in common: its words without times, counters and request IDs.
+fn shape(text: &str) -> String {
+    let words = text.split(|char: char| !char.is_alphanumeric() && char != '-');
+    words.filter(|word| !word.contains(|char: char| char.is_ascii_digit())).collect()
+}
+
 /// The errors from a time on, each once.
 pub fn errors_since<'a>(lines: impl Iterator<Item = Line<'a>>, since: Timestamp) -> Vec<String> {
     // From the end of time, none counts as repeated.
@@ -44,7 +49,6 @@ pub fn errors_since<'a>(lines: impl Iterator<Item = Line<'a>>, since: Timestamp)
 
 /// Whether one of the repeated errors is among these early lines too, apart from its numbers.
 pub fn has_any_error<'a>(mut early: impl Iterator<Item = Line<'a>>, repeated: &[String]) -> bool {
-    let shape = |text: &str| text.replace(|char: char| char.is_ascii_digit(), "");
     let shapes: Vec<String> = repeated.iter().map(|error| shape(error)).collect();
     !shapes.is_empty() && early.any(|line| shapes.contains(&shape(&line.kept())))
 }

@@ -23,7 +23,7 @@ pub(super) static WORDS: LazyLock<OutputWords> =
     LazyLock::new(|| embedded(include_str!("../../words/program-output.toml")));
 
 /// The longest line that is kept, in characters.
-const MAX_CHARS: usize = 300;
+const MAX_CHARS: usize = 600;
 /// The most dependencies that only the output names.
 const MAX_NEW: usize = 4;
 /// The first port that the kernel gives to clients.

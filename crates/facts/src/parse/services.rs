@@ -25,7 +25,7 @@ pub(crate) fn services(answers: Vec<ServiceAnswer>) -> Vec<Service> {
 fn service(answer: ServiceAnswer) -> Service {
     let previous = answer.previous_spec;
     let changed_parts = previous.as_ref().map(|previous| answer.spec.parts_changed_since(previous));
-    let previous_template = previous.as_ref().and_then(|previous| previous.template);
+    let previous_template = previous.as_ref().and_then(|previous| previous.template.digest);
     let spec = answer.spec.fields;
     let template: TaskTemplate = serde_json::from_value(spec.task_template).unwrap_or_default();
     let container = template.container_spec;
@@ -45,7 +45,13 @@ fn service(answer: ServiceAnswer) -> Service {
     let virtual_ips = answer.endpoint.virtual_ips.into_iter();
     let replicated = spec.mode.replicated.map(|replicated| replicated.replicas.unwrap_or(1));
     let completions = || spec.mode.replicated_job.as_ref().map(|job| job.total_completions.unwrap_or(1));
-    let env: BTreeMap<_, _> = container.env.iter().map(|variable| named(variable)).collect();
+    let (mut env, mut duplicate_variables) = (BTreeMap::new(), Vec::new());
+    for (name, value) in container.env.iter().map(|variable| named(variable)) {
+        if env.contains_key(&name) {
+            duplicate_variables.push(name.clone());
+        }
+        env.insert(name, value);
+    }
     let visible = env.iter().chain(spec.labels.iter().filter(|(name, _)| name.starts_with("traefik.")));
     let visible = visible.filter_map(|(name, value)| Some((name.clone(), ValueFlaw::of(name, value)?)));
     let flaws: BTreeMap<_, _> = visible.chain(answer.hidden.flaws).collect();
@@ -74,6 +80,7 @@ fn service(answer: ServiceAnswer) -> Service {
         args: container.args,
         health_test: container.healthcheck.test,
         env,
+        duplicate_variables,
         mounts: container.mounts.into_iter().map(mount).collect(),
         placement: placement(template.placement),
         log_cache_disabled: template
@@ -110,7 +117,8 @@ fn service(answer: ServiceAnswer) -> Service {
             delay: seconds(spec.update_config.delay),
             start_first: spec.update_config.order == "start-first",
         },
-        template: answer.spec.template,
+        template: answer.spec.template.digest,
+        unplaced_template: answer.spec.template.unplaced_digest(),
         stop_grace: container.stop_grace_period.map(seconds),
         updated: stamp(&answer.updated_at),
     }

@@ -1,6 +1,6 @@
 //! Which parts differ between two specifications of a service.
 
-use super::template::digest;
+use super::template::Template;
 use super::values::is_set;
 use crate::service::SpecPart;
 use serde::Deserialize;
@@ -30,7 +30,7 @@ const PARTS: [(SpecPart, &[&str]); 13] = [
 #[serde(try_from = "Value", bound = "T: DeserializeOwned")]
 pub(super) struct Digested<T> {
     pub(super) fields: T,
-    pub(super) template: Option<u64>,
+    pub(super) template: Template,
     parts: [Option<u64>; PARTS.len()],
 }
 
@@ -42,7 +42,11 @@ impl<T: DeserializeOwned> TryFrom<Value> for Digested<T> {
             let part = keys.iter().fold(&spec, |value, key| &value[key]);
             is_set(part).then(|| meaning(part))
         });
-        Ok(Self { parts, template: digest(&spec["TaskTemplate"]), fields: serde_json::from_value(spec)? })
+        Ok(Self {
+            parts,
+            template: Template::deserialize(&spec["TaskTemplate"])?,
+            fields: serde_json::from_value(spec)?,
+        })
     }
 }
 

@@ -123,6 +123,7 @@ pub(crate) fn tasks(answers: Vec<TaskAnswer>) -> Vec<Task> {
             container: container.map(|container| container.id),
             created: stamp(&answer.created_at),
             since: stamp(&answer.status.timestamp),
+            unplaced_template: answer.spec.unplaced_digest(),
             image: answer.spec.image,
             template: answer.spec.digest,
             addresses: attachments.iter().flat_map(|it| it.addresses.iter().copied()).collect(),

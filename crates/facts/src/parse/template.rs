@@ -11,19 +11,22 @@ pub(super) struct Template {
     /// It does not depend on the order of keys. `None` for an empty specification.
     pub(super) digest: Option<u64>,
     pub(super) image: String,
+    /// What the placement adds to the digest.
+    placement: u64,
+}
+
+impl Template {
+    pub(super) fn unplaced_digest(&self) -> Option<u64> {
+        Some(self.digest?.wrapping_sub(self.placement))
+    }
 }
 
 impl<'de> Deserialize<'de> for Template {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let mut image = String::new();
-        let digest = Reader { place: Place::Top, image: &mut image }.deserialize(from)?;
-        Ok(Self { digest: (digest != EMPTY && digest != NULL).then_some(digest), image })
+        let mut template = Self::default();
+        let digest = Reader { place: Place::Top, template: &mut template }.deserialize(from)?;
+        Ok(Self { digest: (digest != EMPTY && digest != NULL).then_some(digest), ..template })
     }
-}
-
-/// The same for a service and for the tasks that were made from its template.
-pub(super) fn digest(template: &serde_json::Value) -> Option<u64> {
-    Template::deserialize(template).ok()?.digest
 }
 
 /// The digests of `{}`, `null` and `[]`.
@@ -47,12 +50,12 @@ enum Place {
 /// Reads one JSON value to its digest.
 struct Reader<'a> {
     place: Place,
-    image: &'a mut String,
+    template: &'a mut Template,
 }
 
 impl Reader<'_> {
     fn at(&mut self, place: Place) -> Reader<'_> {
-        Reader { place, image: self.image }
+        Reader { place, template: self.template }
     }
 }
 
@@ -93,7 +96,7 @@ impl<'de> Visitor<'de> for Reader<'_> {
 
     fn visit_str<E>(self, value: &str) -> Result<u64, E> {
         if self.place == Place::Image {
-            value.clone_into(self.image);
+            value.clone_into(&mut self.template.image);
         }
         Ok(hash(value))
     }
@@ -115,6 +118,9 @@ impl<'de> Visitor<'de> for Reader<'_> {
                 _ => Place::Other,
             };
             let value = entries.next_value_seed(self.at(place))?;
+            if self.place == Place::Top && key == hash("Placement") {
+                self.template.placement = hash((key, value));
+            }
             // The engine names the runtime in services alone.
             if self.place != Place::Top || key != hash("Runtime") {
                 digest = digest.wrapping_add(hash((key, value)));
@@ -133,13 +139,20 @@ mod tests {
     }
 
     #[test]
+    fn the_placement_can_be_left_out() {
+        let placed = read(r#"{"ForceUpdate":1,"Placement":{"Constraints":["node.role==manager"]}}"#);
+        assert_ne!(placed.unplaced_digest(), placed.digest);
+        assert_eq!(placed.unplaced_digest(), read(r#"{"ForceUpdate":1}"#).digest);
+    }
+
+    #[test]
     fn each_value_counts_but_not_the_runtime_or_the_order_of_keys() {
         let task =
             r#"{"ForceUpdate":0,"ContainerSpec":{"Image":"web:1","Args":["a","b"],"Labels":{"Image":"x"}}}"#;
         let mut service: serde_json::Value = serde_json::from_str(task).unwrap();
         service["Runtime"] = "container".into();
         assert_eq!(read(task).image, "web:1");
-        assert_eq!(read(task).digest, super::digest(&service));
+        assert_eq!(read(task).digest, read(&service.to_string()).digest);
         for (old, new) in
             [(":0", ":1"), ("web:1", "web:2"), (r#""a","b""#, r#""b","a""#), ("Args", "Command")]
         {

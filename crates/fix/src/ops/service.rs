@@ -253,11 +253,11 @@ fn make(change: &ServiceChange, spec: &mut Value) -> Result<()> {
         ServiceChange::Environment { name, value } => {
             let pair = json!(format!("{name}={value}"));
             let mut list = list(&task["ContainerSpec"]["Env"]);
-            let old = list.iter().position(|old| text(old).split('=').next() == Some(name));
-            match old {
-                Some(at) => list[at] = pair,
-                None => list.push(pair),
-            }
+            // Of several entries with one name the last would win, so all of them go.
+            let is_old = |entry: &Value| text(entry).split('=').next() == Some(name);
+            let at = list.iter().position(is_old).unwrap_or(list.len());
+            list.retain(|entry| !is_old(entry));
+            list.insert(at, pair);
             task["ContainerSpec"]["Env"] = list.into();
         }
         ServiceChange::HostEntryGone { name, addr } => {
@@ -299,7 +299,7 @@ mod tests {
         let mut spec = json!({
             "Name": "nifi",
             "TaskTemplate": {
-                "ContainerSpec": {"Env": ["A=1", "AB=2"], "Hosts": ["192.0.2.1 db", "192.0.2.2 web"]},
+                "ContainerSpec": {"Env": ["A=1", "AB=2", "A=3"], "Hosts": ["192.0.2.1 db", "192.0.2.2 web"]},
                 "ForceUpdate": 3,
             },
             "EndpointSpec": {"Ports": [{"PublishedPort": 80, "TargetPort": 8080, "PublishMode": "host"}]},

@@ -1,0 +1,53 @@
+//! The named local volumes of this node, which show where the data of a service is.
+
+use super::{Artifact, ArtifactLocation, Session};
+use serde::Deserialize;
+use std::time::Duration;
+use swarm_facts::connection::Client;
+use swarm_facts::volume::Volume;
+use swarm_facts::{TaskState, Timestamp, artifact};
+
+/// The engine also asks each volume plugin, which may hang.
+const LIST_TIMEOUT: Duration = Duration::from_millis(500);
+/// An anonymous volume is named by this many hexadecimal digits.
+const ANONYMOUS_NAME_LENGTH: usize = 64;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct List {
+    volumes: Option<Vec<Listed>>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Listed {
+    name: String,
+    driver: String,
+    created_at: Option<Timestamp>,
+}
+
+/// `docker volume ls`, if a task logs errors or waits for a node. It only adds detail to a finding, so a failure leaves no gap.
+pub(crate) async fn volumes(session: &Session, clients: &[Client]) -> Option<Artifact> {
+    let volumes = tokio::time::timeout(session.patience(LIST_TIMEOUT), list_if_needed(session, clients))
+        .await
+        .ok()??;
+    Some(ArtifactLocation::of::<artifact::Volumes>("GET /volumes").collected_as_json(&volumes))
+}
+
+async fn list_if_needed(session: &Session, clients: &[Client]) -> Option<Vec<Volume>> {
+    let has_errors = clients.iter().any(|client| client.present_errors().next().is_some());
+    if !has_errors
+        && session.fact::<artifact::Tasks>().await.items().iter().all(|task| task.state != TaskState::Pending)
+    {
+        return None;
+    }
+    let list: List = session.engine().await.ok()?.read("/volumes").await.ok()?;
+    let mut volumes = Vec::new();
+    for Listed { name, driver, created_at } in list.volumes.unwrap_or_default() {
+        if driver == "local" && name.len() != ANONYMOUS_NAME_LENGTH {
+            volumes.push(Volume { name, created: created_at });
+        }
+    }
+    volumes.sort_by(|one, other| one.name.cmp(&other.name));
+    Some(volumes)
+}
